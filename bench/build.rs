@@ -3,7 +3,8 @@
 use gorums_build::Parameters;
 
 fn main() -> Result<(), gorums_build::Error> {
-    // The hand-written clients call tonic's own servers. Payloads are `Bytes`, so that no system pays for a copy.
+    // The hand-written clients call tonic's own servers. Payloads are `Bytes`, so that no system
+    // pays for a copy.
     gorums_build::configure()
         .parameters(
             Parameters::new()

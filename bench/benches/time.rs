@@ -1,4 +1,5 @@
-//! Wall-clock benchmarks of the parts of a call and of the generator: `cargo bench -p gorums-bench --bench time`.
+//! Wall-clock benchmarks of the parts of a call and of the generator:
+//! `cargo bench -p gorums-bench --bench time`.
 
 mod generator;
 mod subjects;

@@ -25,7 +25,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of calls to start at once. HTTP/2 servers treat a burst of thousands as an attack.
 const BURST: u32 = 100;
 
-/// Measures one system, and prints the results. A process can do so only once, because its memory does not shrink.
+/// Measures one system, and prints the results. A process can do so only once, because its memory
+/// does not shrink.
 pub(crate) fn run(args: &Memory) -> Result<(), Error> {
     let n = usize::from(args.n);
     let servers = Servers::start_with(&args.setup, n, |_| NEVER)?;

@@ -48,7 +48,8 @@ fn setup(args: &args::Metrics, metrics: bool) -> Setup {
     }
 }
 
-/// Alternates runs with and without metrics. Returns the median and interquartile range of each ratio.
+/// Alternates runs with and without metrics. Returns the median and interquartile range of each
+/// ratio.
 fn compare(
     args: &args::Metrics,
     servers: &[(bool, Servers); 2],

@@ -7,7 +7,8 @@ use serde::de::DeserializeOwned;
 use crate::args::{Memory, Run, Setup, name};
 use crate::error::Error;
 
-/// A measurement that runs in a child process, so that it inherits no memory, connections or tasks from another.
+/// A measurement that runs in a child process, so that it inherits no memory, connections or tasks
+/// from another.
 pub(crate) trait Job {
     /// Returns the command-line arguments, without the program name.
     fn arguments(&self) -> Vec<String>;

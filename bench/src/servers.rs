@@ -23,9 +23,9 @@ use crate::{metrics, tcp, tls, usage};
 /// The maximum number of concurrent handlers per client.
 const MAX_HANDLERS: usize = 100_000;
 
-/// The HTTP/2 connection window of a slow server, from which h2 derives its limit on buffered small frames. The
-/// hand-written client sends two frames per call, and exceeds the default limit when `memory` starts thousands of
-/// calls.
+/// The HTTP/2 connection window of a slow server, from which h2 derives its limit on buffered small
+/// frames. The hand-written client sends two frames per call, and exceeds the default limit when
+/// `memory` starts thousands of calls.
 const SLOW_SERVER_WINDOW: u32 = 64 << 20;
 
 /// Echoes after a delay.
@@ -130,7 +130,8 @@ pub(crate) fn run(args: &Server) -> Result<(), Error> {
 async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Result<(), Error> {
     let delay = Duration::from_millis(args.delay);
     let echo = Echo { delay };
-    // The hand-written client calls the server that its users would run: the one that tonic generates.
+    // The hand-written client calls the server that its users would run: the one that tonic
+    // generates.
     let plain = PlainServer::new(echo).max_decoding_message_size(usize::MAX);
     let router = Router::new()
         .add_replica(BenchReplicaServer::new(echo))
@@ -177,8 +178,8 @@ pub(crate) struct Servers {
 }
 
 impl Servers {
-    /// Uses the first `n` remote servers, or spawns `n` servers and delays the last one's replies by `slow`
-    /// milliseconds.
+    /// Uses the first `n` remote servers, or spawns `n` servers and delays the last one's replies
+    /// by `slow` milliseconds.
     pub(crate) fn start(setup: &Setup, n: usize, slow: u64) -> Result<Self, Error> {
         if !setup.remotes.is_empty() && slow > 0 {
             return Err(Error::SlowRemote);
@@ -186,7 +187,8 @@ impl Servers {
         Self::start_with(setup, n, |number| if number == n { slow } else { 0 })
     }
 
-    /// Like [`start`](Self::start), but `delay` returns the delay of each spawned server, numbered from 1.
+    /// Like [`start`](Self::start), but `delay` returns the delay of each spawned server, numbered
+    /// from 1.
     pub(crate) fn start_with(
         setup: &Setup,
         n: usize,

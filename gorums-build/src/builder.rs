@@ -53,22 +53,22 @@ impl Builder {
         self
     }
 
-    /// Writes to `directory` instead of `OUT_DIR`, creating it if necessary. Use this for checked-in code, such as the
-    /// output of [`gen_crate`](Parameters::gen_crate).
+    /// Writes to `directory` instead of `OUT_DIR`, creating it if necessary. Use this for
+    /// checked-in code, such as the output of [`gen_crate`](Parameters::gen_crate).
     pub fn out_dir(mut self, directory: impl Into<PathBuf>) -> Self {
         self.out_dir = Some(directory.into());
         self
     }
 
-    /// Reads the descriptors from this file instead of compiling .proto files.
-    /// `protoc --include_imports --include_source_info --descriptor_set_out=FILE` writes such a file.
+    /// Reads the descriptors from this file instead of compiling .proto files. `protoc
+    /// --include_imports --include_source_info --descriptor_set_out=FILE` writes such a file.
     pub fn descriptor_set(mut self, file: impl Into<PathBuf>) -> Self {
         self.descriptor_set = Some(file.into());
         self
     }
 
-    /// Also writes the descriptor set of the .proto files and their imports to `file`, relative to the output
-    /// directory. Pass it to gRPC reflection with
+    /// Also writes the descriptor set of the .proto files and their imports to `file`, relative to
+    /// the output directory. Pass it to gRPC reflection with
     /// `server.reflection(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))`.
     pub fn descriptor_set_out(mut self, file: impl Into<PathBuf>) -> Self {
         self.descriptor_set_out = Some(file.into());
@@ -81,25 +81,28 @@ impl Builder {
         self
     }
 
-    /// Sets whether to print `cargo:rerun-if-changed` and `cargo:rerun-if-env-changed` lines. Defaults to `true`.
+    /// Sets whether to print `cargo:rerun-if-changed` and `cargo:rerun-if-env-changed` lines.
+    /// Defaults to `true`.
     pub fn emit_rerun_if_changed(mut self, emit: bool) -> Self {
         self.emit_rerun_if_changed = emit;
         self
     }
 
-    /// Compiles `protos` and their imports, and writes one Rust file per package. Imports are resolved against the
-    /// `includes` directories. Unchanged output files are not rewritten.
+    /// Compiles `protos` and their imports, and writes one Rust file per package. Imports are
+    /// resolved against the `includes` directories. Unchanged output files are not rewritten.
     ///
-    /// If an earlier call in this process wrote to one of the same files, the output covers both calls. With different
-    /// parameters, this call overwrites the file instead, and warns if that drops an item. Warnings about the parameters
-    /// are printed when the program ends, because a path may match in a later call.
+    /// If an earlier call in this process wrote to one of the same files, the output covers both
+    /// calls. With different parameters, this call overwrites the file instead, and warns if that
+    /// drops an item. Warnings about the parameters are printed when the program ends, because a
+    /// path may match in a later call.
     ///
-    /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo only watches
-    /// `protos` and `includes`.
+    /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo
+    /// only watches `protos` and `includes`.
     ///
     /// # Errors
     ///
-    /// Returns an error if a file cannot be read, compiled or written, or if an option or parameter is invalid.
+    /// Returns an error if a file cannot be read, compiled or written, or if an option or parameter
+    /// is invalid.
     pub fn compile_protos(
         &self,
         protos: &[impl AsRef<Path>],

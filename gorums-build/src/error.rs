@@ -84,7 +84,8 @@ pub enum Error {
         /// The decoding error.
         source: prost::DecodeError,
     },
-    /// A call would replace a type that an earlier call uses with an incompatible one of the same name.
+    /// A call would replace a type that an earlier call uses with an incompatible one of the same
+    /// name.
     #[error(
         "overwriting {} drops `{item}`, which an earlier compile_protos call generated; pass all files of a package \
          in one call, or give each call its own Builder::out_dir. The calls cannot be merged: {reason}",

@@ -1,5 +1,5 @@
-//! A minimal lexer for .proto files in any ASCII-compatible encoding. It never fails: syntax errors are left to the
-//! compiler.
+//! A minimal lexer for .proto files in any ASCII-compatible encoding. It never fails: syntax errors
+//! are left to the compiler.
 
 use std::iter;
 

@@ -6,11 +6,13 @@
 //! }
 //! ```
 //!
-//! Add `gorums-runtime` to your dependencies, and include the code with `gorums_runtime::include_proto!("storage")`,
-//! where `storage` is the proto package. The runtime re-exports prost and tonic, so you need not depend on them. The
-//! output is identical to that of `protoc --rust-gorums_out`.
+//! Add `gorums-runtime` to your dependencies, and include the code with
+//! `gorums_runtime::include_proto!("storage")`, where `storage` is the proto package. The runtime
+//! re-exports prost and tonic, so you need not depend on them. The output is identical to that of
+//! `protoc --rust-gorums_out`.
 //!
-//! `gorums.proto` and `gorums_limits.proto` are built in, so importing them needs no copy of the files.
+//! `gorums.proto` and `gorums_limits.proto` are built in, so importing them needs no copy of the
+//! files.
 //!
 //! # Choice of compiler
 //!
@@ -20,15 +22,15 @@
 //! 2. the compiler given with [`Builder::compiler`],
 //! 3. the protoc that the environment variable `PROTOC` names,
 //! 4. `protoc` on the `PATH`,
-//! 5. [protox](https://docs.rs/protox), a compiler in pure Rust (the feature `protox`, on by default). It cannot
-//!    compile files with an `edition`.
+//! 5. [protox](https://docs.rs/protox), a compiler in pure Rust (the feature `protox`, on by
+//!    default). It cannot compile files with an `edition`.
 //!
 //! The `PROTOC_INCLUDE` environment variable adds an include directory.
 //!
 //! # Checked-in code
 //!
-//! To generate code outside a build script, set [`Builder::out_dir`]. [`Parameters::gen_crate`] writes a complete crate
-//! with one cargo feature per package.
+//! To generate code outside a build script, set [`Builder::out_dir`]. [`Parameters::gen_crate`]
+//! writes a complete crate with one cargo feature per package.
 
 mod builder;
 mod encoding;
@@ -47,7 +49,8 @@ pub use error::Error;
 pub use protoc_gen_gorums_rs::{ParameterErrors, Parameters};
 pub use source::Compiler;
 
-/// Compiles one .proto file and its imports into `OUT_DIR`. The file's directory is the include path.
+/// Compiles one .proto file and its imports into `OUT_DIR`. The file's directory is the include
+/// path.
 ///
 /// # Errors
 ///

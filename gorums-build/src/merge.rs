@@ -1,7 +1,8 @@
-//! Keeps one `compile_protos` call from overwriting the output of an earlier call in the same process.
+//! Keeps one `compile_protos` call from overwriting the output of an earlier call in the same
+//! process.
 //!
-//! A package has one output file, and so do the include file and the descriptor set. If two calls write to one file, the
-//! second generates it from the descriptors of both.
+//! A package has one output file, and so do the include file and the descriptor set. If two calls
+//! write to one file, the second generates it from the descriptors of both.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -53,7 +54,8 @@ impl Call {
         })
     }
 
-    /// Returns whether this call has all the inputs of `earlier`, and so replaces its output on purpose.
+    /// Returns whether this call has all the inputs of `earlier`, and so replaces its output on
+    /// purpose.
     fn supersedes(&self, earlier: &Self) -> bool {
         let (paths, earlier_paths) = (self.input.paths(), earlier.input.paths());
         let (names, earlier_names) = (&self.descriptors.names, &earlier.descriptors.names);
@@ -129,7 +131,8 @@ impl Merge<'_> {
         })
     }
 
-    /// Merges the calls whose files would change, as far as possible. Returns `false` if there are none left.
+    /// Merges the calls whose files would change, as far as possible. Returns `false` if there are
+    /// none left.
     fn absorb_earlier_calls(&mut self) -> bool {
         let mut calls: Calls = self.changes().flat_map(|(_, _, calls)| calls).collect();
         calls.retain(|it, _| !self.merged.contains_key(it) && !self.overwritten.contains_key(it));
@@ -173,7 +176,8 @@ impl Merge<'_> {
         if earlier.unit.parameters() != self.call.unit.parameters() {
             return Some("they have different parameters");
         }
-        // The build script has moved the earlier code away. Only a loss from a shared file is a reason to generate it again.
+        // The build script has moved the earlier code away. Only a loss from a shared file is a
+        // reason to generate it again.
         let mut paths = self.writers.iter();
         let is_moved =
             paths.any(|(path, calls)| calls.contains_key(&earlier.number) && !path.exists());
@@ -181,7 +185,8 @@ impl Merge<'_> {
         if is_moved && changes.all(|(file, old, _)| lost_item(&old, &file.content).is_none()) {
             return Some("its output has been moved");
         }
-        // Two versions of one package, for example. The build script may have copied the first one's code elsewhere.
+        // Two versions of one package, for example. The build script may have copied the first
+        // one's code elsewhere.
         let is_same_proto = earlier.descriptors.names.last() == self.call.descriptors.names.last();
         let is_other_version =
             |it: &Redeclared| (is_same_proto || !it.is_imported) && !it.broken_files.is_empty();
@@ -189,7 +194,8 @@ impl Merge<'_> {
         redeclared.iter().any(is_other_version).then_some(CONFLICT)
     }
 
-    /// Returns a warning for each loss. A loss is no error, because a program that uses a lost item fails to compile.
+    /// Returns a warning for each loss. A loss is no error, because a program that uses a lost item
+    /// fails to compile.
     ///
     /// # Errors
     ///
@@ -271,7 +277,8 @@ pub(crate) fn write_descriptor_set(path: &Path, call: &Arc<Call>) -> Result<(), 
     output::write_file(path, &encode_set(files))
 }
 
-/// Returns the encoded files of all `calls`, or the name of a file or type that the set would have twice.
+/// Returns the encoded files of all `calls`, or the name of a file or type that the set would have
+/// twice.
 fn union(calls: &Calls) -> Result<Vec<Vec<u8>>, String> {
     let (mut files, mut known, mut types) = (Vec::new(), HashMap::new(), HashSet::new());
     for Descriptors { names, files: own } in calls.values().map(|call| &call.descriptors) {
@@ -289,7 +296,8 @@ fn union(calls: &Calls) -> Result<Vec<Vec<u8>>, String> {
     Ok(files)
 }
 
-/// Prints the warnings about `call`. The main thread does so when it ends, because only then is the whole input known.
+/// Prints the warnings about `call`. The main thread does so when it ends, because only then is the
+/// whole input known.
 pub(crate) fn warn(call: &Arc<Call>) {
     struct Pending(RefCell<Vec<Arc<Call>>>);
 

@@ -15,7 +15,8 @@ use crate::error::Error;
 #[cfg(feature = "protox")]
 use crate::pure_rust::compile as pure_rust;
 
-/// The names and contents of the built-in protos. Protos for Gorums import `gorums.proto` by its Go path.
+/// The names and contents of the built-in protos. Protos for Gorums import `gorums.proto` by its Go
+/// path.
 pub(crate) const BUILT_IN: [(&str, &str); 3] = [
     ("gorums.proto", GORUMS_PROTO),
     ("github.com/relab/gorums/gorums.proto", GORUMS_PROTO),
@@ -70,8 +71,8 @@ fn borrowed(paths: &[PathBuf]) -> Vec<&Path> {
     paths.iter().map(PathBuf::as_path).collect()
 }
 
-/// Resolves `proto`, which may be relative to an include directory. Cargo would treat a path that does not exist as
-/// always changed.
+/// Resolves `proto`, which may be relative to an include directory. Cargo would treat a path that
+/// does not exist as always changed.
 pub(crate) fn located(proto: &Path, includes: &[&Path]) -> PathBuf {
     match below(includes, proto) {
         Some(path) if !proto.exists() => path,
@@ -123,7 +124,8 @@ pub(crate) fn compile(
     })
 }
 
-/// Returns an error if one of `protos` does not exist. The compilers blame the include path instead.
+/// Returns an error if one of `protos` does not exist. The compilers blame the include path
+/// instead.
 fn missing_file(protos: &[&Path], includes: &[&Path]) -> Option<Error> {
     let is_built_in = |proto: &Path| {
         proto.starts_with("google/protobuf")
@@ -166,7 +168,8 @@ fn run(
     })
 }
 
-/// Runs protoc and returns the encoded descriptor set. The inner error means that protoc could not be started.
+/// Runs protoc and returns the encoded descriptor set. The inner error means that protoc could not
+/// be started.
 fn run_protoc(
     protoc: &Path,
     protos: &[&Path],

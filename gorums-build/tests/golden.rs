@@ -245,7 +245,8 @@ fn insertions_into_files_of_other_plugins_are_refused() {
     assert_eq!(files.count(), 0, "nothing is written");
 }
 
-/// Creates `main.proto` and its import `imported.proto`, each with a byte-order mark and a Latin-1 comment.
+/// Creates `main.proto` and its import `imported.proto`, each with a byte-order mark and a Latin-1
+/// comment.
 fn latin_1_protos() -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("a temporary directory");
     let main = b"\xef\xbb\xbfsyntax = \"proto3\";\nimport \"imported.proto\";\npackage old;\n\

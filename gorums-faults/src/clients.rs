@@ -24,24 +24,27 @@ pub trait Client {
     /// The result of an operation.
     type Outcome: Clone + Debug + 'static;
 
-    /// Chooses the next operation. `number` is unique and increasing within a run, so it makes a good value to write.
+    /// Chooses the next operation. `number` is unique and increasing within a run, so it makes a
+    /// good value to write.
     fn next(&mut self, number: u64, rng: &mut Rng) -> Self::Operation;
 
-    /// Performs an operation. Returns `None` if the operation is *lost*: it may or may not take effect, as after a
-    /// timeout. An operation that is in flight when the faults heal is cancelled, and also counts as lost. So is
-    /// one that blocks its client while [progress](crate#progress) is checked, if its kind is exempt or has already returned.
+    /// Performs an operation. Returns `None` if the operation is *lost*: it may or may not take
+    /// effect, as after a timeout. An operation that is in flight when the faults heal is
+    /// cancelled, and also counts as lost. So is one that blocks its client while
+    /// [progress](crate#progress) is checked, if its kind is exempt or has already returned.
     fn perform(
         &mut self,
         operation: &Self::Operation,
     ) -> impl Future<Output = Option<Self::Outcome>>;
 
-    /// Returns the operations that must succeed after all faults have healed. Each is retried until it returns. Reading
-    /// every key here reveals lost writes.
+    /// Returns the operations that must succeed after all faults have healed. Each is retried until
+    /// it returns. Reading every key here reveals lost writes.
     ///
-    /// If there are none, which is the default, three operations from [`next`](Self::next) must return instead.
+    /// If there are none, which is the default, three operations from [`next`](Self::next) must
+    /// return instead.
     ///
-    /// A simulation that [tolerates](crate::Simulation::tolerates) failures calls this once more before that, while
-    /// some replicas are still down.
+    /// A simulation that [tolerates](crate::Simulation::tolerates) failures calls this once more
+    /// before that, while some replicas are still down.
     fn last(&mut self) -> Vec<Self::Operation> {
         Vec::new()
     }
@@ -69,8 +72,8 @@ pub struct Clients<C: Client> {
 }
 
 impl<C: Client> Clients<C> {
-    /// Describes `number` clients, which `client` creates from a manager of all replicas. Each client performs one
-    /// operation at a time.
+    /// Describes `number` clients, which `client` creates from a manager of all replicas. Each
+    /// client performs one operation at a time.
     pub fn new(number: u32, client: impl Fn(Manager) -> C + 'static) -> Self {
         Self {
             count: number,
@@ -88,11 +91,11 @@ impl<C: Client> Clients<C> {
         }
     }
 
-    /// Sets the max pause before each operation. After many lost operations in a row, a client pauses up to four
-    /// times as long.
+    /// Sets the max pause before each operation. After many lost operations in a row, a client
+    /// pauses up to four times as long.
     ///
-    /// By default, a [`Simulation`](crate::Simulation) varies the pauses from seed to seed, and [`run`](Self::run) uses
-    /// 20 ms.
+    /// By default, a [`Simulation`](crate::Simulation) varies the pauses from seed to seed, and
+    /// [`run`](Self::run) uses 20 ms.
     #[must_use]
     pub fn pause(mut self, longest: Duration) -> Self {
         self.max_pause = Some(longest);
@@ -119,8 +122,8 @@ impl<C: Client> Clients<C> {
         self
     }
 
-    /// Adds an invariant that is checked each time an operation returns. It can also inspect state that the replicas
-    /// share with the test.
+    /// Adds an invariant that is checked each time an operation returns. It can also inspect state
+    /// that the replicas share with the test.
     #[must_use]
     pub fn invariant<E: Into<Failure>>(
         mut self,
@@ -132,10 +135,12 @@ impl<C: Client> Clients<C> {
         self
     }
 
-    /// Names the kind of each operation, and requires every kind to [make progress](crate#progress) after the faults.
-    /// Return `None` for an operation that may fail forever, such as acquiring a lock whose holder is unknown.
+    /// Names the kind of each operation, and requires every kind to [make progress](crate#progress)
+    /// after the faults. Return `None` for an operation that may fail forever, such as acquiring a
+    /// lock whose holder is unknown.
     ///
-    /// By default, an operation's kind consists of the first type and variant names in its `Debug` output.
+    /// By default, an operation's kind consists of the first type and variant names in its `Debug`
+    /// output.
     #[must_use]
     pub fn kinds(mut self, kind: impl Fn(&C::Operation) -> Option<&'static str> + 'static) -> Self {
         self.kind = Some(Box::new(move |operation| {
@@ -144,23 +149,24 @@ impl<C: Client> Clients<C> {
         self
     }
 
-    /// Ends a run as soon as the faults heal, without the [last](Client::last) operations. Use this for a protocol that
-    /// may block forever after a fault.
+    /// Ends a run as soon as the faults heal, without the [last](Client::last) operations. Use this
+    /// for a protocol that may block forever after a fault.
     #[must_use]
     pub fn without_recovery(mut self) -> Self {
         self.checks_recovery = false;
         self
     }
 
-    /// Runs the clients against a real system, such as [processes](crate::processes) or containers, and returns their
-    /// history. `manager` connects each client, given its number from 1.
+    /// Runs the clients against a real system, such as [processes](crate::processes) or containers,
+    /// and returns their history. `manager` connects each client, given its number from 1.
     ///
-    /// The clients perform random operations until `faults` completes, which must leave the system healed. Then they
-    /// perform their [last](Client::last) operations.
+    /// The clients perform random operations until `faults` completes, which must leave the system
+    /// healed. Then they perform their [last](Client::last) operations.
     ///
     /// # Errors
     ///
-    /// If a model or an invariant is violated, a client is not served within `recovery`, or `manager` or `faults` fails.
+    /// If a model or an invariant is violated, a client is not served within `recovery`, or
+    /// `manager` or `faults` fails.
     pub async fn run<E: Into<Failure>>(
         self,
         seed: u64,

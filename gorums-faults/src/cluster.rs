@@ -13,7 +13,8 @@ use crate::lockstep;
 
 const CLIENT_ID_OFFSET: u32 = 1000;
 
-/// An in-memory cluster with simulated disks, for tests that script their own faults. Dropping it kills the replicas.
+/// An in-memory cluster with simulated disks, for tests that script their own faults. Dropping it
+/// kills the replicas.
 ///
 /// ```
 /// use gorums_faults::{Cluster, Disk, Failure, simulate};
@@ -40,8 +41,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the replicas 1 to `n`. `replica` creates a replica's services from its system and its disk, at the start
-    /// and at each restart.
+    /// Starts the replicas 1 to `n`. `replica` creates a replica's services from its system and its
+    /// disk, at the start and at each restart.
     ///
     /// # Errors
     ///
@@ -78,7 +79,8 @@ impl Cluster {
         &self.systems
     }
 
-    /// Creates the manager of a client. Its id on the network is [`client_id(number)`](Self::client_id).
+    /// Creates the manager of a client. Its id on the network is
+    /// [`client_id(number)`](Self::client_id).
     ///
     /// # Errors
     ///
@@ -93,8 +95,9 @@ impl Cluster {
         NodeId::new(CLIENT_ID_OFFSET + number)
     }
 
-    /// Crashes a replica. A random prefix of its pending commits survives. Within [`simulate`](crate::simulate), all
-    /// its handlers and tasks end as well; on any other runtime they continue, without network or disk.
+    /// Crashes a replica. A random prefix of its pending commits survives. Within
+    /// [`simulate`](crate::simulate), all its handlers and tasks end as well; on any other runtime
+    /// they continue, without network or disk.
     pub fn kill(&self, id: NodeId) {
         self.systems.kill(id);
         disk(&self.disks, id).crash();

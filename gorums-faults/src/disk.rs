@@ -39,9 +39,11 @@ pub(crate) fn draw_max_commit_time(rng: &mut Rng) -> Duration {
     }
 }
 
-/// The disk of a simulated machine: a key-value table that outlives the replica. Clones refer to the same disk.
+/// The disk of a simulated machine: a key-value table that outlives the replica. Clones refer to
+/// the same disk.
 ///
-/// Commits take a random time. A [`crash`](Self::crash) keeps a random prefix of the pending commits.
+/// Commits take a random time. A [`crash`](Self::crash) keeps a random prefix of the pending
+/// commits.
 #[derive(Clone, Debug)]
 pub struct SimulatedDisk {
     state: Arc<Mutex<State>>,
@@ -68,7 +70,8 @@ struct Commit {
 }
 
 impl SimulatedDisk {
-    /// Creates an empty disk. `seed` determines how long commits take, and which of them survive a crash.
+    /// Creates an empty disk. `seed` determines how long commits take, and which of them survive a
+    /// crash.
     pub fn new(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed);
         let state = State {
@@ -86,7 +89,8 @@ impl SimulatedDisk {
         }
     }
 
-    /// Opens the disk for a new process. If it is already open, the previous process [crashes](Self::crash).
+    /// Opens the disk for a new process. If it is already open, the previous process
+    /// [crashes](Self::crash).
     ///
     /// # Panics
     ///
@@ -103,8 +107,8 @@ impl SimulatedDisk {
         }
     }
 
-    /// Simulates a crash of the process that has the disk open. Its pending commits fail, even those that reach the disk,
-    /// and so do its later commits.
+    /// Simulates a crash of the process that has the disk open. Its pending commits fail, even
+    /// those that reach the disk, and so do its later commits.
     pub fn crash(&self) {
         let mut state = self.state();
         let Some((writer, _)) = state.writer.take() else {
@@ -257,8 +261,8 @@ impl Disk {
         self.disk.state().pairs.clone()
     }
 
-    /// Starts an atomic write of several keys; `None` removes a key. The returned future completes when the changes are
-    /// durable.
+    /// Starts an atomic write of several keys; `None` removes a key. The returned future completes
+    /// when the changes are durable.
     ///
     /// Commits reach the disk in the order of the calls, whether or not their futures are polled.
     ///
@@ -277,8 +281,8 @@ impl Disk {
         Durable { waiting }
     }
 
-    /// Like [`commit`](Self::commit), but with a callback. Calls `written` when the changes are durable, or drops it if
-    /// the commit fails.
+    /// Like [`commit`](Self::commit), but with a callback. Calls `written` when the changes are
+    /// durable, or drops it if the commit fails.
     pub fn commit_then<K: Into<Vec<u8>>, V: Into<Vec<u8>>>(
         &self,
         changes: impl IntoIterator<Item = (K, Option<V>)>,
@@ -333,8 +337,8 @@ impl Future for Durable {
     }
 }
 
-/// The error of a commit after a crash or a [disk error](crate::Simulation::disk_errors). The changes may or may not be
-/// on the disk, and all later commits of this process fail too.
+/// The error of a commit after a crash or a [disk error](crate::Simulation::disk_errors). The
+/// changes may or may not be on the disk, and all later commits of this process fail too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("commit failed: the disk has an error or the process has crashed")]
 pub struct DiskFailed;

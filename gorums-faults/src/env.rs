@@ -10,7 +10,8 @@ pub(crate) fn number(name: &str) -> Option<u64> {
     Some(number.unwrap_or_else(|_| panic!("{name} must be a number, not {text:?}")))
 }
 
-/// Returns `DIAGRAM_DIR`, or a directory in Cargo's target directory, or else one in the working directory.
+/// Returns `DIAGRAM_DIR`, or a directory in Cargo's target directory, or else one in the working
+/// directory.
 pub(crate) fn diagram_dir() -> PathBuf {
     if let Some(dir) = env::var_os("DIAGRAM_DIR") {
         return dir.into();

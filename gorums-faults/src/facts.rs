@@ -70,8 +70,8 @@ impl Facts {
     }
 }
 
-/// The facts of the clusters in a scripted test. A statement does not name its cluster, so it is checked only if there
-/// is just one.
+/// The facts of the clusters in a scripted test. A statement does not name its cluster, so it is
+/// checked only if there is just one.
 #[derive(Default)]
 pub(crate) struct ClusterFacts {
     /// A token for each cluster that was ever started.

@@ -10,9 +10,11 @@ pub enum Fault {
     Crash,
     /// Most or all replicas crash at the same moment.
     PowerFailure,
-    /// A replica stops running for a while, as in a garbage collection or a VM migration. Its clock keeps running.
+    /// A replica stops running for a while, as in a garbage collection or a VM migration. Its clock
+    /// keeps running.
     Pause,
-    /// Links are cut in one or both directions. They either hold data back, or reset and refuse connections.
+    /// Links are cut in one or both directions. They either hold data back, or reset and refuse
+    /// connections.
     Partition,
     /// Individual messages are delayed, so that messages on other connections overtake them.
     Delay,
@@ -20,7 +22,8 @@ pub enum Fault {
     Reset,
     /// A disk completes no commits for a while.
     DiskStall,
-    /// Commits fail until the replica restarts. Off by default; see [`disk_errors`](crate::Simulation::disk_errors).
+    /// Commits fail until the replica restarts. Off by default; see
+    /// [`disk_errors`](crate::Simulation::disk_errors).
     DiskError,
 }
 

@@ -34,7 +34,8 @@ impl<O, R> Recorder<O, R> {
 
     /// Records that `client` invokes `operation` now: call it before the first message is sent.
     ///
-    /// A client may have several operations in flight. They are concurrent, as if different clients had invoked them.
+    /// A client may have several operations in flight. They are concurrent, as if different clients
+    /// had invoked them.
     pub fn invoke(&self, client: u64, operation: O) -> Pending<O, R> {
         let mut recording = self.lock();
         let invoked = recording.tick();
@@ -91,7 +92,8 @@ impl<O, R> Recording<O, R> {
     }
 }
 
-/// An operation in flight. Dropping it marks the operation as lost, so a cancelled client needs no cleanup.
+/// An operation in flight. Dropping it marks the operation as lost, so a cancelled client needs no
+/// cleanup.
 #[derive(Debug)]
 #[must_use = "an operation that is dropped at once is lost"]
 pub struct Pending<O, R> {
@@ -109,7 +111,8 @@ impl<O, R> Pending<O, R> {
 
     /// Marks the operation as lost: it may take effect at any time after its invocation, or never.
     ///
-    /// This is also correct for an operation that certainly had no effect, but makes the check weaker.
+    /// This is also correct for an operation that certainly had no effect, but makes the check
+    /// weaker.
     pub fn lost(self) {}
 }
 
@@ -160,7 +163,8 @@ pub struct Entry<O, R> {
     pub client: u64,
     /// The requested operation.
     pub operation: O,
-    /// The time of the invocation. An operation that returns at this same time counts as concurrent.
+    /// The time of the invocation. An operation that returns at this same time counts as
+    /// concurrent.
     pub invoked: u64,
     /// The time and outcome of the return, or `None` if the operation was lost.
     pub returned: Option<Returned<R>>,

@@ -7,7 +7,8 @@ use std::fmt::{self, Display, Formatter};
 pub(crate) enum Host {
     Replica(u32),
     Client(u32),
-    /// The author of a client's statements. All clients share one process, so the simulator cannot tell which made them.
+    /// The author of a client's statements. All clients share one process, so the simulator cannot
+    /// tell which made them.
     Clients,
 }
 

@@ -49,20 +49,23 @@ struct Process {
     handle: Arc<Handle>,
 }
 
-/// Runs a test on the current thread in simulated time, so that sleeps and timeouts do not wait in real time.
+/// Runs a test on the current thread in simulated time, so that sleeps and timeouts do not wait in
+/// real time.
 ///
 /// # Errors
 ///
-/// If the test fails, a replica of a [`Cluster`](crate::Cluster) panics, a [fact](gorums_runtime::facts) has two values,
-/// or a tokio runtime cannot be created. Facts are checked from the start of a cluster until the start of the next, and
-/// not at all if two clusters overlap.
+/// If the test fails, a replica of a [`Cluster`](crate::Cluster) panics, a
+/// [fact](gorums_runtime::facts) has two values, or a tokio runtime cannot be created. Facts are
+/// checked from the start of a cluster until the start of the next, and not at all if two clusters
+/// overlap.
 pub fn simulate<T>(simulation: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let mut output = None;
     run(Box::pin(async { output = Some(simulation.await) }))?;
     output.expect("the test ran to completion")
 }
 
-/// Announces a cluster that exists as long as the returned token. Its seed is reported if the test hangs.
+/// Announces a cluster that exists as long as the returned token. Its seed is reported if the test
+/// hangs.
 pub(crate) fn start_cluster(seed: u64) -> Arc<()> {
     let token = Arc::new(());
     with_spawner(|spawner| {
@@ -72,7 +75,8 @@ pub(crate) fn start_cluster(seed: u64) -> Arc<()> {
     token
 }
 
-/// Runs code of `author`, and checks the facts that it states. [`simulate`] reports a disagreement after the step.
+/// Runs code of `author`, and checks the facts that it states. [`simulate`] reports a disagreement
+/// after the step.
 pub(crate) fn with_facts<T>(author: impl Display, run: impl FnOnce() -> T) -> T {
     let Some(cluster) = with_spawner(|spawner| spawner.facts.current()) else {
         return run();

@@ -1,7 +1,8 @@
 //! Decides when clients start their operations.
 //!
-//! Operations are the main cost of a run, so clients mostly pause. They hurry when a bug is most likely to show: right
-//! after a fault or a repair, and when a client is served again after an outage, which often means a new leader.
+//! Operations are the main cost of a run, so clients mostly pause. They hurry when a bug is most
+//! likely to show: right after a fault or a repair, and when a client is served again after an
+//! outage, which often means a new leader.
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -20,7 +20,8 @@ pub struct Process {
 }
 
 impl Process {
-    /// Prepares a process without starting it. The program must print a line to standard output when it is ready.
+    /// Prepares a process without starting it. The program must print a line to standard output
+    /// when it is ready.
     pub fn new(mut command: Command) -> Self {
         command.stdout(Stdio::piped());
         Self {
@@ -29,8 +30,8 @@ impl Process {
         }
     }
 
-    /// Starts the process, waits until it is ready, and returns its first line of output. Returns an empty string if
-    /// the process is already running.
+    /// Starts the process, waits until it is ready, and returns its first line of output. Returns
+    /// an empty string if the process is already running.
     ///
     /// # Errors
     ///
@@ -96,8 +97,8 @@ impl Drop for Process {
     }
 }
 
-/// Kills, pauses and restarts processes at random for `duration`, and leaves them all running. Pass the future to
-/// [`Clients::run`](crate::Clients::run).
+/// Kills, pauses and restarts processes at random for `duration`, and leaves them all running. Pass
+/// the future to [`Clients::run`](crate::Clients::run).
 ///
 /// # Errors
 ///

@@ -1,7 +1,8 @@
 //! Runs a randomized test with many seeds, on all processors.
 //!
-//! Two environment variables override the seeds of [`all_hold`], [`find`] and [`Simulation::seeds`](crate::Simulation::seeds):
-//! `SEEDS=10000` sets their number, and `SEED=7` selects a single one.
+//! Two environment variables override the seeds of [`all_hold`], [`find`] and
+//! [`Simulation::seeds`](crate::Simulation::seeds): `SEEDS=10000` sets their number, and `SEED=7`
+//! selects a single one.
 
 use std::error::Error;
 use std::num::NonZero;
@@ -38,7 +39,8 @@ pub fn all_hold(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + Sy
 ///
 /// # Panics
 ///
-/// If no run fails. A check that ends as [undecided](CheckError::Undecided) does not count as a failure.
+/// If no run fails. A check that ends as [undecided](CheckError::Undecided) does not count as a
+/// failure.
 pub fn one_fails(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + Sync) -> u64 {
     match first_failure(&seeds.clone().into(), &run) {
         Some((seed, failure)) if is_undecided(&failure) => {
@@ -52,7 +54,8 @@ pub fn one_fails(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + S
     }
 }
 
-/// Returns the first seed with which `run` fails, and its failure. Unlike [`one_fails`], it does not panic if there is none.
+/// Returns the first seed with which `run` fails, and its failure. Unlike [`one_fails`], it does
+/// not panic if there is none.
 ///
 /// A check that ends as [undecided](CheckError::Undecided) does not count as a failure.
 pub fn find(

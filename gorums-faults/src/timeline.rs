@@ -55,7 +55,8 @@ pub(crate) struct Timeline {
 }
 
 impl Timeline {
-    /// Draws `bars`. `times` maps logical times to clock times; if it is empty, logical times are shown.
+    /// Draws `bars`. `times` maps logical times to clock times; if it is empty, logical times are
+    /// shown.
     pub(crate) fn new(mut bars: Vec<Bar>, times: &[Duration]) -> Self {
         bars.sort_by_key(|bar| bar.invoked);
         let text = format!("{}\n\n{}", picture(&bars), list(&bars, times));
@@ -69,7 +70,8 @@ impl Timeline {
         }
     }
 
-    /// Returns the logical invocation times of the marked operations. The offending operation is last.
+    /// Returns the logical invocation times of the marked operations. The offending operation is
+    /// last.
     pub(crate) fn highlighted(&self) -> &[u64] {
         &self.highlighted
     }

@@ -18,7 +18,8 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    /// Exits the process unless [`feed`](Self::feed) is called regularly. A stuck thread cannot be interrupted.
+    /// Exits the process unless [`feed`](Self::feed) is called regularly. A stuck thread cannot be
+    /// interrupted.
     pub(crate) fn exit_on_hang(seed: u64) -> Self {
         Self::start(move |seconds| {
             report(&format!(

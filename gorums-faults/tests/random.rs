@@ -29,8 +29,8 @@ enum Client {
 }
 
 impl Run {
-    /// Generates a history in which each operation takes effect at a random time before it returns. Lost operations
-    /// take effect later, or never.
+    /// Generates a history in which each operation takes effect at a random time before it returns.
+    /// Lost operations take effect later, or never.
     fn history(&self, rng: &mut Rng) -> RegisterHistory {
         let recorder = Recorder::new();
         let mut registers = HashMap::new();

@@ -16,8 +16,8 @@
 //! | intersecting read and write quorums | [`ReadWrite`], [`check_common`] |
 //! | a custom rule | [`QuorumSystem`] |
 //!
-//! Three types track replies as they arrive: [`Votes`] counts yes and no votes, [`Matching`] counts matching replies, and
-//! [`Acknowledged`] computes the commit index of a replicated log.
+//! Three types track replies as they arrive: [`Votes`] counts yes and no votes, [`Matching`] counts
+//! matching replies, and [`Acknowledged`] computes the commit index of a replicated log.
 
 mod acknowledged;
 mod display;

@@ -5,8 +5,9 @@ pub mod example;
 
 /// Declares a module for each chapter.
 ///
-/// `links.md` comes first, so that its rustdoc targets override the chapter's file links. The examples are not
-/// doctests: the repository's `tests/manual/guide` crate supplies their setup and runs them.
+/// `links.md` comes first, so that its rustdoc targets override the chapter's file links. The
+/// examples are not doctests: the repository's `tests/manual/guide` crate supplies their setup and
+/// runs them.
 macro_rules! chapters {
     ($($name:ident: $text:literal)*) => {$(
         #[cfg_attr(not(doctest), doc = include_str!("links.md"))]

@@ -1,11 +1,12 @@
-//! Quorum calls over [tonic]: the runtime of the code that `protoc-gen-rust-gorums` and `gorums-build` generate.
+//! Quorum calls over [tonic]: the runtime of the code that `protoc-gen-rust-gorums` and
+//! `gorums-build` generate.
 //!
-//! A quorum protocol sends one request to n replicas and acts on a *quorum* of the replies. This crate makes that one
-//! typed call. A [`Manager`] holds the connections to the replicas, the [`Node`]s. A [`Configuration`] is a set of
-//! nodes. Generated code adds a service's methods to it.
+//! A quorum protocol sends one request to n replicas and acts on a *quorum* of the replies. This
+//! crate makes that one typed call. A [`Manager`] holds the connections to the replicas, the
+//! [`Node`]s. A [`Configuration`] is a set of nodes. Generated code adds a service's methods to it.
 //!
-//! Mark a method with `option (gorums.quorumcall) = true`. Its calls go to all nodes, and you choose the [`Replies`] to wait
-//! for:
+//! Mark a method with `option (gorums.quorumcall) = true`. Its calls go to all nodes, and you
+//! choose the [`Replies`] to wait for:
 //!
 //! ```no_run
 //! # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
@@ -31,15 +32,16 @@
 //!
 //! # Clients and servers
 //!
-//! A [`Transport`] carries the calls: either one ordered stream per node, or plain gRPC, which works with any gRPC
-//! server in any language. In Rust, a replica implements the trait generated for its service. Its handlers receive a
-//! [`Context`] that describes the call, and stream replies through a [`ReplySink`]. A [`Server`] serves the replica
-//! over both transports; a [`server::Router`] adds it to your own tonic server.
+//! A [`Transport`] carries the calls: either one ordered stream per node, or plain gRPC, which
+//! works with any gRPC server in any language. In Rust, a replica implements the trait generated
+//! for its service. Its handlers receive a [`Context`] that describes the call, and stream replies
+//! through a [`ReplySink`]. A [`Server`] serves the replica over both transports; a
+//! [`server::Router`] adds it to your own tonic server.
 //!
 //! # Peers
 //!
-//! Replicas that call each other form a [`System`]: each process serves its peers, knows which peer is calling, and has
-//! a configuration of all members, including itself.
+//! Replicas that call each other form a [`System`]: each process serves its peers, knows which peer
+//! is calling, and has a configuration of all members, including itself.
 //!
 //! # Where to look
 //!
@@ -64,14 +66,16 @@
 //!
 //! No feature is on by default.
 //!
-//! * `tls-ring`, `tls-aws-lc`: TLS for managers and servers, with that crypto provider. If both are on, ring is used. Only aws-lc supports post-quantum key exchange.
+//! * `tls-ring`, `tls-aws-lc`: TLS for managers and servers, with that crypto provider. If both are
+//!   on, ring is used. Only aws-lc supports post-quantum key exchange.
 //! * `tls-native-roots`, `tls-webpki-roots`: the platform's or Mozilla's root certificates, for
 //!   `CredentialsBuilder::public_authorities`.
 //! * `gzip`, `zstd`: compression of requests and replies.
 //! * `histogram`: the `Latencies` interceptor, which records call latencies.
 //! * `metrics`: the `metrics` module, with counters, gauges and histograms for monitoring.
 //! * `prometheus`: a collector that exports those metrics through the prometheus-client crate.
-//! * `opentelemetry`: the `TraceContext` interceptor, which propagates traces from callers to handlers.
+//! * `opentelemetry`: the `TraceContext` interceptor, which propagates traces from callers to
+//!   handlers.
 //! * `health`, `reflection`: gRPC's standard health and reflection services at a [`Server`].
 
 // docs.rs shows which feature an item needs.
@@ -148,8 +152,9 @@ pub use hidden::simulation;
 
 /// Futures, handles and results of calls.
 ///
-/// Generated methods return the types at the crate's root: [`QuorumCall`], [`AggregateCall`], [`Correctable`],
-/// [`NodeCall`], [`Unicast`] and [`Multicast`]. The methods of those return the types of this module.
+/// Generated methods return the types at the crate's root: [`QuorumCall`], [`AggregateCall`],
+/// [`Correctable`], [`NodeCall`], [`Unicast`] and [`Multicast`]. The methods of those return the
+/// types of this module.
 pub mod calls {
     pub use crate::client::call::{
         Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision, EachCall,
@@ -175,10 +180,11 @@ pub mod errors {
     pub use crate::system::SystemError;
 }
 
-/// Includes the code that `gorums-build` generated for a proto package. Call it in a module of its own.
+/// Includes the code that `gorums-build` generated for a proto package. Call it in a module of its
+/// own.
 ///
-/// For `package storage;`, write `mod storage { gorums_runtime::include_proto!("storage"); }`. For files without a
-/// package, the argument is `"_"`.
+/// For `package storage;`, write `mod storage { gorums_runtime::include_proto!("storage"); }`. For
+/// files without a package, the argument is `"_"`.
 #[macro_export]
 macro_rules! include_proto {
     ($package:literal) => {

@@ -42,7 +42,8 @@ impl FromStr for Peer {
 
 /// A list of peers that parses from comma-separated text, such as a `--peers` argument.
 ///
-/// Whitespace, byte-order marks and empty entries are ignored. The text must contain at least one peer.
+/// Whitespace, byte-order marks and empty entries are ignored. The text must contain at least one
+/// peer.
 ///
 /// ```
 /// use gorums_store::PeerList;

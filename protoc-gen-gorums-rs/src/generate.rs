@@ -17,8 +17,8 @@ use crate::unit::Unit;
 
 /// Generates the code for `files_to_generate`: one file for each of their packages, sorted by name.
 ///
-/// `files` holds the encoded `google.protobuf.FileDescriptorProto` of each file and its transitive imports, in
-/// dependency order. The output for a package covers all of its files in `files`.
+/// `files` holds the encoded `google.protobuf.FileDescriptorProto` of each file and its transitive
+/// imports, in dependency order. The output for a package covers all of its files in `files`.
 ///
 /// # Errors
 ///
@@ -31,7 +31,8 @@ pub fn generate<B: AsRef<[u8]>>(
     generate_with_warnings(files, files_to_generate, parameters, drop)
 }
 
-/// Like [`generate`], but also calls `warn` for each likely mistake, such as a parameter path that matches nothing.
+/// Like [`generate`], but also calls `warn` for each likely mistake, such as a parameter path that
+/// matches nothing.
 ///
 /// # Errors
 ///
@@ -141,8 +142,8 @@ pub(crate) fn generate_sources(
     Ok(files)
 }
 
-/// Generates the insertions, include file and `Cargo.toml` that the parameters request. `written` lists each generated
-/// package with its file name.
+/// Generates the insertions, include file and `Cargo.toml` that the parameters request. `written`
+/// lists each generated package with its file name.
 fn around(
     written: &[(&Package<'_>, String)],
     sources: &Sources,
@@ -178,7 +179,8 @@ fn around(
     Ok(files)
 }
 
-/// Creates a synthetic method for each custom return type, so that prost-build resolves its Rust path.
+/// Creates a synthetic method for each custom return type, so that prost-build resolves its Rust
+/// path.
 fn custom_return_types(service: &Service) -> impl Iterator<Item = MethodDescriptorProto> {
     let methods = service.methods.iter();
     let types = methods.filter_map(|method| method.custom_return_type.clone());

@@ -1,7 +1,8 @@
-//! Generates Rust clients and replica traits for quorum calls from `.proto` files with Gorums method options.
+//! Generates Rust clients and replica traits for quorum calls from `.proto` files with Gorums
+//! method options.
 //!
-//! This library implements the protoc plugin `protoc-gen-rust-gorums`. In a build script, use `gorums-build`, which
-//! wraps it. Both run the same pipeline:
+//! This library implements the protoc plugin `protoc-gen-rust-gorums`. In a build script, use
+//! `gorums-build`, which wraps it. Both run the same pipeline:
 //!
 //! ```text
 //! descriptors -> validated model -> messages, tonic stubs and quorum calls -> files
@@ -12,7 +13,8 @@
 //! * [`Parameters`] configures the output.
 //! * [`GORUMS_PROTO`] and [`GORUMS_LIMITS_PROTO`] are the files that declare the options.
 //!
-//! All errors in the input are reported together as [`Problems`], each with its location and a remedy.
+//! All errors in the input are reported together as [`Problems`], each with its location and a
+//! remedy.
 #![warn(missing_docs)]
 
 mod cargo_crate;

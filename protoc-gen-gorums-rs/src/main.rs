@@ -1,6 +1,7 @@
 //! The protoc plugin `protoc-gen-rust-gorums`.
 //!
-//! protoc runs it without arguments and sends a request on stdin. The arguments are only for interactive use.
+//! protoc runs it without arguments and sends a request on stdin. The arguments are only for
+//! interactive use.
 #![warn(missing_docs)]
 
 use std::error::Error;
@@ -24,7 +25,8 @@ Options:
   -h, --help     Print help
   -V, --version  Print version";
 
-// Arguments are parsed by hand, because every user's build script would have to compile a parser dependency.
+// Arguments are parsed by hand, because every user's build script would have to compile a parser
+// dependency.
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = env::args_os().skip(1).collect();
     let words: Vec<&str> = arguments

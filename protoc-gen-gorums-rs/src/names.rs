@@ -24,7 +24,8 @@ pub(crate) fn snake(name: &str) -> String {
     escape_keyword(name.to_snake_case())
 }
 
-/// Returns the variant name of an enum value. The enum's name is stripped unless `retain_prefix` is set.
+/// Returns the variant name of an enum value. The enum's name is stripped unless `retain_prefix` is
+/// set.
 pub(crate) fn enum_value(item: &str, value: &str, retain_prefix: bool) -> String {
     let name = upper_camel(value);
     let stripped = name.strip_prefix(&upper_camel(item));
@@ -39,8 +40,8 @@ pub(crate) fn quorum_function(method: &str) -> String {
     escape_keyword(format!("{}_qf", method.to_snake_case()))
 }
 
-/// Returns whether `name` has no Rust equivalent. This also covers names that protoc rejects, because descriptors can
-/// come from other tools.
+/// Returns whether `name` has no Rust equivalent. This also covers names that protoc rejects,
+/// because descriptors can come from other tools.
 pub(crate) fn is_unusable(name: &str) -> bool {
     let is_sign = |c: char| c != '_' && !c.is_ascii_alphanumeric();
     name.starts_with(|c: char| c.is_ascii_digit())

@@ -29,8 +29,9 @@ pub enum RequestError {
     Empty,
 }
 
-/// Handles an encoded `google.protobuf.compiler.CodeGeneratorRequest`, and returns an encoded `CodeGeneratorResponse`
-/// with the generated files or the errors. Warnings go to stderr, because the response has no field for them.
+/// Handles an encoded `google.protobuf.compiler.CodeGeneratorRequest`, and returns an encoded
+/// `CodeGeneratorResponse` with the generated files or the errors. Warnings go to stderr, because
+/// the response has no field for them.
 ///
 /// # Errors
 ///
@@ -70,9 +71,10 @@ pub fn respond(request: &[u8]) -> Result<Vec<u8>, RequestError> {
     Ok([response.encode_to_vec(), editions.encode_to_vec()].concat())
 }
 
-/// Makes buf fail instead of silently dropping code. By default, buf runs the plugin once per directory and keeps only
-/// the first output with each name. Each file therefore gets a unique insertion point and an empty insertion. If buf
-/// drops the file, the insertion fails, and buf prints the point's name, which contains the remedy.
+/// Makes buf fail instead of silently dropping code. By default, buf runs the plugin once per
+/// directory and keeps only the first output with each name. Each file therefore gets a unique
+/// insertion point and an empty insertion. If buf drops the file, the insertion fails, and buf
+/// prints the point's name, which contains the remedy.
 fn mark(files: &mut Vec<GeneratedFile>, protos: &[String]) {
     let first = protos.iter().min().map_or("", String::as_str);
     let point =

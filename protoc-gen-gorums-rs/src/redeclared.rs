@@ -12,7 +12,8 @@ use crate::output::file_name;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
 
-/// A message, enum or service that a later run writes to the same file, without some of its members or with other ones.
+/// A message, enum or service that a later run writes to the same file, without some of its members
+/// or with other ones.
 #[derive(Debug)]
 pub struct Redeclared {
     /// The full name.
@@ -21,7 +22,8 @@ pub struct Redeclared {
     pub file: String,
     /// Whether the earlier run has it from an import.
     pub is_imported: bool,
-    /// The output files in which code of the earlier run would send the wrong type. Empty if the encoding stays the same.
+    /// The output files in which code of the earlier run would send the wrong type. Empty if the
+    /// encoding stays the same.
     pub broken_files: Vec<String>,
 }
 
@@ -44,7 +46,8 @@ struct Member {
 }
 
 impl<'a> Run<'a> {
-    /// Returns the declarations of this run that differ in `output`, which is `later` merged with any earlier runs.
+    /// Returns the declarations of this run that differ in `output`, which is `later` merged with
+    /// any earlier runs.
     pub(crate) fn redeclared_by(self, later: Run<'_>, output: Run<'_>) -> Vec<Redeclared> {
         let taken_over: HashSet<_> = later.declarations().map(|(key, _)| key).collect();
         let theirs: HashMap<_, _> = output.declarations().collect();
@@ -98,7 +101,8 @@ impl<'a> Run<'a> {
         redeclared.collect()
     }
 
-    /// Returns the full name, output file and source of each top-level declaration that the run generates.
+    /// Returns the full name, output file and source of each top-level declaration that the run
+    /// generates.
     fn declarations(self) -> impl Iterator<Item = ((String, String), &'a Source)> {
         let sources = self.sources.iter();
         // Compilers differ in their copies of the well-known types.
@@ -157,7 +161,8 @@ impl<'a> Run<'a> {
         members
     }
 
-    /// Returns `name` and the messages and services that refer to it or its nested types, directly or not.
+    /// Returns `name` and the messages and services that refer to it or its nested types, directly
+    /// or not.
     fn users(self, name: &str) -> Vec<String> {
         let mut references = Vec::new();
         for file in self.sources.iter().map(Source::element) {
@@ -181,8 +186,9 @@ impl<'a> Run<'a> {
 }
 
 impl Member {
-    /// Returns whether one of `others` has this member's name or number, but differs on the wire. A member that is merely
-    /// missing or renamed is no conflict, because code that uses it fails to compile.
+    /// Returns whether one of `others` has this member's name or number, but differs on the wire. A
+    /// member that is merely missing or renamed is no conflict, because code that uses it fails to
+    /// compile.
     fn conflicts_with(&self, others: &[Self]) -> bool {
         let namesake = others.iter().find(|it| it.full_name == self.full_name);
         let successor = namesake.or_else(|| others.iter().find(|it| it.key == self.key));

@@ -1,7 +1,7 @@
 //! Combines the files of separate compiler runs.
 //!
-//! Each run has resolved its imports in its own directories. One name may thus stand for different files, and one file may
-//! have different names.
+//! Each run has resolved its imports in its own directories. One name may thus stand for different
+//! files, and one file may have different names.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,8 +11,8 @@ use crate::descriptor::{Source, Sources, WELL_KNOWN};
 const MESSAGES: i32 = 4;
 const ENUMS: i32 = 5;
 
-/// Combines `runs`, the latest first. Of several declarations with one name, the latest wins. A file whose name is taken gets
-/// another one.
+/// Combines `runs`, the latest first. Of several declarations with one name, the latest wins. A
+/// file whose name is taken gets another one.
 pub(crate) fn union<'a>(runs: impl Iterator<Item = &'a Sources>) -> Sources {
     let (mut files, mut to_generate) = (Vec::new(), HashSet::new());
     let mut originals = HashMap::<&str, &Source>::new();

@@ -46,8 +46,8 @@ impl Unit {
         &self.parameters
     }
 
-    /// Returns a unit with the files of `earlier` and `self` and the parameters of `self`. It reuses the code that they have
-    /// generated, so their parameters must be equal.
+    /// Returns a unit with the files of `earlier` and `self` and the parameters of `self`. It
+    /// reuses the code that they have generated, so their parameters must be equal.
     #[must_use]
     pub fn merge(&self, earlier: &[&Self]) -> Self {
         let units = || earlier.iter().copied().chain([self]);
@@ -58,7 +58,8 @@ impl Unit {
         }
     }
 
-    /// Returns the declarations that differ in `output`, which is `later` or the result of its merge.
+    /// Returns the declarations that differ in `output`, which is `later` or the result of its
+    /// merge.
     pub fn redeclared_by(&self, later: &Self, output: &Self) -> Vec<Redeclared> {
         let [earlier, later, output] = [self, later, output].map(|unit| Run {
             sources: &unit.sources,
@@ -79,7 +80,8 @@ impl Unit {
         })
     }
 
-    /// Returns the likely mistakes in `units`. A path is one only if it matches in none of the units that have it.
+    /// Returns the likely mistakes in `units`. A path is one only if it matches in none of the
+    /// units that have it.
     pub fn warnings(units: &[&Self], coverage: Coverage) -> Vec<Problem> {
         let paths = units
             .iter()

@@ -1,4 +1,5 @@
-//! The runtime and generated code as their users see them. All are modules of one binary, which is linked once.
+//! The runtime and generated code as their users see them. All are modules of one binary, which is
+//! linked once.
 //!
 //! `tests/README.md` says where a new test belongs.
 

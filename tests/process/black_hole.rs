@@ -1,5 +1,5 @@
-//! Measures the cost of a node that accepts connections but never reads. Makes quorum calls over TCP at a steady rate
-//! to two replicas and one such node, and reports latency and process memory.
+//! Measures the cost of a node that accepts connections but never reads. Makes quorum calls over
+//! TCP at a steady rate to two replicas and one such node, and reports latency and process memory.
 //!
 //! ```sh
 //! cargo run --release -p tests --example black_hole -- [CALLS PER SECOND] [SECONDS]

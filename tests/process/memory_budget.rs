@@ -1,5 +1,5 @@
-//! A server stays near its memory budget, whatever its clients do. This has its own binary because it measures the whole
-//! process. The clients keep little, so most of that is the server's.
+//! A server stays near its memory budget, whatever its clients do. This has its own binary because
+//! it measures the whole process. The clients keep little, so most of that is the server's.
 
 use std::future::poll_fn;
 use std::time::Duration;
@@ -156,7 +156,8 @@ async fn twenty_greedy_clients_stay_near_the_budget_and_another_is_served() {
         ),
     ];
     for (name, client) in cases {
-        // Clients that arrive one by one each find more free memory than clients that start together.
+        // Clients that arrive one by one each find more free memory than clients that start
+        // together.
         for interval in [Duration::ZERO, SECOND / 2] {
             let before = MEMORY.current_usage();
             MEMORY.reset_peak_usage();

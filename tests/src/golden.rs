@@ -60,7 +60,8 @@ pub mod imports {
     }
 }
 
-/// Generated from `golden/imports.proto`, with the messages of `golden/imports_types.proto` in a crate of their own.
+/// Generated from `golden/imports.proto`, with the messages of `golden/imports_types.proto` in a
+/// crate of their own.
 pub mod shared_messages {
     include!("../../golden/shared_messages.rs");
 }

@@ -79,7 +79,8 @@ impl BenchQuorumSpec for All {
     }
 }
 
-/// Starts `n` replicas behind in-memory pipes. `testing::replicas` would add its simulated links to the measurement.
+/// Starts `n` replicas behind in-memory pipes. `testing::replicas` would add its simulated links to
+/// the measurement.
 async fn connect_to_replicas(n: u32) -> Manager {
     let mut listeners = Vec::new();
     for _ in 0..n {

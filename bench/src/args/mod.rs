@@ -11,8 +11,8 @@ use serde::Serialize;
 
 use crate::error::Error;
 
-/// Benchmarks quorum calls over node streams and plain gRPC against three baselines: a hand-written tonic client, bare
-/// tonic streams and raw TCP.
+/// Benchmarks quorum calls over node streams and plain gRPC against three baselines: a hand-written
+/// tonic client, bare tonic streams and raw TCP.
 #[derive(Debug, Parser)]
 #[command(name = "gorums-bench", version)]
 pub(crate) struct Args {
@@ -34,7 +34,8 @@ pub(crate) enum Mode {
     Compare(Compare),
     /// Measure calls on slow and distant links, with crashing replicas and under overload
     Links(links::Links),
-    /// Measure calls between peers: local, nested, reverse, all-to-all, and during a snapshot transfer
+    /// Measure calls between peers: local, nested, reverse, all-to-all, and during a snapshot
+    /// transfer
     Peers(Peers),
     /// Measure the overhead of metrics; requires --features metrics
     Metrics(Metrics),
@@ -62,7 +63,8 @@ pub(crate) struct Systems {
     #[arg(short, long, value_name = "BYTES,...", value_delimiter = ',', default_values_t = [16, 1024])]
     pub(crate) payload: Vec<usize>,
 
-    /// Client counts; each client runs one command at a time, and all share one connection per replica
+    /// Client counts; each client runs one command at a time, and all share one connection per
+    /// replica
     #[arg(short, long, value_name = "N,...", value_delimiter = ',', default_values_t = [1, 64], value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) clients: Vec<u32>,
 
@@ -368,7 +370,8 @@ pub(crate) struct Setup {
     #[arg(long, value_name = "PID,...", value_delimiter = ',')]
     pub(crate) pids: Vec<u32>,
 
-    /// Serve all replicas with the same delay from one process; with more processes than cores, scheduling dominates
+    /// Serve all replicas with the same delay from one process; with more processes than cores,
+    /// scheduling dominates
     #[arg(long, conflicts_with = "remotes")]
     pub(crate) one_process: bool,
 
@@ -388,11 +391,13 @@ pub(crate) struct Setup {
     #[arg(long)]
     pub(crate) metrics: bool,
 
-    /// Timeout of each call, in milliseconds; 0 sets none. Bare streams and raw TCP have no timeouts
+    /// Timeout of each call, in milliseconds; 0 sets none. Bare streams and raw TCP have no
+    /// timeouts
     #[arg(long, value_name = "MS", default_value_t = TIMEOUT_MS)]
     pub(crate) timeout: u64,
 
-    /// Use mutual TLS, with the self-signed certificate and key in this PEM file; only for gorums-rs, and not for `compare`
+    /// Use mutual TLS, with the self-signed certificate and key in this PEM file; only for
+    /// gorums-rs, and not for `compare`
     #[arg(long, value_name = "FILE")]
     pub(crate) tls: Option<PathBuf>,
 }

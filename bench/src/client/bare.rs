@@ -1,5 +1,5 @@
-//! Quorum calls over one bare tonic stream per node, without limits, error handling, deadlines or latency tracking.
-//! This is the baseline for the overhead of node streams.
+//! Quorum calls over one bare tonic stream per node, without limits, error handling, deadlines or
+//! latency tracking. This is the baseline for the overhead of node streams.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;

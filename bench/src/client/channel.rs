@@ -6,8 +6,8 @@ use crate::error::Error;
 
 /// Returns the endpoint of a server, for the clients that use tonic directly.
 ///
-/// The HTTP/2 reset limits are raised: a hand-written call drops its remaining requests once it has a quorum, and with
-/// the default limits the connection fails at a few thousand calls per second.
+/// The HTTP/2 reset limits are raised: a hand-written call drops its remaining requests once it has
+/// a quorum, and with the default limits the connection fails at a few thousand calls per second.
 pub(crate) fn endpoint(address: &str) -> Result<Endpoint, Error> {
     Ok(Endpoint::from_shared(format!("http://{address}"))
         .map_err(|source| connect_error(address, source))?

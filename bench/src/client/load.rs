@@ -7,8 +7,8 @@ pub(crate) trait Load {
     /// The handle to the running load.
     type Output;
 
-    /// Generates load with `call`. It is generic so that each system and call type is monomorphized, and none pays for
-    /// the size of another's futures.
+    /// Generates load with `call`. It is generic so that each system and call type is
+    /// monomorphized, and none pays for the size of another's futures.
     fn of<C, F>(self, call: C) -> Self::Output
     where
         C: Fn(&Payload) -> F + Clone + Send + Sync + 'static,

@@ -55,8 +55,8 @@ impl<'a> Measurer<'a> {
         }
     }
 
-    /// Measures the quorum calls of `systems` in each named setup, interleaving them in each round. Returns one summary per
-    /// system and setup.
+    /// Measures the quorum calls of `systems` in each named setup, interleaving them in each round.
+    /// Returns one summary per system and setup.
     pub(super) fn interleaved(
         &mut self,
         systems: &[System],

@@ -145,7 +145,8 @@ fn cell(
     Ok(cell)
 }
 
-/// Measures the effect of one slow server out of three, both at a fixed rate and with one call in flight.
+/// Measures the effect of one slow server out of three, both at a fixed rate and with one call in
+/// flight.
 fn one_slow(measurer: &mut Measurer<'_>) -> Result<Vec<SlowCell>, Error> {
     let setup = &measurer.args.setup;
     let (without, with) = (

@@ -8,8 +8,9 @@ use crate::stats::{Figure, Spread, Summary, Waiting};
 /// The reply delay of the slow server, in milliseconds.
 pub(crate) const SLOW: u64 = 10;
 
-/// Calls per second in the slow-server measurement. Every system sustains this rate, and it is out of phase with
-/// millisecond timers. In phase, either all or none of a round's late replies would coincide with the start of a call.
+/// Calls per second in the slow-server measurement. Every system sustains this rate, and it is out
+/// of phase with millisecond timers. In phase, either all or none of a round's late replies would
+/// coincide with the start of a call.
 pub(crate) const SLOW_SERVER_RATE: u64 = 970;
 
 /// How many calls are in flight when their memory is measured.
@@ -34,8 +35,8 @@ pub(crate) struct Comparison {
     pub(crate) duration: u64,
     /// The timeout of each call in milliseconds, or 0 for none.
     pub(crate) timeout: u64,
-    /// The benchmark's own CPU time per call at the highest concurrency, in microseconds. Every system's result
-    /// includes it.
+    /// The benchmark's own CPU time per call at the highest concurrency, in microseconds. Every
+    /// system's result includes it.
     pub(crate) own_cpu: Option<f64>,
     pub(crate) cells: Vec<Cell>,
     pub(crate) options: Vec<OptionCell>,

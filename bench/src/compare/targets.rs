@@ -18,7 +18,8 @@ struct Target {
 enum What {
     /// A statistic in one setting, relative to another system.
     Ratio(Figure, System, Setting),
-    /// The client's allocations per call in a setting, without those for the payload and for decoded replies.
+    /// The client's allocations per call in a setting, without those for the payload and for
+    /// decoded replies.
     OwnAllocations(Setting),
     /// The difference in those allocations between two settings.
     MoreAllocations(Setting, Setting),

@@ -1,4 +1,5 @@
-//! Measures majority calls on three replicas behind links with a limited rate and a delay, and under overload.
+//! Measures majority calls on three replicas behind links with a limited rate and a delay, and
+//! under overload.
 
 mod cluster;
 mod results;

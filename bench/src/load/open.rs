@@ -12,7 +12,8 @@ use crate::proto::Payload;
 use crate::stats::Tally;
 use crate::usage;
 
-/// How many calls may be in flight. Beyond that, the system is overloaded and further calls are errors.
+/// How many calls may be in flight. Beyond that, the system is overloaded and further calls are
+/// errors.
 const MAX_IN_FLIGHT: usize = 20_000;
 
 /// The number of tallies among which calls are distributed.
@@ -39,8 +40,8 @@ impl Load for Open {
         let tallies: Vec<_> = (0..TALLIES).map(|_| Tally::new()).collect();
         let runtime = Handle::current();
         let own = tallies.clone();
-        // Pace the calls from a thread: tokio's timers have millisecond resolution, and most calls take less. The
-        // thread runs until the process exits.
+        // Pace the calls from a thread: tokio's timers have millisecond resolution, and most calls
+        // take less. The thread runs until the process exits.
         thread::spawn(move || self.start_calls(&call, &own, &runtime));
         tallies
     }

@@ -1,5 +1,5 @@
-//! The all-to-all baseline: length-prefixed frames over raw TCP, with one connection per pair and direction. A peer
-//! sends to itself through a channel.
+//! The all-to-all baseline: length-prefixed frames over raw TCP, with one connection per pair and
+//! direction. A peer sends to itself through a channel.
 
 use std::io;
 use std::sync::Arc;
@@ -16,7 +16,8 @@ use super::system::Counted;
 /// The maximum number of messages that a sender queues.
 pub(super) const AHEAD: usize = 64;
 
-/// Makes `n` peers send to all peers, themselves included, at full speed. Returns the messages received per second.
+/// Makes `n` peers send to all peers, themselves included, at full speed. Returns the messages
+/// received per second.
 pub(super) async fn spread(n: u32, loops: &Loops) -> io::Result<f64> {
     let counted = Counted::default();
     let mut tasks = JoinSet::new();

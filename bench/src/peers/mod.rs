@@ -1,5 +1,5 @@
-//! Measures calls between peers: local, nested, reverse, all-to-all, and during a snapshot transfer. All peers run in
-//! one process and connect over loopback.
+//! Measures calls between peers: local, nested, reverse, all-to-all, and during a snapshot
+//! transfer. All peers run in one process and connect over loopback.
 
 mod by_hand;
 mod loops;
@@ -119,8 +119,8 @@ async fn reverse(loops: &Loops) -> Result<(), Error> {
     Ok(())
 }
 
-/// Makes `n` members multicast to all members, themselves included, at full speed. Returns the messages handled per
-/// second.
+/// Makes `n` members multicast to all members, themselves included, at full speed. Returns the
+/// messages handled per second.
 async fn spread(n: u32, loops: &Loops) -> Result<f64, Error> {
     let members = Members::start(n).await?;
     let sending: Vec<_> = members

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 
-/// The number of latencies to buffer. The histogram is large, and a cache miss in it costs more than the rest of
-/// recording a call.
+/// The number of latencies to buffer. The histogram is large, and a cache miss in it costs more
+/// than the rest of recording a call.
 const BUFFERED_LATENCIES: usize = 128;
 
 /// Creates a histogram of latencies in nanoseconds, with three significant digits.
@@ -18,8 +18,9 @@ pub(crate) fn histogram() -> Histogram<u64> {
 
 /// The calls of one task, or of a few tasks.
 ///
-/// Each task has its own: at several hundred thousand calls per second, a shared one would dominate the measurement.
-/// The lock is contended only at the end, when the tally is read while tasks may still run.
+/// Each task has its own: at several hundred thousand calls per second, a shared one would dominate
+/// the measurement. The lock is contended only at the end, when the tally is read while tasks may
+/// still run.
 #[derive(Clone)]
 pub(crate) struct Tally(Arc<Mutex<Calls>>);
 

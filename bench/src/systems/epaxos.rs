@@ -16,7 +16,8 @@ pub(super) fn serve(system: &System, disk: Disk) -> Result<Server, MemberError> 
     Ok(Member::new(system, disk)?.into())
 }
 
-/// A workload of map writes. Clients are spread over the replicas, and each replica leads its clients' commands.
+/// A workload of map writes. Clients are spread over the replicas, and each replica leads its
+/// clients' commands.
 pub(super) struct Puts {
     /// The percentage of commands that write the shared key.
     pub(super) conflicts: u8,

@@ -92,8 +92,8 @@ pub(super) fn measure(
     })
 }
 
-/// Runs the clients. Returns the resources used by the recorded commands, and the number of all commands, recorded or
-/// not.
+/// Runs the clients. Returns the resources used by the recorded commands, and the number of all
+/// commands, recorded or not.
 async fn clients(
     args: &args::Systems,
     candidate: &dyn Candidate,

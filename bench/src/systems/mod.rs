@@ -1,8 +1,8 @@
-//! Compares each example protocol with its floor: the same rounds of messages, sent to no-op handlers. The ratio shows
-//! the cost of the protocol itself.
+//! Compares each example protocol with its floor: the same rounds of messages, sent to no-op
+//! handlers. The ratio shows the cost of the protocol itself.
 //!
-//! Each measurement spawns fresh replica processes. Each protocol has one file, with its server and a [`Candidate`] per
-//! workload.
+//! Each measurement spawns fresh replica processes. Each protocol has one file, with its server and
+//! a [`Candidate`] per workload.
 
 mod abd;
 mod candidate;
@@ -132,8 +132,8 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    /// Measures a system in each storage mode, and its floor. The runs are interleaved so that background load affects
-    /// all alike.
+    /// Measures a system in each storage mode, and its floor. The runs are interleaved so that
+    /// background load affects all alike.
     fn row(&self, candidate: &dyn Candidate, setting: Setting) -> Result<Row, Error> {
         let rounds = candidate.rounds(setting.n.into());
         let states = states(self.args, candidate);

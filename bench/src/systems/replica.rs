@@ -21,8 +21,8 @@ const CONNECTING: Duration = Duration::from_secs(10);
 /// The line that a replica prints once it is connected to all others.
 pub(super) const READY: &str = "ready";
 
-/// Serves until standard input is closed. Answers each input line with the request count, or with an empty line if
-/// requests are not counted.
+/// Serves until standard input is closed. Answers each input line with the request count, or with
+/// an empty line if requests are not counted.
 pub(crate) fn serve(args: &args::Replica) -> Result<(), Error> {
     let runtime = Builder::new_multi_thread()
         .worker_threads(1)

@@ -29,8 +29,8 @@ struct Process {
 }
 
 impl Replicas {
-    /// Starts empty replicas and waits until they are connected. They keep their state in a new directory under `dir`,
-    /// or else in memory.
+    /// Starts empty replicas and waits until they are connected. They keep their state in a new
+    /// directory under `dir`, or else in memory.
     pub(super) fn start(serves: Serves, n: u16, dir: Option<&Path>) -> Result<Self, Error> {
         let files = dir.map(|dir| {
             let made = tempfile::Builder::new()
@@ -54,8 +54,8 @@ impl Replicas {
             peers: peers.map_err(Error::Listen)?,
             files,
         };
-        // Keep the ports reserved until the replicas listen. Only Linux lets a replica bind a port that is still
-        // reserved.
+        // Keep the ports reserved until the replicas listen. Only Linux lets a replica bind a port
+        // that is still reserved.
         let _reserved = cfg!(target_os = "linux").then_some(reserved);
         replicas.start_all(serves).map_err(Error::Process)?;
         Ok(replicas)

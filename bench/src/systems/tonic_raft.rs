@@ -1,4 +1,5 @@
-//! A plain tonic transport for openraft: a stream of entries to each follower, and unary calls for everything else.
+//! A plain tonic transport for openraft: a stream of entries to each follower, and unary calls for
+//! everything else.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -66,7 +67,8 @@ impl Replica {
         let may_write =
             |it: &RaftMetrics<Types>| it.state.is_leader() && it.last_quorum_acked.is_some();
         if !may_write(&raft.metrics().borrow_watched()) {
-            // The first writes arrive before the election. A leader accepts writes once a majority has acknowledged it.
+            // The first writes arrive before the election. A leader accepts writes once a majority
+            // has acknowledged it.
             let wait = raft.wait(None);
             wait.metrics(may_write, "a leader that may write")
                 .await

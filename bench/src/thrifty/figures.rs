@@ -23,7 +23,8 @@ impl Figures {
         }
     }
 
-    /// Adds a round: its latencies in nanoseconds, its duration and the number of requests received.
+    /// Adds a round: its latencies in nanoseconds, its duration and the number of requests
+    /// received.
     pub(super) fn add(&mut self, latencies: &Histogram<u64>, elapsed: Duration, requests: u64) {
         // Cannot fail: all histograms have the same bounds.
         let _ = self.latencies.add(latencies);

@@ -1,5 +1,5 @@
-//! Compares broadcast, thrifty and hedged quorum calls on replicas that delay some replies. The client and the replicas
-//! run in one process and connect over loopback.
+//! Compares broadcast, thrifty and hedged quorum calls on replicas that delay some replies. The
+//! client and the replicas run in one process and connect over loopback.
 
 mod cluster;
 mod figures;

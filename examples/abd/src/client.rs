@@ -153,7 +153,8 @@ impl Client {
         Ok(())
     }
 
-    /// Returns a tag number above `seen` and above those of this client's other writes, or `None` on overflow.
+    /// Returns a tag number above `seen` and above those of this client's other writes, or `None`
+    /// on overflow.
     fn number_after(&self, seen: u64) -> Option<u64> {
         let next = |last: u64| last.max(seen).checked_add(1);
         let last = self

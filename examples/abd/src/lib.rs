@@ -1,26 +1,31 @@
 //! The multi-writer atomic register: "ABD".
 //!
-//! Replicas keep values with tags, which order the writes. A client reads and writes in two phases, each a quorum call:
+//! Replicas keep values with tags, which order the writes. A client reads and writes in two phases,
+//! each a quorum call:
 //!
 //! | | phase 1 | phase 2 |
 //! |---|---|---|
 //! | read | query a read quorum, take the value with the greatest tag | store it at a write quorum, unless one has it already |
 //! | write | query a read quorum, make a tag that is greater than all | store the value with this tag at a write quorum |
 //!
-//! Every read quorum intersects every write quorum, so phase 1 observes every completed operation. The write-back makes
-//! the register atomic: without it, one read could return a new value and a later read an old one.
+//! Every read quorum intersects every write quorum, so phase 1 observes every completed operation.
+//! The write-back makes the register atomic: without it, one read could return a new value and a
+//! later read an old one.
 //!
 //! The papers:
 //!
-//! * Attiya, Bar-Noy, Dolev: Sharing Memory Robustly in Message-Passing Systems. JACM 42(1), 1995. One writer,
-//!   majorities; sections 3 and 4. Its bounded labels (section 5) are not implemented: tag numbers have 64 bits.
-//! * Lynch, Shvartsman: Robust emulation of shared memory using dynamic quorum-acknowledged broadcasts. FTCS 1997. Many
-//!   writers, and any quorum system: the query phase of writes, and tags of a number and a writer.
+//! * Attiya, Bar-Noy, Dolev: Sharing Memory Robustly in Message-Passing Systems. JACM 42(1), 1995.
+//!   One writer, majorities; sections 3 and 4. Its bounded labels (section 5) are not implemented:
+//!   tag numbers have 64 bits.
+//! * Lynch, Shvartsman: Robust emulation of shared memory using dynamic quorum-acknowledged
+//!   broadcasts. FTCS 1997. Many writers, and any quorum system: the query phase of writes, and
+//!   tags of a number and a writer.
 //!
 //! Deviations:
 //!
 //! * A read that finds the greatest tag at a whole write quorum skips phase 2.
-//! * Replicas may crash and recover: a value is durable before it is acknowledged or returned to a reader.
+//! * Replicas may crash and recover: a value is durable before it is acknowledged or returned to a
+//!   reader.
 //! * There are many independent registers, addressed by key.
 //!
 //! To read the code, begin with [`Client`], then see [`Replica`].

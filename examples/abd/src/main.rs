@@ -19,9 +19,9 @@ const PROTOCOL: Protocol = Protocol {
 
 /// Replicated atomic registers: the multi-writer algorithm of Attiya, Bar-Noy and Dolev.
 ///
-/// Without a subcommand, starts in-memory replicas on free ports and connects a client to them. The client reads commands
-/// from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a command in a
-/// script failed.
+/// Without a subcommand, starts in-memory replicas on free ports and connects a client to them. The
+/// client reads commands from the terminal, or a script from standard input; `help` lists the
+/// commands. The exit code is 1 if a command in a script failed.
 #[derive(Debug, Parser)]
 #[command(name = "abd", version)]
 struct Args {

@@ -42,7 +42,8 @@ impl prompt::Failure for Failure {
     }
 }
 
-/// Runs the commands on standard input, with the replicas of `manager`. Each phase of an operation takes at most `timeout`.
+/// Runs the commands on standard input, with the replicas of `manager`. Each phase of an operation
+/// takes at most `timeout`.
 pub(crate) fn run(
     runtime: &Runtime,
     manager: &Manager,
@@ -52,7 +53,8 @@ pub(crate) fn run(
     let quorums = ReadWrite::of_writes(replicas.majority());
     let options = CallOptions::new().with_timeout(timeout);
     let replicas = RegistersConfiguration::new(replicas).with_options(options);
-    // Clients that share an id would issue equal tags. Random 64-bit ids make a collision negligible.
+    // Clients that share an id would issue equal tags. Random 64-bit ids make a collision
+    // negligible.
     let client = Client::new(fastrand::u64(..), replicas, quorums);
     let welcome = format!("{} replicas", manager.configuration().size());
     let called = Called::new(manager, "replica");

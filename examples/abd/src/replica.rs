@@ -77,7 +77,8 @@ impl Replica {
         Self { flaw, ..self }
     }
 
-    /// Stores the request's value unless the replica has a greater tag. Returns the resulting state.
+    /// Stores the request's value unless the replica has a greater tag. Returns the resulting
+    /// state.
     fn keep(&self, request: StoreRequest) -> Register {
         let stored = request.stored.unwrap_or_default();
         // Tags order the writes only if no two writes share one.

@@ -1,4 +1,5 @@
-//! Golden tests of protoc-gen-rust-gorums for each `buf.gen.yaml`, using the request that buf sends.
+//! Golden tests of protoc-gen-rust-gorums for each `buf.gen.yaml`, using the request that buf
+//! sends.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,8 +14,8 @@ use protoc_gen_gorums_rs::{GORUMS_PROTO, respond, split_descriptor_set};
 
 const PROTOS: [&str; 2] = ["register/v1/register.proto", "types/v1/version.proto"];
 
-/// A `google.protobuf.compiler.CodeGeneratorRequest` without a compiler version. The standard type would drop method
-/// options.
+/// A `google.protobuf.compiler.CodeGeneratorRequest` without a compiler version. The standard type
+/// would drop method options.
 #[derive(Message)]
 struct Request {
     #[prost(string, repeated, tag = "1")]
@@ -72,8 +73,8 @@ fn generated(variant: &str) -> Vec<File> {
     response.file
 }
 
-/// Compares the plugin's files with the checked-in ones, and checks that the other plugins' files contain its
-/// insertions.
+/// Compares the plugin's files with the checked-in ones, and checks that the other plugins' files
+/// contain its insertions.
 fn pin(variant: &str, files: &[&str], insertions: &[(&str, &str)]) {
     println!("if this fails, generate the code again, as docs/code-generation.md shows");
     let (mut inserted, own): (Vec<_>, Vec<_>) = generated(variant)

@@ -5,15 +5,17 @@ use std::time::Duration;
 use clap::Parser;
 use gorums_runtime::CallOptions;
 
-/// A register that stays correct while some of its replicas lie: fewer than a third, or a quarter with --masking.
+/// A register that stays correct while some of its replicas lie: fewer than a third, or a quarter
+/// with --masking.
 ///
-/// Starts the replicas in this process, on free ports. Then writes each value and reads it back. The exit code is 1
-/// when a call fails, and 2 when the arguments are wrong. If too many replicas lie, reads fail; with --masking they may
-/// return a forged value.
+/// Starts the replicas in this process, on free ports. Then writes each value and reads it back.
+/// The exit code is 1 when a call fails, and 2 when the arguments are wrong. If too many replicas
+/// lie, reads fail; with --masking they may return a forged value.
 #[derive(Debug, Parser)]
 #[command(name = "byzantine", version)]
 pub(crate) struct Args {
-    /// Use masking quorums instead of signatures: with f tolerated liars, a read needs f + 1 matching replies
+    /// Use masking quorums instead of signatures: with f tolerated liars, a read needs f + 1
+    /// matching replies
     #[arg(long)]
     pub(crate) masking: bool,
 

@@ -15,8 +15,8 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the replicas on free ports and connects to them. `replica` builds each one, and its argument says whether
-    /// that replica is Byzantine. The Byzantine replicas come first.
+    /// Starts the replicas on free ports and connects to them. `replica` builds each one, and its
+    /// argument says whether that replica is Byzantine. The Byzantine replicas come first.
     pub(crate) async fn start<R: Into<Router>>(
         args: &Args,
         replica: impl Fn(bool) -> Result<R, Error>,

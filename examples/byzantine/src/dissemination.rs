@@ -1,7 +1,7 @@
 //! Quorum functions for signed states: a dissemination quorum system.
 //!
-//! A Byzantine replica can hide the newest state but cannot forge one. It therefore suffices that the quorums of a read
-//! and of the last write share a correct replica.
+//! A Byzantine replica can hide the newest state but cannot forge one. It therefore suffices that
+//! the quorums of a read and of the last write share a correct replica.
 //!
 //! The paper: Malkhi, Reiter: Byzantine quorum systems. Distributed Computing 11(4), 1998.
 
@@ -96,7 +96,8 @@ mod tests {
         })
     }
 
-    /// Returns whether a write of timestamp 3 is decided when replicas acknowledge these timestamps.
+    /// Returns whether a write of timestamp 3 is decided when replicas acknowledge these
+    /// timestamps.
     fn write(replicas: u32, acknowledged: &[i64]) -> bool {
         let writer = Writer::new().expect("a key");
         let quorums = dissemination(replicas);

@@ -1,19 +1,23 @@
 //! Quorum functions for unsigned states: a masking quorum system.
 //!
-//! A read accepts a state that `f + 1` replicas report identically: one of them is correct, so the state came from the
-//! writer. With one writer and at most `f` Byzantine replicas, this is a safe register:
+//! A read accepts a state that `f + 1` replicas report identically: one of them is correct, so the
+//! state came from the writer. With one writer and at most `f` Byzantine replicas, this is a safe
+//! register:
 //!
-//! * A read that overlaps no write returns the last state written. Its quorum and that of the write have `2f + 1`
-//!   replicas in common, and at least `f + 1` of these are correct and report that state.
-//! * A read that overlaps a write returns a state that was written, or the initial one. It may miss the write, and even
-//!   those before it, because Byzantine replicas may report an old state, too. If no `f + 1` replicas agree at all, it
-//!   fails.
+//! * A read that overlaps no write returns the last state written. Its quorum and that of the write
+//!   have `2f + 1` replicas in common, and at least `f + 1` of these are correct and report that
+//!   state.
+//! * A read that overlaps a write returns a state that was written, or the initial one. It may miss
+//!   the write, and even those before it, because Byzantine replicas may report an old state, too.
+//!   If no `f + 1` replicas agree at all, it fails.
 //!
-//! More than `f` Byzantine replicas can collude to make reads return a forged state. Replicas accept any write, so
-//! write access must be restricted to the writer, for example with a client certificate.
+//! More than `f` Byzantine replicas can collude to make reads return a forged state. Replicas
+//! accept any write, so write access must be restricted to the writer, for example with a client
+//! certificate.
 //!
-//! The paper: Malkhi, Reiter: Byzantine quorum systems. Distributed Computing 11(4), 1998. There, a read takes the
-//! replies of one quorum. Here, a read that can accept none of them waits for more replies.
+//! The paper: Malkhi, Reiter: Byzantine quorum systems. Distributed Computing 11(4), 1998. There, a
+//! read takes the replies of one quorum. Here, a read that can accept none of them waits for more
+//! replies.
 
 use gorums_runtime::quorum::{QuorumError, Quorums};
 use gorums_runtime::{NodeId, Replies};
@@ -116,7 +120,8 @@ mod tests {
         })
     }
 
-    /// Returns whether a write of timestamp 3 is decided when replicas acknowledge these timestamps.
+    /// Returns whether a write of timestamp 3 is decided when replicas acknowledge these
+    /// timestamps.
     fn write(replicas: u32, acknowledged: &[i64]) -> bool {
         let replies = acknowledged
             .iter()
@@ -219,7 +224,8 @@ mod tests {
 
     #[test]
     fn a_read_that_overlaps_a_write_may_return_an_older_state() {
-        // State 1 was written, and the write of state 2 has begun. The first replica missed both, and the second one lies.
+        // State 1 was written, and the write of state 2 has begun. The first replica missed both,
+        // and the second one lies.
         let answers = [Written(0), Written(0), Written(1), Written(2)];
         assert_eq!(read(5, &answers), Some((4, State::default())));
     }

@@ -15,8 +15,8 @@ pub(crate) struct Tolerant {
 }
 
 impl Tolerant {
-    /// Creates a dissemination quorum system: any two quorums share a correct replica, and the correct replicas form a
-    /// quorum.
+    /// Creates a dissemination quorum system: any two quorums share a correct replica, and the
+    /// correct replicas form a quorum.
     ///
     /// # Errors
     ///
@@ -27,8 +27,8 @@ impl Tolerant {
         Ok(Self { quorums, liars })
     }
 
-    /// Creates a masking quorum system: any two quorums share more than `f` correct replicas, and the correct replicas
-    /// form a quorum.
+    /// Creates a masking quorum system: any two quorums share more than `f` correct replicas, and
+    /// the correct replicas form a quorum.
     ///
     /// # Errors
     ///
@@ -81,8 +81,8 @@ mod tests {
         (1..=replicas).map(NodeId::new).collect()
     }
 
-    /// Checks that `system` rejects fewer than `least` replicas and yields the fault thresholds and quorum sizes in
-    /// `sizes`.
+    /// Checks that `system` rejects fewer than `least` replicas and yields the fault thresholds and
+    /// quorum sizes in `sizes`.
     fn check_sizes(system: System, least: u32, sizes: &[(u32, (usize, usize))]) {
         for replicas in 0..least {
             let error = system(nodes(replicas)).expect_err("too few").to_string();

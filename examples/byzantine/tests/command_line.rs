@@ -13,7 +13,8 @@ fn text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).expect("UTF-8")
 }
 
-/// Runs with these arguments, writes two values, and checks the first line, and that each call needs a quorum.
+/// Runs with these arguments, writes two values, and checks the first line, and that each call
+/// needs a quorum.
 fn check_two_values(arguments: &[&str], told: &str, quorum: usize) {
     let output = run(&[arguments, &["a", "b"]].concat());
     assert_eq!(text(&output.stderr), "");

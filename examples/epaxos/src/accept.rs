@@ -1,4 +1,5 @@
-//! Phase 2, Paxos-Accept: a majority accepts commands with their final attributes (figure 2 of the paper).
+//! Phase 2, Paxos-Accept: a majority accepts commands with their final attributes (figure 2 of the
+//! paper).
 
 use gorums_runtime::facts;
 

@@ -8,8 +8,9 @@ use crate::instance::InstanceId;
 
 /// The attributes of a batch of commands: the constraints on its place in the order of execution.
 ///
-/// `deps` has one number for each replica, as the paper proposes for implementations: a dependency on `R.i` is one on
-/// each instance `R.j`, `j <= i`, whose commands interfere. Which instances interfere is known once they are committed.
+/// `deps` has one number for each replica, as the paper proposes for implementations: a dependency
+/// on `R.i` is one on each instance `R.j`, `j <= i`, whose commands interfere. Which instances
+/// interfere is known once they are committed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Attributes {
     /// Higher than the `seq` of every known interfering command. Breaks dependency cycles.

@@ -6,7 +6,8 @@ use gorums_runtime::NodeId;
 
 use crate::instance::InstanceId;
 
-/// A ballot, in which one replica leads an instance. Ballots are ordered by number, then by replica.
+/// A ballot, in which one replica leads an instance. Ballots are ordered by number, then by
+/// replica.
 ///
 /// The paper's ballots have an epoch as well; the members here never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

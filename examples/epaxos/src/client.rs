@@ -11,8 +11,8 @@ use crate::proto;
 use crate::proto::map_gorums::MapConfiguration;
 use crate::wire::Malformed;
 
-/// A client of the replicated map. It sends each command to one replica and fails over to the others. The command
-/// executes once, however many replicas receive it.
+/// A client of the replicated map. It sends each command to one replica and fails over to the
+/// others. The command executes once, however many replicas receive it.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -66,8 +66,8 @@ pub enum ClientError {
 }
 
 impl Client {
-    /// Creates a client that waits up to `timeout` for each replica. No other client, past or present, may have the
-    /// same `id`.
+    /// Creates a client that waits up to `timeout` for each replica. No other client, past or
+    /// present, may have the same `id`.
     pub fn new(id: u64, replicas: MapConfiguration, timeout: Duration) -> Self {
         // Spread the clients over the replicas.
         let replica = usize::try_from(id % 1024).unwrap_or_default();

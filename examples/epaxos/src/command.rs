@@ -35,7 +35,8 @@ pub enum Operation {
 pub type Commands = Arc<[Command]>;
 
 impl Command {
-    /// Returns the total length of the command's strings in bytes, which approximates its encoded size.
+    /// Returns the total length of the command's strings in bytes, which approximates its encoded
+    /// size.
     pub fn size(&self) -> usize {
         let of_operation = match &self.operation {
             Operation::Get => 0,

@@ -15,8 +15,8 @@ pub struct Commit {
 }
 
 impl Replica {
-    /// Records the chosen value. Returns `None` if it was already known. If the write is lost, the replica learns the
-    /// value again.
+    /// Records the chosen value. Returns `None` if it was already known. If the write is lost, the
+    /// replica learns the value again.
     pub fn on_commit(&mut self, message: Commit) -> Option<Write> {
         let Commit { instance, value } = message;
         if self.committed(instance).is_some() {
@@ -29,8 +29,9 @@ impl Replica {
 
     /// Commits the value that this replica proposed, after a fast quorum has pre-accepted it.
     ///
-    /// The replica must still be in the default ballot, because a recovery that has queried it has ruled out the fast
-    /// path. For the same reason, the write must be durable before the commit is announced or executed locally.
+    /// The replica must still be in the default ballot, because a recovery that has queried it has
+    /// ruled out the fast path. For the same reason, the write must be durable before the commit is
+    /// announced or executed locally.
     ///
     /// # Errors
     ///

@@ -3,8 +3,9 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// A graph traversal that finds strongly connected components: Tarjan's algorithm ("Depth-first search and linear graph
-/// algorithms", 1972). It keeps its own stack, so that a long path does not overflow the thread's.
+/// A graph traversal that finds strongly connected components: Tarjan's algorithm ("Depth-first
+/// search and linear graph algorithms", 1972). It keeps its own stack, so that a long path does not
+/// overflow the thread's.
 #[derive(Debug)]
 pub(crate) struct Components<N> {
     seen: HashMap<N, Seen>,
@@ -56,8 +57,9 @@ impl<N: Copy + Eq + Hash> Components<N> {
         });
     }
 
-    /// Returns the next component in reverse topological order, or `None` once all nodes reachable from the root have
-    /// been returned. `edges` supplies each node's successors, or aborts the traversal with an error.
+    /// Returns the next component in reverse topological order, or `None` once all nodes reachable
+    /// from the root have been returned. `edges` supplies each node's successors, or aborts the
+    /// traversal with an error.
     pub(crate) fn next<E>(
         &mut self,
         edges: impl Fn(N) -> Result<Vec<N>, E>,

@@ -9,7 +9,8 @@ use crate::record::Value;
 
 /// The attributes that new commands inherit from known instances, by key.
 ///
-/// Entries are never removed. An instance that became a no-op leaves a redundant but harmless dependency.
+/// Entries are never removed. An instance that became a no-op leaves a redundant but harmless
+/// dependency.
 #[derive(Debug, Default)]
 pub(crate) struct Conflicts {
     keys: HashMap<String, Accesses>,

@@ -11,14 +11,16 @@ use crate::instance::InstanceId;
 use crate::map::{Map, Outcome};
 use crate::record::Value;
 
-/// The number of instances to scan past the first uncommitted one, so that several blockers are reported at once.
+/// The number of instances to scan past the first uncommitted one, so that several blockers are
+/// reported at once.
 const LOOKAHEAD: usize = 1024;
 
 /// Executes committed instances in dependency order.
 ///
-/// The strongly connected components of an instance's dependency graph execute in reverse topological order, and the
-/// instances within a component in `seq` order. The graph contains only committed instances, whose values are the same
-/// everywhere, so all replicas execute interfering commands in the same order.
+/// The strongly connected components of an instance's dependency graph execute in reverse
+/// topological order, and the instances within a component in `seq` order. The graph contains only
+/// committed instances, whose values are the same everywhere, so all replicas execute interfering
+/// commands in the same order.
 #[derive(Debug, Default)]
 pub struct Execution {
     map: Map,
@@ -77,7 +79,8 @@ impl Execution {
         progress
     }
 
-    /// Executes the transitive dependencies of `root` and then `root` itself, as far as they are committed.
+    /// Executes the transitive dependencies of `root` and then `root` itself, as far as they are
+    /// committed.
     fn execute(&mut self, root: InstanceId, progress: &mut Progress) {
         let mut components = Components::new();
         let begun = self
@@ -100,7 +103,8 @@ impl Execution {
         }
     }
 
-    /// Returns the instances that `instance` must wait for, or fails with some that are uncommitted.
+    /// Returns the instances that `instance` must wait for, or fails with some that are
+    /// uncommitted.
     fn dependencies(&self, instance: InstanceId) -> Result<Vec<InstanceId>, Vec<InstanceId>> {
         let (mut edges, mut blockers, mut looked) = (Vec::new(), Vec::new(), 0);
         let Some(value) = self.committed.get(&instance) else {
@@ -146,7 +150,8 @@ impl Execution {
         for instance in component {
             if let Some(value) = self.committed.remove(&instance) {
                 let outcomes = (0..).zip(&*value.commands).map(|(place, command)| {
-                    // This holds only if all replicas execute interfering commands in the same order.
+                    // This holds only if all replicas execute interfering commands in the same
+                    // order.
                     let before = self.map.get(&command.key);
                     facts::agree("before", format_args!("{instance} #{place}"), before);
                     self.map.execute(command)

@@ -47,8 +47,8 @@ pub(crate) enum Stopped {
 }
 
 impl Node {
-    /// Leads client commands until the replica is dropped or its disk fails. Commands that arrive while an instance is
-    /// being persisted form the next batch.
+    /// Leads client commands until the replica is dropped or its disk fails. Commands that arrive
+    /// while an instance is being persisted form the next batch.
     pub(crate) async fn lead_all(node: Weak<Self>, mut waiting: mpsc::Receiver<Request>) {
         let mut queue = Vec::new();
         while waiting.recv_many(&mut queue, BATCH).await > 0 {
@@ -89,8 +89,8 @@ impl Node {
         }
     }
 
-    /// Phase 1: runs PreAccept at a majority. Returns the final attributes, or `None` if the proposed ones are final by
-    /// the fast path.
+    /// Phase 1: runs PreAccept at a majority. Returns the final attributes, or `None` if the
+    /// proposed ones are final by the fast path.
     pub(crate) async fn phase_1(
         &self,
         pre_accept: &Proposal,
@@ -139,7 +139,8 @@ impl Node {
         Ok(())
     }
 
-    /// Phase 2: runs Paxos-Accept for the proposal's commands with these attributes, and commits them.
+    /// Phase 2: runs Paxos-Accept for the proposal's commands with these attributes, and commits
+    /// them.
     pub(crate) async fn phase_2(
         self: &Arc<Self>,
         mut proposal: Proposal,

@@ -18,9 +18,9 @@ const PROTOCOL: Protocol = Protocol {
 
 /// A replicated map: Egalitarian Paxos, in which any replica can lead a command.
 ///
-/// Without a subcommand, starts in-memory replicas on free ports and connects a client to them. The client reads commands
-/// from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a command in a
-/// script failed.
+/// Without a subcommand, starts in-memory replicas on free ports and connects a client to them. The
+/// client reads commands from the terminal, or a script from standard input; `help` lists the
+/// commands. The exit code is 1 if a command in a script failed.
 #[derive(Debug, Parser)]
 #[command(name = "epaxos", version)]
 struct Args {

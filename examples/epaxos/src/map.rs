@@ -6,9 +6,10 @@ use crate::command::{Command, Operation};
 
 /// The key-value state produced by the commands executed so far.
 ///
-/// A command can appear in several instances if its client or leader retried after a lost reply. Only its first
-/// execution counts. Each key remembers every client's last write to it. This is tracked per key because commands on
-/// different keys do not interfere, so replicas may execute them in different orders.
+/// A command can appear in several instances if its client or leader retried after a lost reply.
+/// Only its first execution counts. Each key remembers every client's last write to it. This is
+/// tracked per key because commands on different keys do not interfere, so replicas may execute
+/// them in different orders.
 #[derive(Debug, Default)]
 pub struct Map {
     keys: HashMap<String, Entry>,

@@ -60,7 +60,8 @@ pub(crate) struct Node {
 pub(crate) struct State {
     pub(crate) replica: Replica,
     pub(crate) execution: Execution,
-    /// The clients that wait for an instance of this replica, each with the index of its command in the batch.
+    /// The clients that wait for an instance of this replica, each with the index of its command in
+    /// the batch.
     pub(crate) clients: HashMap<InstanceId, Vec<(usize, Request)>>,
     /// The instances that this replica recovers, or will if they stay uncommitted.
     pub(crate) recovering: HashSet<InstanceId>,
@@ -150,8 +151,8 @@ impl Node {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Starts persisting a step's changes. Call it with the state locked, so that writes stay in step order. Without a
-    /// write, the returned future waits for the earlier ones.
+    /// Starts persisting a step's changes. Call it with the state locked, so that writes stay in
+    /// step order. Without a write, the returned future waits for the earlier ones.
     pub(crate) fn write(&self, write: Option<Write>) -> Durable {
         let batch = Batch::new();
         self.disk.commit(match write.map(to_disk) {
@@ -188,8 +189,8 @@ impl Node {
 
     /// Answers the requests whose results do not depend on execution, and returns the rest.
     ///
-    /// Commands missing from the committed value are proposed again. The instance may have become a no-op or, if this
-    /// replica lost its state, may have been used before.
+    /// Commands missing from the committed value are proposed again. The instance may have become a
+    /// no-op or, if this replica lost its state, may have been used before.
     fn committed(&self, value: &Value, requests: Vec<(usize, Request)>) -> Vec<(usize, Request)> {
         let mut waiting = Vec::new();
         for (place, request) in requests {

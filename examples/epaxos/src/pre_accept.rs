@@ -31,8 +31,8 @@ impl Replica {
         let record = self.may_vote(instance, ballot)?;
         if let Some(vote) = record.vote.filter(|vote| vote.vbal == ballot) {
             return match vote.status {
-                // The message is a duplicate, or the leader's to itself. The vote stands as it is: the leader may have
-                // committed it.
+                // The message is a duplicate, or the leader's to itself. The vote stands as it is:
+                // the leader may have committed it.
                 Status::PreAccepted { .. } => Ok((vote.value.attributes, None)),
                 // Accept has overtaken it.
                 _ => Err(Refusal::Joined(ballot)),
@@ -83,10 +83,11 @@ impl<'a> PreAccepted<'a> {
 
     /// Counts a replica's reply. `None` is a failure or a rejection.
     ///
-    /// The fast path requires the default ballot and replies with exactly the attributes that the leader proposed. In
-    /// the paper they need only be equal to each other, which suffices because it sends the PreAccepts to one fast
-    /// quorum. Here they go to all; of three replicas, the two that survive the leader could then have different
-    /// attributes, and would not know which ones the leader has committed.
+    /// The fast path requires the default ballot and replies with exactly the attributes that the
+    /// leader proposed. In the paper they need only be equal to each other, which suffices because
+    /// it sends the PreAccepts to one fast quorum. Here they go to all; of three replicas, the two
+    /// that survive the leader could then have different attributes, and would not know which ones
+    /// the leader has committed.
     pub fn count(&mut self, from: NodeId, reply: Option<&Attributes>) {
         let Some(attributes) = reply else {
             self.replied.no(&from);
@@ -105,8 +106,8 @@ impl<'a> PreAccepted<'a> {
         }
     }
 
-    /// Returns the decision, if the replies so far suffice. `impatient` means that the leader has stopped waiting for a
-    /// fast quorum.
+    /// Returns the decision, if the replies so far suffice. `impatient` means that the leader has
+    /// stopped waiting for a fast quorum.
     pub fn decision(&self, impatient: bool) -> Option<Phase1> {
         match (self.unchanged.verdict(), self.replied.verdict()) {
             (_, Verdict::Impossible) => Some(Phase1::Impossible),
@@ -145,7 +146,8 @@ mod tests {
         Attributes { seq: 8, deps }
     }
 
-    /// Returns the leader's decision after the first of `replicas` have replied. `None` is a replica that failed.
+    /// Returns the leader's decision after the first of `replicas` have replied. `None` is a
+    /// replica that failed.
     fn decision(
         replicas: u32,
         proposed: &Proposal,

@@ -1,4 +1,5 @@
-//! Explicit prepare: another replica finishes an instance whose leader has failed (figure 3 of the paper).
+//! Explicit prepare: another replica finishes an instance whose leader has failed (figure 3 of the
+//! paper).
 
 use gorums_runtime::NodeId;
 
@@ -10,7 +11,8 @@ use crate::quorums::EPaxosQuorums;
 use crate::record::{Record, Status, Value, Vote, Write};
 use crate::replica::Replica;
 
-/// The Prepare message, which asks replicas to join a ballot and report their votes from lower ballots.
+/// The Prepare message, which asks replicas to join a ballot and report their votes from lower
+/// ballots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prepare {
     /// The instance.
@@ -20,8 +22,9 @@ pub struct Prepare {
 }
 
 impl Replica {
-    /// Joins a new ballot for an instance, to recover it. The write is durable before the Prepares are sent, so that
-    /// the replica never leads the same ballot twice. `above` is the highest ballot that it has seen.
+    /// Joins a new ballot for an instance, to recover it. The write is durable before the Prepares
+    /// are sent, so that the replica never leads the same ballot twice. `above` is the highest
+    /// ballot that it has seen.
     pub fn recover(&mut self, instance: InstanceId, above: Ballot) -> (Prepare, Option<Write>) {
         let bal = self.record(instance).map(|record| record.bal);
         let ballot = bal.map_or(above, |bal| bal.max(above)).next_of(self.id());
@@ -30,7 +33,8 @@ impl Replica {
         (prepare, write)
     }
 
-    /// Joins the ballot of a Prepare, unless it has joined a higher one. The reply is its record, either way.
+    /// Joins the ballot of a Prepare, unless it has joined a higher one. The reply is its record,
+    /// either way.
     pub fn on_prepare(&mut self, message: Prepare) -> (Record, Option<Write>) {
         let Prepare { instance, ballot } = message;
         let record = self.record(instance).cloned();
@@ -63,8 +67,9 @@ pub enum Recovery {
 
 /// Returns the next step, or `None` if there are too few promises so far.
 ///
-/// Only the votes in the highest ballot count, as in the paper. This holds regardless of phase: an accepted value does
-/// not win against a vote in phase 1 of a higher ballot. See [the proof](crate#recovery).
+/// Only the votes in the highest ballot count, as in the paper. This holds regardless of phase: an
+/// accepted value does not win against a vote in phase 1 of a higher ballot. See
+/// [the proof](crate#recovery).
 pub fn recovery(
     prepare: &Prepare,
     promises: &[(NodeId, Record)],
@@ -102,7 +107,8 @@ pub fn recovery(
     let Some((_, best)) = best else {
         return Some(Recovery::Accept(Value::no_op()));
     };
-    // The command leader's vote is not evidence of a fast commit, since it would have reported that commit.
+    // The command leader's vote is not evidence of a fast commit, since it would have reported that
+    // commit.
     let leader = prepare.instance.replica;
     let unchanged = votes().filter(|(from, vote)| {
         (*from != leader || flaw == Some(Flaw::LeaderCounted))

@@ -39,15 +39,16 @@ impl prompt::Failure for Failure {
     }
 }
 
-/// Runs the commands on standard input, with the replicas of `manager`. Waits up to `timeout` for each replica.
+/// Runs the commands on standard input, with the replicas of `manager`. Waits up to `timeout` for
+/// each replica.
 pub(crate) fn run(
     runtime: &Runtime,
     manager: &Manager,
     timeout: Duration,
 ) -> Result<ExitCode, PromptError> {
     let replicas = MapConfiguration::new(manager.configuration());
-    // Commands of clients that share an id would be mistaken for duplicates. Random 64-bit ids make a collision
-    // negligible.
+    // Commands of clients that share an id would be mistaken for duplicates. Random 64-bit ids make
+    // a collision negligible.
     let client = Client::new(fastrand::u64(..), replicas, timeout);
     let welcome = format!("{} replicas", manager.configuration().size());
     let called = Called::new(manager, "replica");

@@ -11,6 +11,7 @@ pub struct Proposal {
     pub instance: InstanceId,
     /// The ballot of the replica that leads it.
     pub ballot: Ballot,
-    /// The commands, with the leader's initial attributes in a PreAccept and the final ones in an Accept.
+    /// The commands, with the leader's initial attributes in a PreAccept and the final ones in an
+    /// Accept.
     pub value: Value,
 }

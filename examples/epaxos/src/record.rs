@@ -48,8 +48,9 @@ impl Record {
 pub struct Vote {
     /// The ballot of the vote.
     ///
-    /// This is separate from the record's ballot, because joining a ballot is not voting in it. A recovery that
-    /// confuses the two can prefer an old vote to a value chosen in between (Sutra 2020).
+    /// This is separate from the record's ballot, because joining a ballot is not voting in it. A
+    /// recovery that confuses the two can prefer an old vote to a value chosen in between (Sutra
+    /// 2020).
     pub vbal: Ballot,
     /// The phase of the vote.
     pub status: Status,
@@ -62,7 +63,8 @@ pub struct Vote {
 pub enum Status {
     /// In phase 1.
     PreAccepted {
-        /// Whether the value's attributes are those that the leader proposed: the replica had none to add.
+        /// Whether the value's attributes are those that the leader proposed: the replica had none
+        /// to add.
         unchanged: bool,
     },
     /// In phase 2.

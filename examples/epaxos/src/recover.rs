@@ -16,8 +16,8 @@ use crate::prepare::{Recovery, recovery};
 use crate::proposal::Proposal;
 use crate::record::{Record, Value};
 
-/// The minimum delay before recovering an instance that blocks others. The actual delay is up to twice as long, so that
-/// competing recoveries do not preempt each other.
+/// The minimum delay before recovering an instance that blocks others. The actual delay is up to
+/// twice as long, so that competing recoveries do not preempt each other.
 const PATIENCE: Duration = Duration::from_millis(150);
 
 impl Node {
@@ -28,7 +28,8 @@ impl Node {
         }
     }
 
-    /// Tries to recover an instance until it is committed, the replica is dropped, or its disk fails.
+    /// Tries to recover an instance until it is committed, the replica is dropped, or its disk
+    /// fails.
     pub(crate) async fn recover_late(node: Weak<Self>, instance: InstanceId) {
         let mut above = Ballot::default_of(instance);
         loop {

@@ -16,8 +16,9 @@ use crate::record::{Record, Status, Value, Vote, Write};
 
 /// A replica's records of all instances: the paper's `cmds`. A state machine without I/O.
 ///
-/// A step that changes a record returns it as a [`Write`]. The step's reply or message may be sent only once that write
-/// and all earlier ones are durable. A crash may undo any write that is not yet durable.
+/// A step that changes a record returns it as a [`Write`]. The step's reply or message may be sent
+/// only once that write and all earlier ones are durable. A crash may undo any write that is not
+/// yet durable.
 ///
 /// The steps are in one file for each phase: `pre_accept`, `accept`, `commit` and `prepare`.
 #[derive(Debug)]
@@ -80,8 +81,9 @@ impl Replica {
         (vote.status == Status::Committed).then_some(&vote.value)
     }
 
-    /// Phase 1 at the leader: assigns `commands` to its next instance, and votes for them. Because the vote is durable
-    /// before the PreAccepts are sent, no other commands ever get the same instance.
+    /// Phase 1 at the leader: assigns `commands` to its next instance, and votes for them. Because
+    /// the vote is durable before the PreAccepts are sent, no other commands ever get the same
+    /// instance.
     pub fn propose(&mut self, commands: Vec<Command>) -> (Proposal, Option<Write>) {
         let instance = InstanceId {
             replica: self.id,

@@ -118,7 +118,8 @@ impl MapReplica for Member {
 }
 
 impl Node {
-    /// Checks that the sender leads the ballot, and that a default ballot belongs to the instance's owner.
+    /// Checks that the sender leads the ballot, and that a default ballot belongs to the instance's
+    /// owner.
     fn check_leader(
         &self,
         ctx: &Context,
@@ -142,7 +143,8 @@ impl Node {
         Err(Status::invalid_argument(error))
     }
 
-    /// Checks that all dependencies are instances of members. Any other instance would never commit.
+    /// Checks that all dependencies are instances of members. Any other instance would never
+    /// commit.
     fn check_value(&self, value: &Value) -> Result<(), Status> {
         let mut owners = value.attributes.deps.keys();
         match owners.find(|owner| !self.quorums.replicas().contains(owner)) {

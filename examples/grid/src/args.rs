@@ -7,8 +7,9 @@ use crate::grid::{Grid, Position};
 
 /// A register on a grid of replicas: reads need a full row, and writes need a full column.
 ///
-/// Starts the replicas in this process, on free ports. Then writes each value and reads it back, and draws the grid
-/// after each call. The exit code is 1 when a call fails, and 2 when the arguments are wrong.
+/// Starts the replicas in this process, on free ports. Then writes each value and reads it back,
+/// and draws the grid after each call. The exit code is 1 when a call fails, and 2 when the
+/// arguments are wrong.
 #[derive(Debug, Parser)]
 #[command(name = "grid", version)]
 pub(crate) struct Args {

@@ -27,7 +27,8 @@ impl Cluster {
             nodes = nodes.node(grid.node(position), server.address().to_string());
             bound.push((position, server));
         }
-        // All ports are bound before any is released, so that no replica gets the port of one that is down.
+        // All ports are bound before any is released, so that no replica gets the port of one that
+        // is down.
         let up = bound
             .into_iter()
             .filter(|(position, _)| !down.contains(position));

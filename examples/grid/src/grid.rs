@@ -48,7 +48,8 @@ impl Grid {
         NodeId::new((position.row - 1) * self.columns + position.column)
     }
 
-    /// Returns the quorums: reads take a whole row, and writes a whole column. Every row crosses every column.
+    /// Returns the quorums: reads take a whole row, and writes a whole column. Every row crosses
+    /// every column.
     pub(crate) fn quorums(self) -> Result<ReadWrite<NodeId>, QuorumError> {
         let node = move |row, column| self.node(Position { row, column });
         let row = |row| self.columns().map(move |column| node(row, column));

@@ -22,7 +22,8 @@ pub(crate) struct Picture<'a> {
 }
 
 impl<'a> Picture<'a> {
-    /// Draws a call that was decided by the replies of `replied`, which must contain one of `quorums`.
+    /// Draws a call that was decided by the replies of `replied`, which must contain one of
+    /// `quorums`.
     pub(crate) fn of(
         grid: Grid,
         quorums: &Quorums<NodeId>,

@@ -1,4 +1,5 @@
-//! Checks that the crate in `gen/` matches the output of protoc and the plugin for `proto/grid.proto`.
+//! Checks that the crate in `gen/` matches the output of protoc and the plugin for
+//! `proto/grid.proto`.
 
 use std::fs;
 use std::path::Path;

@@ -35,7 +35,8 @@ pub enum ClusterError {
 }
 
 impl Cluster {
-    /// Starts members 1 to `n`. `replica` builds each member's services from its system and an in-memory disk.
+    /// Starts members 1 to `n`. `replica` builds each member's services from its system and an
+    /// in-memory disk.
     ///
     /// # Errors
     ///

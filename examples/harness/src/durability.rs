@@ -33,8 +33,8 @@ pub struct DurabilityChecks<'a> {
 type Outcome = Result<(), Box<dyn Error>>;
 
 impl DurabilityChecks<'_> {
-    /// Checks that three members resume from the format 1 files in `packed`, and detect lost state afterwards. In those
-    /// files, `read` must find "hello again".
+    /// Checks that three members resume from the format 1 files in `packed`, and detect lost state
+    /// afterwards. In those files, `read` must find "hello again".
     ///
     /// # Errors
     ///
@@ -50,9 +50,11 @@ impl DurabilityChecks<'_> {
         contains_all(&members.refusal(2)?, &[LOST])
     }
 
-    /// Checks that three members resume from the format 2 files in `packed`, with their data and their records of each other.
+    /// Checks that three members resume from the format 2 files in `packed`, with their data and
+    /// their records of each other.
     ///
-    /// The directory also holds `read.script`, and in `read.expected` its output at the time the files were written.
+    /// The directory also holds `read.script`, and in `read.expected` its output at the time the
+    /// files were written.
     ///
     /// # Errors
     ///
@@ -73,7 +75,8 @@ impl DurabilityChecks<'_> {
         self.client(dir.path(), &members, self.write, "")
     }
 
-    /// Checks that member 1, upgraded from the file in `packed`, accepts members that it has never met.
+    /// Checks that member 1, upgraded from the file in `packed`, accepts members that it has never
+    /// met.
     ///
     /// # Errors
     ///
@@ -94,7 +97,8 @@ impl DurabilityChecks<'_> {
         contains_all(&members.refusal(4)?, &["member 1 has seen a later state"])
     }
 
-    /// Checks that `--new` admits an empty member, even to a witness that is down, and that a later loss is still detected.
+    /// Checks that `--new` admits an empty member, even to a witness that is down, and that a later
+    /// loss is still detected.
     ///
     /// # Errors
     ///
@@ -138,7 +142,8 @@ impl DurabilityChecks<'_> {
         Ok(members.restart(2)?)
     }
 
-    /// Checks that a member that cannot write its file reports the I/O error, and starts once the cause is gone.
+    /// Checks that a member that cannot write its file reports the I/O error, and starts once the
+    /// cause is gone.
     ///
     /// # Errors
     ///
@@ -187,8 +192,8 @@ impl DurabilityChecks<'_> {
         Ok(())
     }
 
-    /// Checks that a member with a missing, outdated or damaged file is rejected while the others keep serving. The
-    /// message for lost state must contain `remedy`.
+    /// Checks that a member with a missing, outdated or damaged file is rejected while the others
+    /// keep serving. The message for lost state must contain `remedy`.
     ///
     /// # Errors
     ///

@@ -4,7 +4,8 @@ use std::fmt::Debug;
 
 use gorums_faults::{Client, Simulation, seeds};
 
-/// Asserts that the simulator finds each of the `common` flaws, and prints which of the `rare` ones it finds.
+/// Asserts that the simulator finds each of the `common` flaws, and prints which of the `rare` ones
+/// it finds.
 ///
 /// A rare flaw can take hundreds of seeds, so it gets only two unless `SEEDS` is set.
 ///

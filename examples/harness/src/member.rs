@@ -25,7 +25,8 @@ pub fn attentive(manager: ManagerBuilder) -> ManagerBuilder {
         .backoff(backoff)
 }
 
-/// Lets a client's one-way calls and its requests to slow replicas finish, and closes it. Prints a warning on a timeout.
+/// Lets a client's one-way calls and its requests to slow replicas finish, and closes it. Prints a
+/// warning on a timeout.
 pub async fn shutdown(manager: &Manager) {
     if let Err(error) = manager.shutdown(SHUTDOWN_TIMEOUT).await {
         eprintln!("warning: {error}");

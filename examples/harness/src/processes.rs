@@ -28,7 +28,8 @@ pub struct Processes {
 }
 
 impl Processes {
-    /// Starts the members 1 to `n` on free ports, with their state in `dir`, and waits until they serve.
+    /// Starts the members 1 to `n` on free ports, with their state in `dir`, and waits until they
+    /// serve.
     ///
     /// # Errors
     ///
@@ -56,7 +57,8 @@ impl Processes {
         Ok(Self::of(peers, binary.into(), dir))
     }
 
-    /// Assigns Unix sockets in `dir` to members 1 to `n`, without starting them. Clients must also run in `dir`.
+    /// Assigns Unix sockets in `dir` to members 1 to `n`, without starting them. Clients must also
+    /// run in `dir`.
     pub fn on_sockets(binary: impl Into<PathBuf>, dir: &Path, n: u32) -> Self {
         let peers = (1..=n).map(|id| {
             let address = format!("unix:{id}.sock");
@@ -77,13 +79,14 @@ impl Processes {
         processes
     }
 
-    /// Returns the first `n` members with the same files, but with a `--peers` list that omits the rest.
+    /// Returns the first `n` members with the same files, but with a `--peers` list that omits the
+    /// rest.
     pub fn first(&self, n: usize) -> Self {
         Self::of(self.peers[..n].to_vec(), self.binary.clone(), &self.dir)
     }
 
-    /// Starts an additional member on a free port with extra `arguments`, and waits until it serves. Returns its index
-    /// in [`peers`](Self::peers). The other members' lists do not change.
+    /// Starts an additional member on a free port with extra `arguments`, and waits until it
+    /// serves. Returns its index in [`peers`](Self::peers). The other members' lists do not change.
     ///
     /// # Errors
     ///
@@ -158,8 +161,8 @@ impl Processes {
         command
     }
 
-    /// Runs `clients` for `seconds` while processes are killed and paused, and then checks that the system recovers.
-    /// The environment variable `SECONDS` overrides the duration.
+    /// Runs `clients` for `seconds` while processes are killed and paused, and then checks that the
+    /// system recovers. The environment variable `SECONDS` overrides the duration.
     ///
     /// # Errors
     ///

@@ -18,7 +18,8 @@ use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
 use crate::serve::{Origin, Protocol, Serve, ServeError};
 
-/// Arguments that select an in-process cluster with a client, a single replica, a client alone, or a restore.
+/// Arguments that select an in-process cluster with a client, a single replica, a client alone, or
+/// a restore.
 #[derive(Debug, clap::Args)]
 pub struct Program {
     /// Number of replicas to start if no subcommand is given
@@ -40,7 +41,8 @@ enum Mode {
         #[command(flatten)]
         serve: Serve,
 
-        /// Start empty although other members remember this id; can lose data if a quorum ever included this member
+        /// Start empty although other members remember this id; can lose data if a quorum ever
+        /// included this member
         #[arg(long)]
         new: bool,
     },
@@ -52,7 +54,8 @@ enum Mode {
     },
     /// Verify the files of a backup, and make them accept each other
     ///
-    /// This changes the files, so run it on a copy of the backup. docs/runbook.md has the whole procedure.
+    /// This changes the files, so run it on a copy of the backup. docs/runbook.md has the whole
+    /// procedure.
     Restore {
         /// The files of all members
         #[arg(value_name = "FILE", required = true)]
@@ -91,8 +94,8 @@ pub enum ProgramError {
 impl Program {
     /// Runs the program, and returns its exit code.
     ///
-    /// `replica` builds the services of each replica. `client` runs the prompt, given a manager of all replicas and the
-    /// call timeout.
+    /// `replica` builds the services of each replica. `client` runs the prompt, given a manager of
+    /// all replicas and the call timeout.
     pub fn run<S: Into<Router>, E: std::fmt::Display>(
         self,
         protocol: Protocol,

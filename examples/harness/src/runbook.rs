@@ -1,4 +1,5 @@
-//! Follows the procedures of `docs/runbook.md` with real processes. The shell commands come from that page.
+//! Follows the procedures of `docs/runbook.md` with real processes. The shell commands come from
+//! that page.
 
 use std::fs;
 use std::io::{self, BufRead, BufReader};
@@ -33,7 +34,8 @@ pub struct Runbook<'a> {
 }
 
 impl Runbook<'_> {
-    /// Checks the backup, the restore and its undoing, that a failed step can be repeated, and that no step overwrites a file.
+    /// Checks the backup, the restore and its undoing, that a failed step can be repeated, and that
+    /// no step overwrites a file.
     ///
     /// # Errors
     ///
@@ -103,7 +105,8 @@ impl Runbook<'_> {
         site.expect("saved")
     }
 
-    /// Checks the symptom and the remedy when a member starts with its old directory after a restore.
+    /// Checks the symptom and the remedy when a member starts with its old directory after a
+    /// restore.
     ///
     /// # Errors
     ///
@@ -136,7 +139,8 @@ impl Runbook<'_> {
         site.expect("saved")
     }
 
-    /// Checks that copies from different times are accepted only on request, and that a later loss of state is still detected.
+    /// Checks that copies from different times are accepted only on request, and that a later loss
+    /// of state is still detected.
     ///
     /// # Errors
     ///
@@ -173,7 +177,8 @@ impl Runbook<'_> {
         site.expect("continued")
     }
 
-    /// Checks that reading through every member keeps a register's late copy from overwriting a new write.
+    /// Checks that reading through every member keeps a register's late copy from overwriting a new
+    /// write.
     ///
     /// # Errors
     ///
@@ -206,7 +211,8 @@ impl Runbook<'_> {
         site.expect("continued")
     }
 
-    /// Checks that one read lets a register replace a lost member, even if another member missed the last write.
+    /// Checks that one read lets a register replace a lost member, even if another member missed
+    /// the last write.
     ///
     /// # Errors
     ///
@@ -232,7 +238,8 @@ impl Runbook<'_> {
         contains(&stdout(output)?, "saved")
     }
 
-    /// Checks that a member exits with the cause when a write fails, and starts with the same file once the cause is gone.
+    /// Checks that a member exits with the cause when a write fails, and starts with the same file
+    /// once the cause is gone.
     ///
     /// # Errors
     ///
@@ -242,11 +249,13 @@ impl Runbook<'_> {
         // Member 3 stays down, so every write reaches member 1.
         let mut other = site.member("old", 2);
         other.start()?;
-        // 4 MiB, in blocks of 512 bytes. With the signal ignored, growing the file fails as on a full disk.
+        // 4 MiB, in blocks of 512 bytes. With the signal ignored, growing the file fails as on a
+        // full disk.
         let member = site.watch("trap '' XFSZ; ulimit -f 8192;", "old", 1)?;
 
         let first = site.write("saved");
-        // A log outgrows the limit with the first values, and a register with the last. Some protocols limit a value to 1 MiB.
+        // A log outgrows the limit with the first values, and a register with the last. Some
+        // protocols limit a value to 1 MiB.
         let sizes = [900_000, 900_000, 900_000, 900_000, 2_200_000];
         let _ = sizes
             .iter()
@@ -322,7 +331,8 @@ impl<'a> Site<'a> {
         })
     }
 
-    /// Returns a shell with the page's variables for member `id`. The spaces in them test the quoting.
+    /// Returns a shell with the page's variables for member `id`. The spaces in them test the
+    /// quoting.
     fn shell(&self, script: &str, id: u32) -> Command {
         let mut shell = Command::new("sh");
         shell

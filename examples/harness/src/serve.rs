@@ -25,14 +25,16 @@ pub struct Serve {
     pub dir: PathBuf,
 }
 
-// `Serve` delegates to this type because clap's derive cannot parse one argument into any number of peers.
+// `Serve` delegates to this type because clap's derive cannot parse one argument into any number of
+// peers.
 #[derive(clap::Args)]
 struct ServeArgs {
     /// This member's id, at least 1
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u32).range(1..))]
     id: u32,
 
-    /// Comma-separated ids and addresses of all members, including this one; members may start in any order
+    /// Comma-separated ids and addresses of all members, including this one; members may start in
+    /// any order
     #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
     peers: Vec<PeerList>,
 
@@ -83,8 +85,8 @@ impl ServeArgs {
 pub struct Protocol {
     /// The protocol's name, which is stored in each file.
     pub name: &'static str,
-    /// Whether quorums depend on the initial members. If so, the first `--peers` list is stored, and later lists only
-    /// update addresses.
+    /// Whether quorums depend on the initial members. If so, the first `--peers` list is stored,
+    /// and later lists only update addresses.
     pub has_founders: bool,
     /// Instructions for replacing a member that has lost its state.
     pub replacement: &'static str,
@@ -143,7 +145,8 @@ impl Serve {
         self.run_member(protocol, false, replica).await
     }
 
-    /// Like [`run`](Self::run), but first [declares the member new](Store::declare_new) if `is_new` is set.
+    /// Like [`run`](Self::run), but first [declares the member new](Store::declare_new) if `is_new`
+    /// is set.
     pub(crate) async fn run_member<S: Into<Router>, E: std::fmt::Display>(
         self,
         protocol: Protocol,

@@ -4,7 +4,8 @@ use gorums_faults::models::registers::{self, Registers};
 use gorums_faults::{Clients, Rng};
 use gorums_runtime::Manager;
 
-/// An operation on a register. Written values are unique, so a read identifies the write that it saw.
+/// An operation on a register. Written values are unique, so a read identifies the write that it
+/// saw.
 pub type Operation = registers::Operation<u32, u64>;
 
 /// The result of an operation. A register that was never written has the value 0.
@@ -12,7 +13,8 @@ pub type Outcome = registers::Outcome<u64>;
 
 /// A client of replicated registers.
 pub trait Client: 'static {
-    /// Performs an operation. Returns `None` if its outcome is unknown, for example after a timeout.
+    /// Performs an operation. Returns `None` if its outcome is unknown, for example after a
+    /// timeout.
     fn perform(&self, operation: Operation) -> impl Future<Output = Option<Outcome>>;
 }
 
@@ -39,7 +41,8 @@ impl Default for Workload {
 }
 
 impl Workload {
-    /// Returns clients whose history is checked for linearizability. `client` builds each from its manager.
+    /// Returns clients whose history is checked for linearizability. `client` builds each from its
+    /// manager.
     pub fn clients<C: Client>(
         self,
         client: impl Fn(Manager) -> C + 'static,

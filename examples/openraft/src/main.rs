@@ -21,8 +21,9 @@ use tokio::runtime::Runtime;
 
 /// openraft's key-value store on node streams.
 ///
-/// Starts in-memory members on free ports. Reads commands from the terminal, or a script from standard input, and sends
-/// each to a random member; `help` lists the commands. The exit code is 1 if a command in a script failed.
+/// Starts in-memory members on free ports. Reads commands from the terminal, or a script from
+/// standard input, and sends each to a random member; `help` lists the commands. The exit code is 1
+/// if a command in a script failed.
 #[derive(Debug, Parser)]
 #[command(name = "openraft-kv", version)]
 struct Args {

@@ -1,6 +1,8 @@
-//! openraft's network. Copy this file and `raft.proto`, and import your own [`Types`] and [`StateMachine`].
+//! openraft's network. Copy this file and `raft.proto`, and import your own [`Types`] and
+//! [`StateMachine`].
 //!
-//! The runtime shares connections among all groups, and rejects a peer that answers with an unexpected id.
+//! The runtime shares connections among all groups, and rejects a peer that answers with an
+//! unexpected id.
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -41,8 +43,8 @@ type Transfer = raft::TransferLeaderRequest<Types>;
 type Transferred = raft::TransferLeaderResponse<Types>;
 type Appending<'s> = BoxFuture<'s, Reply<BoxStream<'s, Reply<raft::StreamAppendResult<Types>>>>>;
 
-/// The target message size in bytes for entries and snapshots. A single entry may exceed it, but every message must
-/// stay below 4 MiB.
+/// The target message size in bytes for entries and snapshots. A single entry may exceed it, but
+/// every message must stay below 4 MiB.
 const MESSAGE: usize = 128 * 1024;
 
 /// The maximum number of messages with entries in flight to one member.
@@ -99,7 +101,8 @@ impl Member {
     /// Writes through the current leader. After an error, the write may still take effect.
     pub async fn write(&self, ctx: &Context, data: DOf<Types>) -> Result<ROf<Types>, Status> {
         match self.raft.client_write(data.clone()).await {
-            // Only a write that was never appended is safe to retry. A discarded entry may have committed.
+            // Only a write that was never appended is safe to retry. A discarded entry may have
+            // committed.
             Err(RaftError::APIError(errors::ClientWriteError::ForwardToLeader(_))) => {
                 self.led(ctx, Question::Write(data)).boxed().await
             }
@@ -139,8 +142,8 @@ impl Member {
                 }
             };
             match answer {
-                // The request was not executed. Soon either a new leader is elected, or this one hears from a majority
-                // and can write.
+                // The request was not executed. Soon either a new leader is elected, or this one
+                // hears from a majority and can write.
                 Err(status) if status.code() == Code::FailedPrecondition => {
                     let acked = self.raft.metrics().borrow_watched().last_quorum_acked;
                     let old = (leader, acked);
@@ -177,8 +180,8 @@ impl RaftReplica for Member {
     async fn append(&self, ctx: &Context, body: Body) -> Result<Body, Status> {
         let request: Append = decode(&body)?;
         let (before, last) = (request.prev_log_id, last(&request));
-        // The first poll hands the entries to openraft, and then the next request may start. tokio's cooperative budget
-        // must not force a yield before that.
+        // The first poll hands the entries to openraft, and then the next request may start.
+        // tokio's cooperative budget must not force a yield before that.
         let appended = unconstrained(self.raft.append_entries(request).boxed());
         let appended = ctx.release_while(appended).await.map_err(stopped)?;
         encode(&appended.into_stream_result(before, last))
@@ -274,22 +277,24 @@ impl network::NetTransferLeader<Types> for Peer {
 }
 
 impl network::NetStreamAppend<Types> for Peer {
-    /// Sends entries and heartbeats, without a deadline: the keep-alive of the connection notices a member that hangs.
+    /// Sends entries and heartbeats, without a deadline: the keep-alive of the connection notices a
+    /// member that hangs.
     fn stream_append<'s, S>(&'s mut self, requests: S, _: RPCOption) -> Appending<'s>
     where
         S: Stream<Item = Append> + OptionalSend + Unpin + 'static,
     {
         let appended = async {
             let node = match self.connected().await {
-                // openraft retries immediately, so only the runtime backs off and a reconnected member gets its entries
-                // without delay.
+                // openraft retries immediately, so only the runtime backs off and a reconnected
+                // member gets its entries without delay.
                 Err(status) if status.code() == Code::DeadlineExceeded => {
                     return Ok(stream::empty().boxed());
                 }
                 node => node.map_err(failed)?,
             };
-            // Entries have their own lane, so that heartbeats, which openraft sends by separate calls of this
-            // function, do not wait behind them. Whatever follows entries must stay in order with them.
+            // Entries have their own lane, so that heartbeats, which openraft sends by separate
+            // calls of this function, do not wait behind them. Whatever follows entries must stay
+            // in order with them.
             let mut lane = "default";
             let unanswered = Unanswered::new();
             let sent = unanswered.clone();
@@ -322,8 +327,9 @@ impl network::NetStreamAppend<Types> for Peer {
 
 /// For each unanswered message of an append stream, whether it has entries.
 ///
-/// openraft matches replies to requests by log id. A request without entries has the log id of its predecessor, so the
-/// predecessor's reply would count for both, and could confirm a read that began after the member sent that reply.
+/// openraft matches replies to requests by log id. A request without entries has the log id of its
+/// predecessor, so the predecessor's reply would count for both, and could confirm a read that
+/// began after the member sent that reply.
 #[derive(Clone)]
 struct Unanswered(watch::Sender<VecDeque<bool>>);
 
@@ -337,13 +343,15 @@ impl Unanswered {
         self.0.send_modify(|queue| queue.extend(added));
     }
 
-    /// Removes the oldest message. Returns false if its result must be left to the next reply, which implies it.
+    /// Removes the oldest message. Returns false if its result must be left to the next reply,
+    /// which implies it.
     fn may_report(&self, result: &raft::StreamAppendResult<Types>) -> bool {
         self.0.send_modify(|queue| _ = queue.pop_front());
         result.is_err() || self.0.borrow().front() != Some(&false)
     }
 
-    /// Takes a request behind unanswered ones only if the log has new entries, so that few results have to wait.
+    /// Takes a request behind unanswered ones only if the log has new entries, so that few results
+    /// have to wait.
     fn pace<S: Stream<Item = Append> + Unpin>(
         &self,
         requests: S,
@@ -405,7 +413,8 @@ impl network::NetBackoff<Types> for Peer {
     }
 }
 
-/// Converts a status so that openraft retries immediately after a lost connection and backs off after a rejection.
+/// Converts a status so that openraft retries immediately after a lost connection and backs off
+/// after a rejection.
 fn failed(status: Status) -> errors::RPCError<Types> {
     match status.code() {
         Code::Unavailable | Code::DeadlineExceeded => NetworkError::new(&status).into(),
@@ -413,7 +422,8 @@ fn failed(status: Status) -> errors::RPCError<Types> {
     }
 }
 
-/// Returns `FailedPrecondition` if the member is not the leader and so has not executed the request.
+/// Returns `FailedPrecondition` if the member is not the leader and so has not executed the
+/// request.
 fn not_led<E: Error + TryInto<ForwardToLeader<Types>>>(error: RaftError<Types, E>) -> Status {
     let status = stopped(&error);
     match error.into_forward_to_leader() {

@@ -282,7 +282,8 @@ async fn an_unknown_process_joins_by_a_log_of_20_megabytes() {
     assert_eq!(until(&second, "now", |_| true).await.snapshot, None);
 }
 
-/// Returns whether process 1 is elected in a group with member 2, whose address is that of the process `answers`.
+/// Returns whether process 1 is elected in a group with member 2, whose address is that of the
+/// process `answers`.
 async fn is_elected(answers: u64) -> bool {
     let cluster = Cluster::start(3).await;
     for id in 1..=3 {
@@ -338,7 +339,8 @@ async fn leader_stays_while_a_follower_catches_up_over_a_saturated_link() {
         cluster.put(leader, GROUP, "k", &"x".repeat(100_000)).await;
     }
     cluster.kill(other, GROUP).await;
-    // Each read needs the slow follower to confirm the leader, while eight seconds of entries are queued.
+    // Each read needs the slow follower to confirm the leader, while eight seconds of entries are
+    // queued.
     for _ in 0..5 {
         tokio::time::sleep(SECOND).await;
         let read = tokio::time::timeout(SECOND / 2, cluster.get(leader, GROUP, ""));

@@ -1,6 +1,7 @@
 //! The store under random faults.
 //!
-//! openraft draws random numbers of its own and uses `watch` channels, so a seed does not always repeat exactly.
+//! openraft draws random numbers of its own and uses `watch` channels, so a seed does not always
+//! repeat exactly.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -72,7 +73,8 @@ async fn start(system: System, groups: Groups<Member>, (log, machine): (Log, Sta
             .await
             .expect("start"),
     );
-    // Every member initializes the group with the same list, so that the start does not depend on one of them.
+    // Every member initializes the group with the same list, so that the start does not depend on
+    // one of them.
     if !member.raft.is_initialized().await.expect("running") {
         let configuration = system.configuration();
         let nodes = configuration
@@ -85,7 +87,8 @@ async fn start(system: System, groups: Groups<Member>, (log, machine): (Log, Sta
 }
 
 fn simulation() -> Simulation<impl Client> {
-    // The example stores its state in memory. Keeping it across crashes models a disk that commits instantly.
+    // The example stores its state in memory. Keeping it across crashes models a disk that commits
+    // instantly.
     let stored: [(Log, StateMachine); 3] = Default::default();
     let replica = move |system: &System, _| {
         let groups = Groups::default();

@@ -1,4 +1,5 @@
-//! The signatures of orders and votes. Each kind has its own prefix, so that one cannot pass for the other.
+//! The signatures of orders and votes. Each kind has its own prefix, so that one cannot pass for
+//! the other.
 
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
 use gorums_runtime::tonic::Status;

@@ -62,7 +62,8 @@ impl Validator {
         Self { key, state }
     }
 
-    /// Creates a validator that takes over the accounts and locks of this one, which must no longer vote.
+    /// Creates a validator that takes over the accounts and locks of this one, which must no longer
+    /// vote.
     pub fn successor(&self, key: SigningKey) -> Self {
         let state = Mutex::new(self.state().clone());
         Self { key, state }

@@ -29,7 +29,8 @@ pub enum PaymentError {
     /// At least one honest validator has refused the order with this code.
     #[error("the order is refused: {0:?}")]
     Refused(Code),
-    /// Too few validators have voted alike. Some may have locked the order, so repeat it with the same amount.
+    /// Too few validators have voted alike. Some may have locked the order, so repeat it with the
+    /// same amount.
     #[error(transparent)]
     Undecided(QuorumCallError),
 }
@@ -75,7 +76,8 @@ impl Wallet {
             .await
             .map_err(|error| self.explain(error))?;
         self.latest = Some(certificate.clone());
-        // The payment is final already. A validator that misses this gets the certificate with the next order.
+        // The payment is final already. A validator that misses this gets the certificate with the
+        // next order.
         let confirmed = self.validators.confirm(certificate.clone());
         confirmed.first().start().detach();
         Ok(certificate)

@@ -20,8 +20,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 /// A client of the replicated map, with a session of its own.
 ///
-/// It tries servers in turn to find the leader, and retries each operation until its deadline. A retried command takes
-/// effect only once.
+/// It tries servers in turn to find the leader, and retries each operation until its deadline. A
+/// retried command takes effect only once.
 #[derive(Debug)]
 pub struct Client {
     servers: ClientsConfiguration,
@@ -50,8 +50,8 @@ pub enum ClientError {
         /// The most recent error.
         last: Option<NodeError>,
     },
-    /// The session was evicted because there were too many sessions. The command may have taken effect. The next
-    /// command opens a new session.
+    /// The session was evicted because there were too many sessions. The command may have taken
+    /// effect. The next command opens a new session.
     #[error("the client's session has expired; the command may or may not have taken effect")]
     SessionExpired,
     /// Another membership change is in progress.
@@ -114,7 +114,8 @@ impl Client {
         self.command(key, None, None).await
     }
 
-    /// Sets a key if its value is `expected`, where `None` means absent. Returns whether the value matched.
+    /// Sets a key if its value is `expected`, where `None` means absent. Returns whether the value
+    /// matched.
     ///
     /// # Errors
     ///

@@ -7,13 +7,14 @@ use crate::proto::client_response::Outcome;
 use crate::raft::{Raft, Role};
 use crate::state_machine::Applied;
 
-/// The distance between the indices at which a simulation compares the state machines, which may be large.
+/// The distance between the indices at which a simulation compares the state machines, which may be
+/// large.
 const COMPARISON_INTERVAL: u64 = 16;
 
 impl Raft {
-    /// Records that a member's log is durable and matches the leader's up to `index`. Commits up to the highest entry
-    /// stored on a quorum, but only if it is from the current term: an older entry can be overwritten even when a
-    /// majority stores it (figure 8).
+    /// Records that a member's log is durable and matches the leader's up to `index`. Commits up to
+    /// the highest entry stored on a quorum, but only if it is from the current term: an older
+    /// entry can be overwritten even when a majority stores it (figure 8).
     pub(crate) fn acknowledge(&mut self, member: NodeId, index: u64) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -48,7 +49,8 @@ impl Raft {
         self.compact();
     }
 
-    /// Answers the client waiting for the entry just committed. A membership change is answered only when it completes.
+    /// Answers the client waiting for the entry just committed. A membership change is answered
+    /// only when it completes.
     fn answer_proposal(&mut self, applied: Applied) {
         let Role::Leader(leader) = &mut self.role else {
             return;

@@ -60,8 +60,8 @@ impl Members {
         self.members.contains_key(&id) || self.next.as_ref().is_some_and(|it| it.contains_key(&id))
     }
 
-    /// Returns the members of both sets with their addresses. Omits an old member whose address a new member has taken
-    /// over.
+    /// Returns the members of both sets with their addresses. Omits an old member whose address a
+    /// new member has taken over.
     pub fn addresses(&self) -> BTreeMap<NodeId, String> {
         let Some(next) = &self.next else {
             return self.members.clone();
@@ -84,8 +84,8 @@ impl Members {
         all.copied().collect()
     }
 
-    /// Returns the quorums for elections and commitment: a majority, or separate majorities of the old and the new
-    /// members.
+    /// Returns the quorums for elections and commitment: a majority, or separate majorities of the
+    /// old and the new members.
     pub fn quorums(&self) -> Quorums<NodeId> {
         self.quorums_with(None)
     }

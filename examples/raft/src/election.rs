@@ -24,15 +24,15 @@ impl Raft {
         self.conclude(verdict);
     }
 
-    /// Returns whether the server may campaign. A removed member may until it knows that its removal is committed,
-    /// because it might hold the only copy of that entry.
+    /// Returns whether the server may campaign. A removed member may until it knows that its
+    /// removal is committed, because it might hold the only copy of that entry.
     fn may_lead(&self) -> bool {
         let mut configurations = self.log.configurations_since(self.commit_index);
         configurations.any(|members| members.contains(self.id))
     }
 
-    /// Starts a new term as a candidate and votes for itself. Requests votes only once that vote is durable, so that a
-    /// crash cannot lead to a second campaign in the same term.
+    /// Starts a new term as a candidate and votes for itself. Requests votes only once that vote is
+    /// durable, so that a crash cannot lead to a second campaign in the same term.
     fn campaign(&mut self) {
         let Some(term) = self.term.checked_add(1) else {
             return;
@@ -98,7 +98,8 @@ impl Raft {
     /// Handles the reply to the vote request `asked`.
     pub fn on_vote(&mut self, from: NodeId, asked: RequestVoteRequest, reply: RequestVoteResponse) {
         if reply.vote_granted && !asked.pre_vote {
-            // The voter itself cannot state this, because a crash may undo its vote until it replies.
+            // The voter itself cannot state this, because a crash may undo its vote until it
+            // replies.
             facts::agree(
                 "vote",
                 format_args!("{from} in term {}", asked.term),

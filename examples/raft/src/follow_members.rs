@@ -4,8 +4,8 @@ use gorums_runtime::System;
 
 use crate::raft::Raft;
 
-/// Applies the log's configuration to the system. Former members stay until a configuration without them is committed,
-/// because the leader may be one of them and must remain reachable.
+/// Applies the log's configuration to the system. Former members stay until a configuration without
+/// them is committed, because the leader may be one of them and must remain reachable.
 #[derive(Debug)]
 pub(crate) struct MemberFollower {
     system: System,

@@ -14,8 +14,9 @@ use crate::proto::{
 use crate::raft::Violation;
 use crate::replica::{Replica, State};
 
-/// Returns the calling server's id. The caller need not be a known member: a server that missed a membership change
-/// must follow leaders and vote for candidates outside its configuration (section 6).
+/// Returns the calling server's id. The caller need not be a known member: a server that missed a
+/// membership change must follow leaders and vote for candidates outside its configuration (section
+/// 6).
 fn caller(ctx: &Context) -> Result<NodeId, Status> {
     let refused = || Status::permission_denied("only servers of the cluster may call this");
     ctx.claimed_id().ok_or_else(refused)

@@ -12,14 +12,16 @@ use crate::read_index::Read;
 /// The state of a leader, for one term.
 #[derive(Debug)]
 pub(crate) struct Leader {
-    /// The index of the term's first entry. Committing it covers all entries committed in earlier terms.
+    /// The index of the term's first entry. Committing it covers all entries committed in earlier
+    /// terms.
     pub(crate) first_index: u64,
     /// The replication progress of each follower.
     pub(crate) progress: BTreeMap<NodeId, Progress>,
-    /// "matchIndex": the highest index at which each member's log is durable and matches the leader's.
+    /// "matchIndex": the highest index at which each member's log is durable and matches the
+    /// leader's.
     pub(crate) acknowledged: Acknowledged<Quorums<NodeId>>,
-    /// The highest sequence number that each member has answered in this term. A reply confirms that this server was
-    /// still the leader when it sent the request.
+    /// The highest sequence number that each member has answered in this term. A reply confirms
+    /// that this server was still the leader when it sent the request.
     pub(crate) confirmed: Acknowledged<Quorums<NodeId>>,
     /// The number of the last request.
     pub(crate) sequence: u64,

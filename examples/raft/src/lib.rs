@@ -1,12 +1,13 @@
 //! A key-value map that is replicated by Raft.
 //!
-//! An elected leader appends client commands to its log and replicates the log to its followers. Entries that are
-//! durable on a quorum are committed, and all servers apply them in the same order.
+//! An elected leader appends client commands to its log and replicates the log to its followers.
+//! Entries that are durable on a quorum are committed, and all servers apply them in the same
+//! order.
 //!
 //! The papers:
 //!
-//! * Ongaro, Ousterhout: In Search of an Understandable Consensus Algorithm (Extended Version). 2014. "Section" and "figure"
-//!   in the comments are those of this paper.
+//! * Ongaro, Ousterhout: In Search of an Understandable Consensus Algorithm (Extended
+//!   Version). 2014. "Section" and "figure" in the comments are those of this paper.
 //! * Ongaro: Consensus: Bridging Theory and Practice. Dissertation, Stanford, 2014.
 //!
 //! [`Raft`] is a server as a state machine without I/O or a clock. Its files follow the papers:
@@ -23,19 +24,20 @@
 //! | `read_index.rs` | reads that bypass the log | dissertation, 6.4 |
 //! | `state_machine.rs` | the map and its sessions | dissertation, 6.3 |
 //!
-//! [`Replica`] adds the network and the disk, and [`Client`] is the client. `follow_members.rs` keeps the runtime's
-//! membership in sync with the log.
+//! [`Replica`] adds the network and the disk, and [`Client`] is the client. `follow_members.rs`
+//! keeps the runtime's membership in sync with the log.
 //!
 //! Deviations:
 //!
-//! * A follower that rejects entries reports the last index at which the logs may match, so that the leader backs up by
-//!   a term at a time.
+//! * A follower that rejects entries reports the last index at which the logs may match, so that
+//!   the leader backs up by a term at a time.
 //! * Probes for that index carry no entries and double as heartbeats.
-//! * A leader numbers its requests and confirms its leadership from the replies, so reads and the quorum check need no
-//!   separate message type.
-//! * A snapshot is built in memory and stored as one record. The log retains some entries covered by the snapshot, for
-//!   slightly lagging followers.
-//! * New members vote immediately, without a catch-up phase (dissertation, 4.2.1). There is no leadership transfer.
+//! * A leader numbers its requests and confirms its leadership from the replies, so reads and the
+//!   quorum check need no separate message type.
+//! * A snapshot is built in memory and stored as one record. The log retains some entries covered
+//!   by the snapshot, for slightly lagging followers.
+//! * New members vote immediately, without a catch-up phase (dissertation, 4.2.1). There is no
+//!   leadership transfer.
 //! * A candidate sends RequestVote only once its own vote is durable.
 //!
 //! To read the code, begin with [`Raft`], and `election.rs`.

@@ -23,13 +23,15 @@ pub struct Log {
     /// The last entry that was discarded.
     start: EntryId,
     entries: VecDeque<Entry>,
-    /// The configurations by the indices of their entries, in ascending order. The last one is in effect: a server uses
-    /// the latest configuration in its log, whether or not it is committed (section 6). Never empty.
+    /// The configurations by the indices of their entries, in ascending order. The last one is in
+    /// effect: a server uses the latest configuration in its log, whether or not it is committed
+    /// (section 6). Never empty.
     configurations: Vec<(u64, Members)>,
 }
 
 impl Log {
-    /// Creates a log that begins after `start`. `configuration` holds the members and the index of their entry.
+    /// Creates a log that begins after `start`. `configuration` holds the members and the index of
+    /// their entry.
     pub fn new(start: EntryId, configuration: (u64, Members)) -> Self {
         Self {
             start,
@@ -48,8 +50,8 @@ impl Log {
         self.entries.back().map_or(self.start, Entry::id)
     }
 
-    /// Returns the term of an entry. `None` if it was discarded or does not exist. The last discarded one still has its
-    /// term.
+    /// Returns the term of an entry. `None` if it was discarded or does not exist. The last
+    /// discarded one still has its term.
     pub fn term(&self, index: u64) -> Option<u64> {
         if index == self.start.index {
             Some(self.start.term)
@@ -137,8 +139,8 @@ impl Log {
         from..=through
     }
 
-    /// Returns the last entry up to `index` whose term is at most `term`: the highest position at which a log that has
-    /// `term` at `index` can match this one.
+    /// Returns the last entry up to `index` whose term is at most `term`: the highest position at
+    /// which a log that has `term` at `index` can match this one.
     pub fn last_possible(&self, index: u64, term: u64) -> EntryId {
         let from = index.min(self.last().index);
         let mut back = (self.start.index + 1..=from).rev();
@@ -146,7 +148,8 @@ impl Log {
         found.map_or(self.start, Entry::id)
     }
 
-    /// Returns whether a log that ends with `other` is at least as up to date as this one (section 5.4.1).
+    /// Returns whether a log that ends with `other` is at least as up to date as this one (section
+    /// 5.4.1).
     pub fn is_not_ahead_of(&self, other: EntryId) -> bool {
         let last = self.last();
         (other.term, other.index) >= (last.term, last.index)

@@ -11,9 +11,9 @@ use raft::Replica;
 
 /// A key-value map replicated by Raft.
 ///
-/// Without a subcommand, starts in-memory servers on free ports and connects a client to them. The client reads commands
-/// from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a command in a
-/// script failed.
+/// Without a subcommand, starts in-memory servers on free ports and connects a client to them. The
+/// client reads commands from the terminal, or a script from standard input; `help` lists the
+/// commands. The exit code is 1 if a command in a script failed.
 #[derive(Debug, Parser)]
 #[command(name = "raft", version)]
 struct Args {

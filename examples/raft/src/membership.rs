@@ -1,7 +1,8 @@
 //! Membership changes by joint consensus (section 6).
 //!
-//! The leader appends "C_old,new", whose quorums are a majority of the old members and one of the new ones. Once it is
-//! committed, the leader appends "C_new". A server uses the latest configuration in its log, committed or not.
+//! The leader appends "C_old,new", whose quorums are a majority of the old members and one of the
+//! new ones. Once it is committed, the leader appends "C_new". A server uses the latest
+//! configuration in its log, committed or not.
 
 use gorums_runtime::{Manager, NodeId};
 
@@ -39,7 +40,8 @@ impl Raft {
         self.propose(ticket, Payload::Configuration((&first).into()));
     }
 
-    /// Continues a change once its joint configuration is committed. A leader that is no longer a member steps down.
+    /// Continues a change once its joint configuration is committed. A leader that is no longer a
+    /// member steps down.
     pub(crate) fn complete_change(&mut self) {
         let (index, members) = self.log.configuration();
         let index = *index;
@@ -58,8 +60,8 @@ impl Raft {
         }
     }
 
-    /// Switches the leader to the latest configuration in its log, and starts replicating to new members at index
-    /// `next`.
+    /// Switches the leader to the latest configuration in its log, and starts replicating to new
+    /// members at index `next`.
     pub(crate) fn members_changed(&mut self, next: u64) {
         let peers: Vec<NodeId> = self.peers();
         let quorums = self.members().quorums_with(self.flaw);

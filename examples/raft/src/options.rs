@@ -11,11 +11,11 @@ pub struct Options {
     pub batch_bytes: usize,
     /// The bytes of entries in flight to one follower beyond which the leader waits.
     pub window_bytes: usize,
-    /// The limit on non-empty AppendEntries requests in flight to one follower. Entries appended while the leader waits
-    /// are batched into the next request.
+    /// The limit on non-empty AppendEntries requests in flight to one follower. Entries appended
+    /// while the leader waits are batched into the next request.
     pub window_requests: usize,
-    /// The number of applied entries in the log that triggers a snapshot. The newer half is retained for slightly
-    /// lagging followers.
+    /// The number of applied entries in the log that triggers a snapshot. The newer half is
+    /// retained for slightly lagging followers.
     pub compact_after: u64,
 }
 

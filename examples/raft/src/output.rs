@@ -11,14 +11,14 @@ pub type Ticket = u64;
 
 /// The side effects of one or more steps.
 ///
-/// The messages may be sent immediately. A reply to another server must wait until all writes are durable, including
-/// those of earlier steps.
+/// The messages may be sent immediately. A reply to another server must wait until all writes are
+/// durable, including those of earlier steps.
 #[derive(Debug, Default)]
 pub struct Output {
     /// The changes to write, atomically and in order.
     pub writes: Vec<Write>,
-    /// The value to pass to [`Raft::on_durable`](crate::Raft::on_durable) when the writes are durable. Valid only if
-    /// there are writes.
+    /// The value to pass to [`Raft::on_durable`](crate::Raft::on_durable) when the writes are
+    /// durable. Valid only if there are writes.
     pub mark: Mark,
     /// Requests to other servers. Those to one server are sent in this order.
     pub messages: Vec<Message>,
@@ -57,7 +57,8 @@ pub struct Message {
     pub request: Request,
 }
 
-/// A request to another server. Its reply goes back to [`Raft`](crate::Raft) together with the variant's data.
+/// A request to another server. Its reply goes back to [`Raft`](crate::Raft) together with the
+/// variant's data.
 #[derive(Clone, Debug)]
 pub enum Request {
     /// The reply goes to [`Raft::on_vote`](crate::Raft::on_vote).

@@ -49,7 +49,8 @@ impl prompt::Failure for Failure {
     }
 }
 
-/// Runs the commands on standard input, with the servers of `manager`. Each operation takes at most `timeout`.
+/// Runs the commands on standard input, with the servers of `manager`. Each operation takes at most
+/// `timeout`.
 pub(crate) fn run(
     runtime: &Runtime,
     manager: &Manager,

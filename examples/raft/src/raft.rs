@@ -21,8 +21,9 @@ use crate::state_machine::StateMachine;
 
 /// A Raft server, as a state machine without I/O or a clock.
 ///
-/// It is driven by ticks, peer requests and replies, client requests, and completed disk writes. After each step,
-/// [`take_output`](Self::take_output) returns the resulting writes, messages and client responses.
+/// It is driven by ticks, peer requests and replies, client requests, and completed disk writes.
+/// After each step, [`take_output`](Self::take_output) returns the resulting writes, messages and
+/// client responses.
 #[derive(Debug)]
 pub struct Raft {
     pub(crate) id: NodeId,
@@ -39,7 +40,8 @@ pub struct Raft {
     pub(crate) machine: StateMachine,
     pub(crate) role: Role,
     pub(crate) leader: Option<NodeId>,
-    /// Ticks since the leader was last heard from or the campaign began, or since the leader last had a quorum.
+    /// Ticks since the leader was last heard from or the campaign began, or since the leader last
+    /// had a quorum.
     pub(crate) elapsed: u32,
     /// Ticks after which the server campaigns.
     pub(crate) timeout: u32,
@@ -106,8 +108,8 @@ pub enum Violation {
 }
 
 impl Raft {
-    /// Restores a server from its persistent state. `members` are those of a new cluster; a server that joins an
-    /// existing one has none.
+    /// Restores a server from its persistent state. `members` are those of a new cluster; a server
+    /// that joins an existing one has none.
     ///
     /// # Errors
     ///
@@ -265,8 +267,8 @@ impl Raft {
         std::mem::take(&mut self.output)
     }
 
-    /// Returns whether the server has heard from a leader within the minimum election timeout. If so, it does not help
-    /// elect another (dissertation, section 4.2.3).
+    /// Returns whether the server has heard from a leader within the minimum election timeout. If
+    /// so, it does not help elect another (dissertation, section 4.2.3).
     pub(crate) fn has_leader(&self) -> bool {
         self.is_leader() || self.leader.is_some() && self.elapsed < self.options.election_ticks
     }

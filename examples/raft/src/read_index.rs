@@ -1,7 +1,8 @@
 //! Linearizable reads that bypass the log (dissertation, section 6.4).
 //!
-//! A read returns once a later heartbeat round has confirmed the server's leadership and all entries committed before
-//! the read are applied. Reads that arrive during a round share the next one.
+//! A read returns once a later heartbeat round has confirmed the server's leadership and all
+//! entries committed before the read are applied. Reads that arrive during a round share the next
+//! one.
 
 use gorums_runtime::NodeId;
 

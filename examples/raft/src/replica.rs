@@ -85,7 +85,8 @@ pub enum ReplicaError {
 }
 
 impl Replica {
-    /// Restores a server from disk. If the disk is empty, the system's members form the initial configuration.
+    /// Restores a server from disk. If the disk is empty, the system's members form the initial
+    /// configuration.
     ///
     /// # Errors
     ///
@@ -116,8 +117,8 @@ impl Replica {
         Self::with_options(system, disk, Members::default(), Options::default(), None)
     }
 
-    /// Creates a server with custom options and initial members. Without initial members, it waits for a leader to add
-    /// it. `flaw` is for tests.
+    /// Creates a server with custom options and initial members. Without initial members, it waits
+    /// for a leader to add it. `flaw` is for tests.
     ///
     /// # Errors
     ///
@@ -169,7 +170,8 @@ impl Replica {
 
     /// Runs a step and its side effects. Returns the step's result and the writes to wait for.
     pub(crate) fn step<T>(&self, step: impl FnOnce(&mut State) -> T) -> (T, Written) {
-        // The lock is held so that the disk gets its batches, and each peer its messages, in the order of the steps.
+        // The lock is held so that the disk gets its batches, and each peer its messages, in the
+        // order of the steps.
         let mut state = self.state();
         let result = step(&mut state);
         let written = self.carry_out(&mut state);
@@ -223,8 +225,8 @@ impl Replica {
                 });
             }
             Request::AppendEntries(request, sent) => {
-                // Entries have their own lane, so that heartbeats do not wait behind them. They have no
-                // timeout, since resending would only add to a slow link's backlog.
+                // Entries have their own lane, so that heartbeats do not wait behind them. They
+                // have no timeout, since resending would only add to a slow link's backlog.
                 let options = if request.entries.is_empty() {
                     CallOptions::inherit()
                 } else {

@@ -12,7 +12,8 @@ use crate::proto::{AppendEntriesRequest, AppendEntriesResponse, Entry};
 use crate::raft::{Raft, Role};
 
 impl Raft {
-    /// Starts the term with a no-op entry, which commits the entries left from earlier terms (section 8).
+    /// Starts the term with a no-op entry, which commits the entries left from earlier terms
+    /// (section 8).
     pub(crate) fn become_leader(&mut self) {
         let first_index = self.log.last().index + 1;
         facts::note(format_args!(
@@ -128,7 +129,8 @@ impl Raft {
             return;
         };
         let prev_log_index = if progress.has_entries_in_flight() {
-            // The heartbeat may overtake those entries, so it names one that the server already has.
+            // The heartbeat may overtake those entries, so it names one that the server already
+            // has.
             let matching = leader.acknowledged.of(&to);
             matching.filter(|index| *index >= start).unwrap_or(0)
         } else {
@@ -149,7 +151,8 @@ impl Raft {
         self.send(to, Request::AppendEntries(request, sent));
     }
 
-    /// Sends heartbeats, and steps down if no quorum has answered for an election timeout (dissertation, section 6.2).
+    /// Sends heartbeats, and steps down if no quorum has answered for an election timeout
+    /// (dissertation, section 6.2).
     pub(crate) fn tick_leader(&mut self) {
         let Role::Leader(leader) = &mut self.role else {
             return;

@@ -15,7 +15,8 @@ use crate::state_machine::StateMachine;
 const GREATEST_INDEX: u64 = u64::MAX / 2;
 
 impl Raft {
-    /// Snapshots the applied state once the log is long enough, and discards the older half of the covered entries.
+    /// Snapshots the applied state once the log is long enough, and discards the older half of the
+    /// covered entries.
     pub(crate) fn compact(&mut self) {
         let applied = self.commit_index.saturating_sub(self.log.start().index);
         if applied < self.options.compact_after.max(1) {
@@ -100,7 +101,8 @@ impl Raft {
         Ok(())
     }
 
-    /// Handles the reply to InstallSnapshot for the entries up to `index`. `None` means that the call failed.
+    /// Handles the reply to InstallSnapshot for the entries up to `index`. `None` means that the
+    /// call failed.
     pub fn on_installed(
         &mut self,
         from: NodeId,

@@ -1,7 +1,7 @@
 //! The on-disk layout of a server's state.
 //!
-//! An entry's key is `e` followed by its big-endian index, so entries sort by index. Every other record has a fixed
-//! key.
+//! An entry's key is `e` followed by its big-endian index, so entries sort by index. Every other
+//! record has a fixed key.
 
 use gorums_runtime::prost::{DecodeError, Message};
 use harness::disk::{Batch, Disk, DiskError};

@@ -1,7 +1,7 @@
 //! The client's transport abstraction.
 //!
-//! The algorithms are written against this trait, so that tests can run them over a seeded network that drops,
-//! duplicates and reorders messages, without tasks or timers.
+//! The algorithms are written against this trait, so that tests can run them over a seeded network
+//! that drops, duplicates and reorders messages, without tasks or timers.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ pub trait Access: Send + Sync {
     /// An error from a call to replicas.
     type Error: std::error::Error + Send;
 
-    /// Sends a request to the reachable replicas. Returns their replies as soon as those form a quorum, or one of them
-    /// [settles](Request::is_settled_by) the call.
+    /// Sends a request to the reachable replicas. Returns their replies as soon as those form a
+    /// quorum, or one of them [settles](Request::is_settled_by) the call.
     fn call<R: Request>(
         &self,
         replicas: Vec<NodeId>,

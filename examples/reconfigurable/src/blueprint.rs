@@ -1,7 +1,8 @@
 //! Configurations as a join semilattice: sets of changes, ordered by inclusion.
 //!
-//! A blueprint only grows: a replica that is removed stays in the set, marked as removed. So two concurrent blueprints
-//! can be merged, and the result has the changes of both. The name is SmartMerge's; DynaStore calls them views.
+//! A blueprint only grows: a replica that is removed stays in the set, marked as removed. So two
+//! concurrent blueprints can be merged, and the result has the changes of both. The name is
+//! SmartMerge's; DynaStore calls them views.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,8 @@ use gorums_runtime::quorum::{QuorumError, Quorums, ReadWrite};
 
 use crate::proto::{Blueprint, Threshold};
 
-/// The maximum number of present and removed replicas in a blueprint. Bounds the cost of one message.
+/// The maximum number of present and removed replicas in a blueprint. Bounds the cost of one
+/// message.
 const MOST: usize = 1024;
 
 impl Blueprint {
@@ -33,7 +35,8 @@ impl Blueprint {
         }
     }
 
-    /// Sets a threshold so that quorums tolerate `faults` failures. Epochs start at 1, and the highest wins.
+    /// Sets a threshold so that quorums tolerate `faults` failures. Epochs start at 1, and the
+    /// highest wins.
     pub fn tolerating(self, epoch: u64, faults: u32) -> Self {
         Self {
             threshold: Some(Threshold { epoch, faults }),
@@ -70,8 +73,8 @@ impl Blueprint {
         self.added.iter().copied().map(NodeId::new)
     }
 
-    /// Returns the quorums: majorities, unless the blueprint has a threshold. Any two write quorums have a replica in
-    /// common.
+    /// Returns the quorums: majorities, unless the blueprint has a threshold. Any two write quorums
+    /// have a replica in common.
     ///
     /// # Errors
     ///

@@ -1,5 +1,6 @@
-//! Measures the cost of concurrent reconfigurations for each algorithm, as in Jehl, Meling: The Case for
-//! Reconfiguration without Consensus: Comparing Algorithms for Atomic Storage. OPODIS 2016.
+//! Measures the cost of concurrent reconfigurations for each algorithm, as in Jehl, Meling: The
+//! Case for Reconfiguration without Consensus: Comparing Algorithms for Atomic Storage.
+//! OPODIS 2016.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -62,7 +63,8 @@ struct Costs {
     quiet_writes: Vec<Duration>,
     reads: Vec<Duration>,
     writes: Vec<Duration>,
-    /// The time to complete each round's reconfigurations, after which the removed replicas are no longer needed.
+    /// The time to complete each round's reconfigurations, after which the removed replicas are no
+    /// longer needed.
     changes: Vec<Duration>,
     /// The number of requests sent by the reconfiguring clients.
     requests: u64,
@@ -114,7 +116,8 @@ pub(crate) async fn run(changes: u32, out: &mut impl Write) -> Result<(), Compar
 }
 
 impl Costs {
-    /// One client reads and one writes while `changes` others add a replica each, and remove one while there are old ones left.
+    /// One client reads and one writes while `changes` others add a replica each, and remove one
+    /// while there are old ones left.
     async fn measure(
         &mut self,
         manager: &Manager,

@@ -1,14 +1,17 @@
 //! DynaStore: configurations by weak snapshots.
 //!
-//! Aguilera, Keidar, Malkhi, Shraer: Dynamic Atomic Storage without Consensus. JACM 58(2), 2011. Algorithms 1 and 2.
+//! Aguilera, Keidar, Malkhi, Shraer: Dynamic Atomic Storage without Consensus. JACM 58(2), 2011.
+//! Algorithms 1 and 2.
 //!
-//! Clients propose a view's successors in its weak snapshot. Proposals may differ, so views form a graph. All non-empty
-//! scans share one proposal, however, so all clients that leave a view have a successor in common. An operation
-//! traverses the graph from the smallest view to one without successors.
+//! Clients propose a view's successors in its weak snapshot. Proposals may differ, so views form a
+//! graph. All non-empty scans share one proposal, however, so all clients that leave a view have a
+//! successor in common. An operation traverses the graph from the smallest view to one without
+//! successors.
 //!
-//! Deviations: the snapshots are kept by the view's replicas, as in DynaDisk (Shraer, Martin, Malkhi, Keidar 2010),
-//! because clients are not members of views. A proposal is a register that is empty or full; a collect writes back what
-//! it reads, which makes these registers atomic. A proposal is the whole view, instead of the changes to this one.
+//! Deviations: the snapshots are kept by the view's replicas, as in DynaDisk (Shraer, Martin,
+//! Malkhi, Keidar 2010), because clients are not members of views. A proposal is a register that is
+//! empty or full; a collect writes back what it reads, which makes these registers atomic. A
+//! proposal is the whole view, instead of the changes to this one.
 
 use crate::access::Access;
 use crate::flaw::Flaw;
@@ -61,8 +64,8 @@ impl<A: Access> Reconfigurable for DynaStore<A> {
                     session.install(DYNA_STORE, &front).await?;
                     return Ok(newest);
                 }
-                // The replies are not a scan: another client may see different proposals. Write them back so that the
-                // next scan finds them, whichever replicas it reads.
+                // The replies are not a scan: another client may see different proposals. Write
+                // them back so that the next scan finds them, whichever replicas it reads.
                 let next = std::mem::take(&mut known.next);
                 if known.cur.is_none() {
                     known.cur = session.write_n(at, next).await?.cur;
@@ -102,7 +105,8 @@ impl<A: Access> DynaStore<A> {
 
     /// Scans the proposals. All non-empty scans have one proposal in common.
     ///
-    /// The first proposal is in its register before any collect returns a non-empty set, so a second collect finds it.
+    /// The first proposal is in its register before any collect returns a non-empty set, so a
+    /// second collect finds it.
     async fn scan(&self, this: &Blueprint) -> Outcome<Known, A> {
         let known = self.collect(this).await?;
         if known.cur.is_some() || known.next.is_empty() || self.0.has(Flaw::OneCollect) {

@@ -21,9 +21,9 @@ const PROTOCOL: Protocol = Protocol {
 
 /// An atomic register with online reconfiguration: RAMBO, DynaStore, SpSnStore and SmartMerge.
 ///
-/// Without a subcommand, starts in-memory nodes on free ports and connects a client to them. The client reads commands
-/// from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a command in a
-/// script failed.
+/// Without a subcommand, starts in-memory nodes on free ports and connects a client to them. The
+/// client reads commands from the terminal, or a script from standard input; `help` lists the
+/// commands. The exit code is 1 if a command in a script failed.
 #[derive(Debug, Parser)]
 #[command(name = "reconfigurable", version)]
 struct Args {

@@ -94,7 +94,8 @@ impl prompt::Failure for Failure {
     }
 }
 
-/// Runs the commands on standard input, with the nodes of `manager`. Each call takes at most `timeout`.
+/// Runs the commands on standard input, with the nodes of `manager`. Each call takes at most
+/// `timeout`.
 pub(crate) fn run(
     runtime: &Runtime,
     manager: &Manager,
@@ -110,7 +111,8 @@ pub(crate) fn run(
         manager.configuration().size()
     );
     let network = Network::new(manager.clone(), CallOptions::new().with_timeout(timeout));
-    // Clients that share an id would issue equal tags. Random 64-bit ids make a collision negligible.
+    // Clients that share an id would issue equal tags. Random 64-bit ids make a collision
+    // negligible.
     let session = Session::new(fastrand::u64(..), network, initial);
     let register = Client::new(choice.algorithm(), session);
     let called = Called::new(manager, "node");

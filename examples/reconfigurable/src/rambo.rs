@@ -1,15 +1,17 @@
 //! RAMBO: the next configuration by consensus.
 //!
-//! Lynch, Shvartsman: RAMBO: A Reconfigurable Atomic Memory Service for Dynamic Networks. DISC 2002.
-//! Gilbert, Lynch, Shvartsman: RAMBO II: Rapidly Reconfigurable Atomic Memory for Dynamic Networks. DSN 2003.
+//! Lynch, Shvartsman: RAMBO: A Reconfigurable Atomic Memory Service for Dynamic Networks.
+//! DISC 2002. Gilbert, Lynch, Shvartsman: RAMBO II: Rapidly Reconfigurable Atomic Memory for
+//! Dynamic Networks. DSN 2003.
 //!
-//! The members of each configuration decide by consensus on its successor, so configurations form one sequence. Reads
-//! and writes do not wait for reconfigurations: both of their phases use all active configurations, from the installed
-//! one onward. The upgrade of RAMBO II retires old configurations: it informs each of its successor and transfers the
-//! value to the last configuration.
+//! The members of each configuration decide by consensus on its successor, so configurations form
+//! one sequence. Reads and writes do not wait for reconfigurations: both of their phases use all
+//! active configurations, from the installed one onward. The upgrade of RAMBO II retires old
+//! configurations: it informs each of its successor and transfers the value to the last
+//! configuration.
 //!
-//! Deviations: messages are quorum calls instead of gossip, the client that reconfigures also upgrades, and it is the proposer of
-//! the consensus, which is single-decree Paxos.
+//! Deviations: messages are quorum calls instead of gossip, the client that reconfigures also
+//! upgrades, and it is the proposer of the consensus, which is single-decree Paxos.
 
 use gorums_runtime::{AggregateCall, facts};
 
@@ -53,8 +55,8 @@ impl<A: Access> Reconfigurable for Rambo<A> {
 }
 
 impl<A: Access> Rambo<A> {
-    /// Runs the query and propagation phases. Each needs a quorum of every active configuration, including those
-    /// discovered during the phase.
+    /// Runs the query and propagation phases. Each needs a quorum of every active configuration,
+    /// including those discovered during the phase.
     async fn read_or_write(
         &self,
         mut active: Front,
@@ -96,8 +98,8 @@ impl<A: Access> Rambo<A> {
         Ok(active)
     }
 
-    /// Runs consensus on a configuration's successor. Returns `None` if the configuration was abandoned or a successor
-    /// is already known.
+    /// Runs consensus on a configuration's successor. Returns `None` if the configuration was
+    /// abandoned or a successor is already known.
     async fn decide(
         &self,
         active: &mut Front,

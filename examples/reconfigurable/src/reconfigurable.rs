@@ -49,8 +49,8 @@ pub trait Reconfigurable: Send + Sync {
         async { write.await.map(|_| ()) }
     }
 
-    /// Adds and removes replicas. When it returns, a configuration with this change is installed, and replicas that only older
-    /// configurations have are no longer needed.
+    /// Adds and removes replicas. When it returns, a configuration with this change is installed,
+    /// and replicas that only older configurations have are no longer needed.
     ///
     /// # Errors
     ///
@@ -80,8 +80,8 @@ pub enum Operation {
 /// An error from a client operation.
 #[derive(Debug, thiserror::Error)]
 pub enum OperationError<E> {
-    /// The replicas could not be reached in time. If all replicas that the client knows of were removed and stopped, give it a
-    /// newer configuration.
+    /// The replicas could not be reached in time. If all replicas that the client knows of were
+    /// removed and stopped, give it a newer configuration.
     #[error("{0}; the latest known configuration is {1}")]
     Access(E, Blueprint),
     /// Merged with the other proposals, this change would leave no replicas.

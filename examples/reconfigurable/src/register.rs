@@ -1,6 +1,7 @@
-//! One replica's state for one algorithm: a tagged value, the installed configuration, and each configuration's
-//! successors. It does no I/O: a step changes the state, and [`take_writes`](Register::take_writes) returns the writes
-//! that must be durable before the reply is sent.
+//! One replica's state for one algorithm: a tagged value, the installed configuration, and each
+//! configuration's successors. It does no I/O: a step changes the state, and
+//! [`take_writes`](Register::take_writes) returns the writes that must be durable before the reply
+//! is sent.
 
 use std::collections::HashMap;
 
@@ -50,7 +51,8 @@ impl Register {
         Self { flaw, ..self }
     }
 
-    /// Takes the changes since the last call, in order. They must be durable before any reply reveals them.
+    /// Takes the changes since the last call, in order. They must be durable before any reply
+    /// reveals them.
     pub fn take_writes(&mut self) -> Vec<Change> {
         std::mem::take(&mut self.writes)
     }

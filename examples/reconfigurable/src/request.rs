@@ -25,8 +25,8 @@ pub trait Request: Sized + Clone + Send + Sync + 'static {
     /// Calls the replicas.
     fn call(self, replicas: &RegisterConfiguration) -> AggregateCall<Self::Method>;
 
-    /// Returns whether this reply alone decides the call, and no quorum is needed: the configuration was abandoned, for
-    /// instance.
+    /// Returns whether this reply alone decides the call, and no quorum is needed: the
+    /// configuration was abandoned, for instance.
     fn is_settled_by(&self, reply: &Self::Reply) -> bool {
         reply.known().is_some_and(|known| known.cur.is_some())
     }

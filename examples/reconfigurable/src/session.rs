@@ -20,7 +20,8 @@ pub struct Session<A> {
     id: u64,
     access: A,
     known: Mutex<Blueprint>,
-    /// The highest tag or ballot number this client has issued. Keeps concurrent operations distinct.
+    /// The highest tag or ballot number this client has issued. Keeps concurrent operations
+    /// distinct.
     last_number: AtomicU64,
     flaw: Option<Flaw>,
 }
@@ -29,8 +30,8 @@ pub struct Session<A> {
 pub(crate) type Outcome<T, A> = Result<T, OperationError<<A as Access>::Error>>;
 
 impl<A: Access> Session<A> {
-    /// Creates a client. No other client, past or present, may have the same `id`. `configuration` must be the initial
-    /// configuration or one installed since.
+    /// Creates a client. No other client, past or present, may have the same `id`. `configuration`
+    /// must be the initial configuration or one installed since.
     pub fn new(id: u64, access: A, configuration: Blueprint) -> Self {
         Self {
             id,
@@ -81,7 +82,8 @@ impl<A: Access> Session<A> {
 
     /// Returns the value to store after all values in earlier configurations are known.
     ///
-    /// From then on, a write only has to propagate the newest value to the last configuration, as a read does.
+    /// From then on, a write only has to propagate the newest value to the last configuration, as a
+    /// read does.
     pub(crate) fn value(&self, operation: &mut Operation, newest: Stored) -> Outcome<Stored, A> {
         match operation {
             Operation::Write(value) => {
@@ -135,9 +137,10 @@ impl<A: Access> Session<A> {
         Ok(merged(self.call(WriteNext { at, next }).await?))
     }
 
-    /// Ends an operation by installing the front's last configuration, where a quorum has the value, and abandoning
-    /// earlier ones. A write quorum must acknowledge this. Every reachable replica that was ever removed is notified
-    /// too, so that it can redirect clients with a stale configuration.
+    /// Ends an operation by installing the front's last configuration, where a quorum has the
+    /// value, and abandoning earlier ones. A write quorum must acknowledge this. Every reachable
+    /// replica that was ever removed is notified too, so that it can redirect clients with a stale
+    /// configuration.
     pub(crate) async fn install(&self, algorithm: Algorithm, front: &Front) -> Outcome<(), A> {
         let cur = front.last();
         let mut replicas: BTreeSet<NodeId> = front.behind().collect();
@@ -190,7 +193,8 @@ impl<A: Access> Session<A> {
         OperationError::Access(error, self.configuration())
     }
 
-    /// Returns a number above `seen` and above those of this client's other writes and ballots, or `None` on overflow.
+    /// Returns a number above `seen` and above those of this client's other writes and ballots, or
+    /// `None` on overflow.
     pub(crate) fn number_after(&self, seen: u64) -> Option<u64> {
         let next = |last: u64| last.max(seen).checked_add(1);
         let last = self

@@ -1,4 +1,5 @@
-//! Replica logic for the requests shared by all algorithms. Algorithm-specific requests are in their own modules.
+//! Replica logic for the requests shared by all algorithms. Algorithm-specific requests are in
+//! their own modules.
 
 use gorums_runtime::AggregateCall;
 

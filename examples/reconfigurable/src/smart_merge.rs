@@ -1,11 +1,13 @@
 //! SmartMerge: configurations by lattice agreement.
 //!
-//! Jehl, Vitenberg, Meling: SmartMerge: A New Approach to Reconfiguration for Atomic Storage. DISC 2015.
+//! Jehl, Vitenberg, Meling: SmartMerge: A New Approach to Reconfiguration for Atomic Storage.
+//! DISC 2015.
 //!
-//! Clients that reconfigure first agree on blueprints that form a chain: of any two that are learned, one has the
-//! changes of the other. Concurrent changes are merged before they become configurations, so that few configurations
-//! are created, and blueprints can have thresholds. Every operation that finds configurations ahead helps: it tells
-//! each of them the greatest one that it knows, and transfers the value there.
+//! Clients that reconfigure first agree on blueprints that form a chain: of any two that are
+//! learned, one has the changes of the other. Concurrent changes are merged before they become
+//! configurations, so that few configurations are created, and blueprints can have thresholds.
+//! Every operation that finds configurations ahead helps: it tells each of them the greatest one
+//! that it knows, and transfers the value there.
 
 use gorums_runtime::AggregateCall;
 
@@ -45,8 +47,9 @@ impl<A: Access> Reconfigurable for SmartMerge<A> {
 }
 
 impl<A: Access> SmartMerge<A> {
-    /// Runs lattice agreement. Returns a blueprint that includes the change and is comparable with every other learned
-    /// blueprint. A blueprint is learned once a quorum of each configuration ahead has accepted it.
+    /// Runs lattice agreement. Returns a blueprint that includes the change and is comparable with
+    /// every other learned blueprint. A blueprint is learned once a quorum of each configuration
+    /// ahead has accepted it.
     async fn agree(&self, change: &Blueprint) -> Outcome<Blueprint, A> {
         let mut front = Front::new(self.0.configuration());
         let mut proposal = self.0.propose(front.first(), change)?;
@@ -88,7 +91,8 @@ impl Request for LaProposal {
         vec![self.proposal.as_ref()]
     }
 
-    /// Accepts the proposal if it includes the replica's state. The returned state then equals the proposal.
+    /// Accepts the proposal if it includes the replica's state. The returned state then equals the
+    /// proposal.
     fn apply(self, this: &Blueprint, register: &mut Register) -> Known {
         register.join(&self.proposal.unwrap_or_default());
         register.known(this)

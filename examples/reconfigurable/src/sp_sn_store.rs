@@ -1,10 +1,12 @@
 //! SpSnStore: configurations by speculating snapshots.
 //!
-//! Gafni, Malkhi: Elastic Configuration Maintenance via a Parsimonious Speculating Snapshot Solution. DISC 2015.
+//! Gafni, Malkhi: Elastic Configuration Maintenance via a Parsimonious Speculating Snapshot
+//! Solution. DISC 2015.
 //!
-//! Each configuration has a speculating snapshot. In each of its rounds, a client proposes all changes known to it. One
-//! that sees no other proposal commits its own, so at most one is committed in a round; one that sees others joins them
-//! for the next round. The client traverses the configurations that it has seen committed, which form a chain.
+//! Each configuration has a speculating snapshot. In each of its rounds, a client proposes all
+//! changes known to it. One that sees no other proposal commits its own, so at most one is
+//! committed in a round; one that sees others joins them for the next round. The client traverses
+//! the configurations that it has seen committed, which form a chain.
 //!
 //! Deviation: a client whose read of a configuration finds no proposals skips the snapshot.
 
@@ -44,7 +46,8 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
             if known.cur.is_none() && proposal != this {
                 session.propose(&this, &proposal)?;
                 self.speculate(&mut front, &this, &mut proposal).await?;
-                // A quorum now stores proposals, so a write to this configuration is either read here or sees them.
+                // A quorum now stores proposals, so a write to this configuration is either read
+                // here or sees them.
                 known = session.read_s(SP_SN_STORE.at(&this)).await?;
                 front.leave(&this);
             }
@@ -82,8 +85,8 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
 }
 
 impl<A: Access> SpSnStore<A> {
-    /// Runs the speculating snapshot and adds the committed configurations to the front. The last one includes the
-    /// proposal. If the configuration was abandoned, advances the front instead.
+    /// Runs the speculating snapshot and adds the committed configurations to the front. The last
+    /// one includes the proposal. If the configuration was abandoned, advances the front instead.
     async fn speculate(
         &self,
         front: &mut Front,

@@ -1,4 +1,5 @@
-//! State transfer along a chain of configurations, used by RAMBO's upgrade and by all SmartMerge operations.
+//! State transfer along a chain of configurations, used by RAMBO's upgrade and by all SmartMerge
+//! operations.
 
 use crate::access::Access;
 use crate::flaw::Flaw;
@@ -7,11 +8,12 @@ use crate::proto::{Algorithm, Blueprint, Known, Stored};
 use crate::reconfigurable::Operation;
 use crate::session::{Outcome, Session};
 
-/// Visits the configurations ahead in order. Records the successor chosen by `follows` at a quorum of each, and carries
-/// the newest value forward. Stores the value in the final configuration and installs it.
+/// Visits the configurations ahead in order. Records the successor chosen by `follows` at a quorum
+/// of each, and carries the newest value forward. Stores the value in the final configuration and
+/// installs it.
 ///
-/// A `WriteN` reply carries the replica's value after it recorded the successor. A write to the same configuration
-/// therefore either appears in the replies or discovers the successor.
+/// A `WriteN` reply carries the replica's value after it recorded the successor. A write to the
+/// same configuration therefore either appears in the replies or discovers the successor.
 pub(crate) async fn transfer<A: Access>(
     session: &Session<A>,
     algorithm: Algorithm,

@@ -18,7 +18,8 @@ pub struct Client {
     register: RegisterConfiguration,
     /// A random id that breaks ties between concurrent writers.
     id: u64,
-    /// The number of the last write. It is never reused, because even a failed write may have been stored.
+    /// The number of the last write. It is never reused, because even a failed write may have been
+    /// stored.
     last: u64,
 }
 
@@ -43,7 +44,8 @@ impl Client {
         }
     }
 
-    /// Returns the newest state, after writing it back to a majority so that no later read returns an older one.
+    /// Returns the newest state, after writing it back to a majority so that no later read returns
+    /// an older one.
     pub async fn read(&self) -> Result<State, QuorumCallError> {
         let newest = self.newest().await?;
         self.register.write(newest.clone()).majority().await?;

@@ -40,7 +40,8 @@ impl gorums_faults::Client for Client {
     }
 }
 
-/// Checks that the latest operation saw no older state than the operations that returned before it started.
+/// Checks that the latest operation saw no older state than the operations that returned before it
+/// started.
 fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
     let entries = history.entries().iter();
     let returned = entries.filter_map(|entry| Some((entry.invoked, entry.returned.as_ref()?)));

@@ -69,7 +69,8 @@ enum Command {
         #[arg(long)]
         id: Option<u32>,
 
-        /// Start empty although other peers remember this id; can lose writes that this peer acknowledged
+        /// Start empty although other peers remember this id; can lose writes that this peer
+        /// acknowledged
         #[arg(long, requires = "id")]
         new: bool,
 
@@ -86,7 +87,8 @@ enum Command {
     Read,
     /// Replace the value
     Write { value: String },
-    /// Make the files of a backup accept each other; this changes them, so run it on a copy of the backup
+    /// Make the files of a backup accept each other; this changes them, so run it on a copy of the
+    /// backup
     Restore {
         /// The files of all peers
         #[arg(value_name = "FILE", required = true)]

@@ -171,7 +171,8 @@ async fn rpc(
     Ok(())
 }
 
-/// Names a replica in the output. With zero-based numbering, an id would be mistaken for a position.
+/// Names a replica in the output. With zero-based numbering, an id would be mistaken for a
+/// position.
 fn name(client: &Client, replica: &Node) -> String {
     match client.numbering() {
         Numbering::Ids => format!("replica {}", replica.id()),

@@ -10,9 +10,9 @@ use harness::peer::PeerList;
 
 /// A replicated key-value store that demonstrates every type of call.
 ///
-/// Without a subcommand, starts in-process replicas on free ports and connects a client to them. The client reads
-/// commands from the terminal, or a script from standard input; `help` lists the commands. The exit code is 1 if a
-/// command in a script failed.
+/// Without a subcommand, starts in-process replicas on free ports and connects a client to them.
+/// The client reads commands from the terminal, or a script from standard input; `help` lists the
+/// commands. The exit code is 1 if a command in a script failed.
 #[derive(Debug, Parser)]
 #[command(name = "storage", version)]
 pub(crate) struct Args {
@@ -32,7 +32,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "HOST:PORT", global = true)]
     pub(crate) metrics: Option<String>,
 
-    /// Refer to replicas by position from 0 (`rpc 0`, `cfg 0:2`) instead of by id, as older scripts do
+    /// Refer to replicas by position from 0 (`rpc 0`, `cfg 0:2`) instead of by id, as older scripts
+    /// do
     #[arg(long, global = true)]
     pub(crate) zero_based: bool,
 
@@ -42,7 +43,8 @@ pub(crate) struct Args {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Mode {
-    /// Run one replica until it is interrupted: as a cluster member (--id, --peers) or standalone (--addr)
+    /// Run one replica until it is interrupted: as a cluster member (--id, --peers) or standalone
+    /// (--addr)
     Serve(Serve),
     /// Connect a client to running replicas
     Client {
@@ -58,7 +60,8 @@ pub(crate) enum Mode {
         #[arg(long, value_name = "HOST:PORT,...", conflicts_with = "peers")]
         addrs: Vec<List<String>>,
 
-        /// Use TLS with the certificates in this directory; they must be valid for the replicas' hosts
+        /// Use TLS with the certificates in this directory; they must be valid for the replicas'
+        /// hosts
         #[arg(long, value_name = "DIR")]
         tls: Option<PathBuf>,
     },
@@ -97,7 +100,8 @@ pub(crate) struct Serve {
     #[arg(long, value_name = "ID", requires = "peers", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) id: Option<u32>,
 
-    /// Comma-separated ids and addresses of all members, including this one; members may start in any order
+    /// Comma-separated ids and addresses of all members, including this one; members may start in
+    /// any order
     #[arg(long, value_name = "ID=HOST:PORT,...", requires = "id")]
     pub(crate) peers: Vec<PeerList>,
 

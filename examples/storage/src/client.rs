@@ -28,8 +28,8 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// Creates a client whose calls time out after `timeout`. It connects in the background, with TLS if it has
-    /// `credentials`.
+    /// Creates a client whose calls time out after `timeout`. It connects in the background, with
+    /// TLS if it has `credentials`.
     pub(crate) async fn connect(
         replicas: &[Peer],
         credentials: Option<Credentials>,

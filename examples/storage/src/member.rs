@@ -19,8 +19,8 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    /// Starts a member on `listen`, or by default on its address in `members`. With `credentials`, all connections use
-    /// TLS.
+    /// Starts a member on `listen`, or by default on its address in `members`. With `credentials`,
+    /// all connections use TLS.
     pub(crate) async fn start(
         id: u32,
         members: &[(u32, String)],

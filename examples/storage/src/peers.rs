@@ -16,7 +16,8 @@ pub(crate) type Answer = (NodeId, Result<PeersResponse, NodeError>);
 const UP: Style = AnsiColor::Green.on_default();
 const DOWN: Style = AnsiColor::Red.on_default();
 
-/// Writes a row per replica and a column per peer, followed by the failure of each disconnected peer.
+/// Writes a row per replica and a column per peer, followed by the failure of each disconnected
+/// peer.
 pub(crate) fn write(
     replicas: &Configuration,
     answers: &[Answer],

@@ -169,7 +169,8 @@ fn peer(node: NodeConnectivity) -> Peer {
     }
 }
 
-/// Builds the services of a replica, which is standalone if `system` is `None`. It notifies watchers through `clients`.
+/// Builds the services of a replica, which is standalone if `system` is `None`. It notifies
+/// watchers through `clients`.
 pub(crate) fn services(clients: Clients, system: Option<&System>) -> Router {
     let configuration = system.map(System::configuration);
     let members = configuration.map(|members| {

@@ -79,7 +79,8 @@ fn id_range(text: &str, all: &[NodeId]) -> Option<Vec<NodeId>> {
     (!range.is_empty()).then(|| ids.copied().collect())
 }
 
-/// Resolves `[START]:[END]`. Returns `None` if the range is malformed, and no replicas if it exceeds the list.
+/// Resolves `[START]:[END]`. Returns `None` if the range is malformed, and no replicas if it
+/// exceeds the list.
 fn position_range(text: &str, all: &[NodeId]) -> Option<Vec<NodeId>> {
     let bound = |text: &str, default| match text {
         "" => Some(default),

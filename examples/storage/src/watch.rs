@@ -35,8 +35,8 @@ impl Watch {
         self.state().keys.insert(key);
     }
 
-    /// Registers the watches again after each reconnect, because a replica forgets disconnected clients. Runs until the
-    /// manager closes.
+    /// Registers the watches again after each reconnect, because a replica forgets disconnected
+    /// clients. Runs until the manager closes.
     pub(crate) async fn renew(self, manager: Manager) {
         let mut events = manager.connectivity().events();
         while let Some(event) = events.next().await {

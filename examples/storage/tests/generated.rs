@@ -1,4 +1,5 @@
-//! Checks that `generated/` matches `proto/`. The code is checked in so that this example builds without the generator.
+//! Checks that `generated/` matches `proto/`. The code is checked in so that this example builds
+//! without the generator.
 
 use expect_test::expect_file;
 use gorums_build::Compiler;

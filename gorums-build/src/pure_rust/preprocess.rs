@@ -2,8 +2,8 @@
 
 use crate::lexer::{Kind, Token, tokens};
 
-/// The maximum nesting depth. protox parses option values recursively without a limit. This one leaves room for the
-/// enclosing descriptors within prost's recursion limit of 100.
+/// The maximum nesting depth. protox parses option values recursively without a limit. This one
+/// leaves room for the enclosing descriptors within prost's recursion limit of 100.
 const MAX_NESTING_DEPTH: usize = 95;
 
 /// Returns an error of the form `line: cause; remedy` if `source` nests too deeply.
@@ -36,8 +36,8 @@ pub(super) fn check_depth(source: &[u8]) -> Result<(), String> {
     Ok(())
 }
 
-/// Converts `source` to UTF-8 without changing valid text. An invalid byte becomes an escape in a string literal, and is
-/// read as Latin-1 elsewhere.
+/// Converts `source` to UTF-8 without changing valid text. An invalid byte becomes an escape in a
+/// string literal, and is read as Latin-1 elsewhere.
 pub(super) fn to_utf8(source: &[u8]) -> String {
     let mut text = String::with_capacity(source.len());
     for token in tokens(source) {
@@ -55,7 +55,8 @@ pub(super) fn to_utf8(source: &[u8]) -> String {
     text
 }
 
-/// Replaces `inf` in option values, which protox rejects, with a literal that overflows to infinity.
+/// Replaces `inf` in option values, which protox rejects, with a literal that overflows to
+/// infinity.
 pub(super) fn spell_out_infinity(source: &str) -> String {
     with_option_values(source.as_bytes())
         .map(|(token, is_value)| match token.text {

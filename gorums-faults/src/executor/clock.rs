@@ -12,10 +12,12 @@ thread_local! {
     static CURRENT: Cell<Option<Reading>> = const { Cell::new(None) };
 }
 
-/// Returns the time of day on the current simulated machine, or [`SystemTime::now`] outside a simulation.
+/// Returns the time of day on the current simulated machine, or [`SystemTime::now`] outside a
+/// simulation.
 ///
-/// Use it for timestamps that are sent or stored. It is subject to [offset](crate::Simulation::clock_offset) and
-/// [drift](crate::Simulation::clock_drift), and keeps running while the replica is down.
+/// Use it for timestamps that are sent or stored. It is subject to
+/// [offset](crate::Simulation::clock_offset) and [drift](crate::Simulation::clock_drift), and keeps
+/// running while the replica is down.
 pub fn wall_clock() -> SystemTime {
     CURRENT.get().map_or_else(SystemTime::now, |reading| {
         SystemTime::UNIX_EPOCH + START + reading.local_now()

@@ -1,6 +1,7 @@
 //! Simulated processes. Each is a tokio runtime with a paused clock, and one thread steps them all.
 //!
-//! Dropping the runtime is a crash, not stepping it is a pause, and advancing its clock at another rate is drift.
+//! Dropping the runtime is a crash, not stepping it is a pause, and advancing its clock at another
+//! rate is drift.
 
 mod clock;
 pub(crate) mod panics;
@@ -21,8 +22,9 @@ use clock::Reading;
 pub use clock::wall_clock;
 pub(crate) use panics::{Panicked, capture, ensure_hook};
 
-/// A round polls tasks until all are idle or have yielded, and then fires timers. Both rounds and polls are bounded, so
-/// a task that spins cannot stop the clock. Work that is left over continues in the next step.
+/// A round polls tasks until all are idle or have yielded, and then fires timers. Both rounds and
+/// polls are bounded, so a task that spins cannot stop the clock. Work that is left over continues
+/// in the next step.
 const MAX_POLLS_PER_ROUND: u32 = 128;
 const ROUNDS_WITH_INPUT: u32 = 5;
 const ROUNDS_WITHOUT_INPUT: u32 = 3;
@@ -32,8 +34,9 @@ const ALIGNMENT_MILLIS: u64 = 4;
 
 /// Creates executors whose `Instant`s agree.
 ///
-/// A tokio clock starts at the real time at which its runtime is built. Correcting that shifts the timer wheel by an
-/// amount that the seed does not determine, so runtimes are built together in advance and rarely need a correction.
+/// A tokio clock starts at the real time at which its runtime is built. Correcting that shifts the
+/// timer wheel by an amount that the seed does not determine, so runtimes are built together in
+/// advance and rarely need a correction.
 pub(crate) struct Executors {
     spare: std::vec::IntoIter<Runtime>,
     epoch: Instant,
@@ -128,7 +131,8 @@ impl Executor {
         self.step_with(now, &mut || false);
     }
 
-    /// Like [`step`](Self::step), but calls `poll` between rounds. `poll` returns whether it did any work.
+    /// Like [`step`](Self::step), but calls `poll` between rounds. `poll` returns whether it did
+    /// any work.
     pub(crate) fn step_with(&self, now: Duration, poll: &mut dyn FnMut() -> bool) {
         let mut has_input = self.is_woken();
         self.block_on(async {
@@ -149,7 +153,8 @@ impl Executor {
     }
 }
 
-/// A future that is polled between the rounds of a step. Unlike a task, it need not be `Send` or `'static`.
+/// A future that is polled between the rounds of a step. Unlike a task, it need not be `Send` or
+/// `'static`.
 pub(crate) struct MainFuture<'a, T> {
     future: Pin<Box<dyn Future<Output = T> + 'a>>,
     woken: Arc<WakeFlag>,

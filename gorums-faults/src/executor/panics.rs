@@ -1,4 +1,5 @@
-//! Panic detection. tokio and the server catch panics in tasks and handlers, so only a panic hook sees them all.
+//! Panic detection. tokio and the server catch panics in tasks and handlers, so only a panic hook
+//! sees them all.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -80,10 +81,11 @@ pub(crate) fn ignore(run: impl FnOnce()) {
     IS_CONTAINED.set(earlier.1);
 }
 
-/// Installs the hook that [`capture`] needs, unless it is the current one. A test may replace it at any time.
+/// Installs the hook that [`capture`] needs, unless it is the current one. A test may replace it at
+/// any time.
 ///
-/// Inspecting the hook removes it for an instant. A lock against other threads' steps would close that gap, but then one
-/// run that hangs would block the others, and their seeds would be blamed.
+/// Inspecting the hook removes it for an instant. A lock against other threads' steps would close
+/// that gap, but then one run that hangs would block the others, and their seeds would be blamed.
 pub(crate) fn ensure_hook() {
     if thread::panicking() {
         return;
@@ -94,8 +96,9 @@ pub(crate) fn ensure_hook() {
     let mut hook = panic::take_hook();
     let is_current = |it: &Installed| it.token.strong_count() > 0 && it.address == address(&hook);
     if !installed.as_ref().is_some_and(is_current) {
-        // Shrinking repeats a panic many times, so the default hook prints it only for a single seed, where a backtrace
-        // is useful. A hook that a test has installed since expects every panic.
+        // Shrinking repeats a panic many times, so the default hook prints it only for a single
+        // seed, where a backtrace is useful. A hook that a test has installed since expects every
+        // panic.
         let forwards = is_single || installed.is_some();
         let token = Arc::new(());
         let weak = Arc::downgrade(&token);

@@ -1,24 +1,27 @@
 //! A linearizability checker.
 //!
-//! A history is linearizable if each operation appears to take effect atomically at some point between its invocation and
-//! its return (Herlihy and Wing, "Linearizability", 1990). A lost operation may take effect at any time after its
-//! invocation, or never.
+//! A history is linearizable if each operation appears to take effect atomically at some point
+//! between its invocation and its return (Herlihy and Wing, "Linearizability", 1990). A lost
+//! operation may take effect at any time after its invocation, or never.
 //!
-//! The algorithm is the search of Wing and Gong ("Testing and verifying concurrent objects", 1993), with Lowe's memoization
-//! ("Testing for linearizability", 2017). It checks each key separately (Horn and Kroening, "Faster linearizability checking
-//! via P-compositionality", 2015). It adds the following:
+//! The algorithm is the search of Wing and Gong ("Testing and verifying concurrent objects", 1993),
+//! with Lowe's memoization ("Testing for linearizability", 2017). It checks each key separately
+//! (Horn and Kroening, "Faster linearizability checking via P-compositionality", 2015). It adds the
+//! following:
 //!
-//! * A set of linearized operations is stored as the first missing return and the members after it. Its size depends on the
-//!   concurrency of the history, not on its length.
-//! * Lost operations are tried last. A position is skipped if it was already reached with a subset of the lost operations.
-//! * An operation that [changes nothing](Model::changes_nothing) is linearized as soon as its outcome fits, without
-//!   backtracking.
-//! * Operations that leave the state unchanged are tried first, then the next operation to return, then operations that make
-//!   its outcome fit.
+//! * A set of linearized operations is stored as the first missing return and the members after it.
+//!   Its size depends on the concurrency of the history, not on its length.
+//! * Lost operations are tried last. A position is skipped if it was already reached with a subset
+//!   of the lost operations.
+//! * An operation that [changes nothing](Model::changes_nothing) is linearized as soon as its
+//!   outcome fits, without backtracking.
+//! * Operations that leave the state unchanged are tried first, then the next operation to return,
+//!   then operations that make its outcome fit.
 //! * The number of steps is limited, because the problem is NP-complete.
 //!
-//! The checkers in stateright 0.31 and `todc-utils` 0.1.1 cannot be bounded, and do not report where the search failed. The
-//! former has no memoization or partitioning, and the latter does not support lost operations.
+//! The checkers in stateright 0.31 and `todc-utils` 0.1.1 cannot be bounded, and do not report
+//! where the search failed. The former has no memoization or partitioning, and the latter does not
+//! support lost operations.
 
 mod search;
 mod violation;
@@ -35,8 +38,9 @@ pub use violation::Violation;
 use search::{Search, Verdict};
 use violation::Presentation;
 
-/// The step limit of [`check`] for each key. A step is a bounded amount of work, such as trying one operation, so the
-/// limit bounds both time and memory. Locating a violation can take as many steps again.
+/// The step limit of [`check`] for each key. A step is a bounded amount of work, such as trying one
+/// operation, so the limit bounds both time and memory. Locating a violation can take as many steps
+/// again.
 pub const MAX_STEPS: u64 = 5_000_000;
 
 /// The error of [`check`].
@@ -75,8 +79,8 @@ impl fmt::Debug for CheckError {
 ///
 /// # Errors
 ///
-/// [`CheckError::Violation`] if any key is not linearizable. Otherwise [`CheckError::Undecided`] if the check of any
-/// key reached the step limit.
+/// [`CheckError::Violation`] if any key is not linearizable. Otherwise [`CheckError::Undecided`] if
+/// the check of any key reached the step limit.
 pub fn check<M: Model>(
     history: &History<M::Operation, M::Outcome>,
     model: &M,
@@ -105,7 +109,8 @@ pub fn check_within<M: Model>(
     )
 }
 
-/// Checks a recorded history after [settling](Model::settle) it. `times` maps logical times to clock times.
+/// Checks a recorded history after [settling](Model::settle) it. `times` maps logical times to
+/// clock times.
 pub(crate) fn settle_and_check<M: Model<Operation: Clone, Outcome: Clone>>(
     history: &History<M::Operation, M::Outcome>,
     model: &M,

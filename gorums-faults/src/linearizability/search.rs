@@ -6,15 +6,16 @@ use std::rc::Rc;
 
 use crate::models::{EntryOf, Model};
 
-/// A depth-first search. Operations are numbered: first the returned operations by return time, then the lost
-/// operations by invocation time.
+/// A depth-first search. Operations are numbered: first the returned operations by return time,
+/// then the lost operations by invocation time.
 pub(super) struct Search<'a, M: Model> {
     model: &'a M,
     initial: M::State,
     operations: Vec<Numbered<'a, M>>,
     /// The number of returned operations.
     returned: usize,
-    /// For each returned operation, the earliest invocation of it and all later returned operations.
+    /// For each returned operation, the earliest invocation of it and all later returned
+    /// operations.
     earliest: Vec<u64>,
     steps: u64,
     max_steps: u64,
@@ -26,7 +27,8 @@ pub(super) struct Search<'a, M: Model> {
 /// The set of linearized lost operations, as a bitmap.
 type LostSet = Rc<[u64]>;
 
-/// Copying or comparing this many words of a [`LostSet`] costs one step, so that steps bound both time and memory.
+/// Copying or comparing this many words of a [`LostSet`] costs one step, so that steps bound both
+/// time and memory.
 const WORDS_PER_STEP: usize = 8;
 
 /// Storing this many bytes of a model's state costs one step.
@@ -81,7 +83,8 @@ pub(super) struct Stuck<T> {
 }
 
 impl<'a, M: Model> Search<'a, M> {
-    /// Creates a search in the history up to the time `until`. Operations that return later count as lost.
+    /// Creates a search in the history up to the time `until`. Operations that return later count
+    /// as lost.
     pub(super) fn new(
         model: &'a M,
         key: &M::Key,
@@ -165,7 +168,8 @@ impl<'a, M: Model> Search<'a, M> {
         })
     }
 
-    /// Tries each returned operation that can come next. Also returns whether the lost operations can be skipped.
+    /// Tries each returned operation that can come next. Also returns whether the lost operations
+    /// can be skipped.
     fn after_returned(&mut self, step: usize) -> (Vec<usize>, bool) {
         let position = Rc::clone(&self.path[step].position);
         let lost = Rc::clone(&self.path[step].lost);
@@ -198,7 +202,8 @@ impl<'a, M: Model> Search<'a, M> {
         (children.collect(), false)
     }
 
-    /// Tries the lost operations that can come next: those that make the frontier's outcome fit, or the others.
+    /// Tries the lost operations that can come next: those that make the frontier's outcome fit, or
+    /// the others.
     fn after_lost(&mut self, step: usize, fitting: bool) -> Vec<usize> {
         let position = Rc::clone(&self.path[step].position);
         let lost = Rc::clone(&self.path[step].lost);
@@ -235,7 +240,8 @@ impl<'a, M: Model> Search<'a, M> {
         children
     }
 
-    /// Returns the state after an operation, or `None` if the model's outcome differs from the recorded one.
+    /// Returns the state after an operation, or `None` if the model's outcome differs from the
+    /// recorded one.
     fn apply(&self, state: &M::State, number: usize) -> Option<M::State> {
         let entry = self.operations[number].entry;
         let (state, outcome) = self.model.apply(state, &entry.operation);

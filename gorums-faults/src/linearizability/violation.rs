@@ -10,8 +10,9 @@ use crate::timeline::{Bar, Timeline};
 /// How many operations of the longest linearization are shown.
 const SHOWN_OPERATIONS: usize = 4;
 
-/// Evidence that a history is not linearizable. `Display` draws the relevant operations as bars from invocation to
-/// return, and lists them with their times. A bar that ends with dots is a lost operation.
+/// Evidence that a history is not linearizable. `Display` draws the relevant operations as bars
+/// from invocation to return, and lists them with their times. A bar that ends with dots is a lost
+/// operation.
 #[derive(Debug)]
 pub struct Violation {
     key: String,
@@ -32,7 +33,8 @@ pub(super) struct Presentation<'a, M: Model> {
 }
 
 impl Violation {
-    /// `last` is the index of the operation whose return ends the smallest prefix, and `entries` are those of the key.
+    /// `last` is the index of the operation whose return ends the smallest prefix, and `entries`
+    /// are those of the key.
     pub(super) fn new<M: Model>(
         model: &M,
         key: &M::Key,
@@ -95,20 +97,23 @@ impl Violation {
         &self.key
     }
 
-    /// Returns the offending operation, whose return ends the shortest non-linearizable prefix of the history.
-    /// Operations are identified by their indices in [`History::entries`](crate::History::entries).
+    /// Returns the offending operation, whose return ends the shortest non-linearizable prefix of
+    /// the history. Operations are identified by their indices in
+    /// [`History::entries`](crate::History::entries).
     ///
     /// The prefix may be longer than the smallest one if the checker could not decide shorter ones.
     pub fn operation(&self) -> usize {
         self.operation
     }
 
-    /// Returns the operations on the same key that were concurrent with the offending one, in invocation order.
+    /// Returns the operations on the same key that were concurrent with the offending one, in
+    /// invocation order.
     pub fn concurrent(&self) -> &[usize] {
         &self.concurrent
     }
 
-    /// Returns a linearization of the longest prefix of the history for which the checker found one.
+    /// Returns a linearization of the longest prefix of the history for which the checker found
+    /// one.
     pub fn linearization(&self) -> &[usize] {
         &self.linearization
     }
@@ -193,10 +198,11 @@ fn returned_at<M: Model>(entry: &EntryOf<M>) -> u64 {
     returned.map_or(u64::MAX, |returned| returned.at)
 }
 
-/// Returns the index of the operation that ends the shortest non-linearizable prefix, and the failed search in that
-/// prefix.
+/// Returns the index of the operation that ends the shortest non-linearizable prefix, and the
+/// failed search in that prefix.
 ///
-/// The search in the whole history can get stuck earlier, because it knows outcomes that the prefix does not have yet.
+/// The search in the whole history can get stuck earlier, because it knows outcomes that the prefix
+/// does not have yet.
 pub(super) fn smallest_prefix<M: Model>(
     entries: &[(usize, &EntryOf<M>)],
     mut stuck: Stuck<M::State>,
@@ -207,7 +213,8 @@ pub(super) fn smallest_prefix<M: Model>(
         .map(|(index, entry)| (returned_at::<M>(entry), *index))
         .collect();
     returned.sort_unstable();
-    // A prefix of a linearizable history is linearizable, so bisection finds the border. It is usually close to the low end.
+    // A prefix of a linearizable history is linearizable, so bisection finds the border. It is
+    // usually close to the low end.
     let (mut low, mut high) = (stuck.frontier, returned.len() - 1);
     let mut distance = 0;
     while low < high {

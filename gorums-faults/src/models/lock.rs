@@ -8,8 +8,8 @@ use super::Model;
 
 /// Locks with names of type `K` and owners of type `O`. For a single lock, `K` is `()`.
 ///
-/// The outcome of an operation is whether it succeeded. Only a free lock can be acquired, and only its owner can
-/// release it.
+/// The outcome of an operation is whether it succeeded. Only a free lock can be acquired, and only
+/// its owner can release it.
 ///
 /// ```
 /// use gorums_faults::models::{Lock, LockOperation::*};

@@ -8,8 +8,8 @@ use super::Model;
 
 /// A map with keys of type `K` and values of type `V`.
 ///
-/// The outcome of an operation is the key's previous value. If writes do not return the previous value, use
-/// [`Registers`](super::Registers) with `Option` values.
+/// The outcome of an operation is the key's previous value. If writes do not return the previous
+/// value, use [`Registers`](super::Registers) with `Option` values.
 ///
 /// ```
 /// use gorums_faults::models::{Map, MapOperation::*};

@@ -15,8 +15,8 @@ pub use map::{Map, MapOperation};
 pub use queue::{Queue, QueueOperation};
 pub use registers::Registers;
 
-/// A sequential specification: the behaviour of an object on a single machine. [`check`](crate::check) compares a
-/// history with it.
+/// A sequential specification: the behaviour of an object on a single machine.
+/// [`check`](crate::check) compares a history with it.
 ///
 /// ```
 /// use gorums_faults::{Model, Recorder, check};
@@ -71,10 +71,11 @@ pub trait Model {
         operation: &Self::Operation,
     ) -> (Self::State, Self::Outcome);
 
-    /// Returns whether an operation with this outcome is read-only in every state, such as a read or a failed
-    /// compare-and-swap. This speeds up the check.
+    /// Returns whether an operation with this outcome is read-only in every state, such as a read
+    /// or a failed compare-and-swap. This speeds up the check.
     ///
-    /// Never return `true` for a write, even if it writes the current value: the check would report false violations.
+    /// Never return `true` for a write, even if it writes the current value: the check would report
+    /// false violations.
     fn changes_nothing(&self, _: &Self::Operation, _: &Self::Outcome) -> bool {
         false
     }
@@ -87,8 +88,8 @@ pub trait Model {
         }
     }
 
-    /// Returns an equivalent history with fewer lost operations, to speed up the check. The result must be linearizable
-    /// if and only if `history` is.
+    /// Returns an equivalent history with fewer lost operations, to speed up the check. The result
+    /// must be linearizable if and only if `history` is.
     fn settle(
         &self,
         history: History<Self::Operation, Self::Outcome>,

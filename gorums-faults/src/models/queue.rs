@@ -7,7 +7,8 @@ use std::marker::PhantomData;
 
 use super::Model;
 
-/// Queues with names of type `K` and elements of type `V`: first in, first out. For a single queue, `K` is `()`.
+/// Queues with names of type `K` and elements of type `V`: first in, first out. For a single queue,
+/// `K` is `()`.
 ///
 /// The outcome of an operation is the element that it took from the queue.
 ///

@@ -13,7 +13,8 @@ use crate::history::History;
 ///
 /// For a single register, `K` is `()`. For a map whose keys may be absent, `V` is an `Option`.
 ///
-/// Write each value only once. A read then identifies its write, which makes lost writes cheap to check.
+/// Write each value only once. A read then identifies its write, which makes lost writes cheap to
+/// check.
 ///
 /// ```
 /// use gorums_faults::models::registers::{Operation, Outcome, Registers};

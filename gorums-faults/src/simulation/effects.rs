@@ -33,7 +33,8 @@ pub(super) fn scaled(scale: Duration, scales: f64) -> Duration {
     whole_millis(scale.mul_f64(scales)).max(MIN_LATENCY)
 }
 
-/// Applies the fault of the episode at `index` to replica `id`. Returns `None` if an earlier fault leaves it without effect.
+/// Applies the fault of the episode at `index` to replica `id`. Returns `None` if an earlier fault
+/// leaves it without effect.
 pub(super) fn apply(
     index: usize,
     episode: &Episode,
@@ -267,7 +268,8 @@ fn drop_messages(
     }
 }
 
-/// Cuts the links between a group that includes `target` and another group. Hosts in neither group reach both.
+/// Cuts the links between a group that includes `target` and another group. Hosts in neither group
+/// reach both.
 ///
 /// If `is_complete`, all other replicas are in the other group, and both directions are cut.
 fn partition(

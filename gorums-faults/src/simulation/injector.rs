@@ -41,7 +41,8 @@ pub(super) struct Injector<'a> {
     agenda: BTreeMap<Key, Task>,
     /// The episodes that are waiting for their triggers.
     armed: Vec<Key>,
-    /// The repair of the chained fault that is in effect, and the hosts that the fault has taken out.
+    /// The repair of the chained fault that is in effect, and the hosts that the fault has taken
+    /// out.
     held: Option<(Key, Vec<Host>)>,
 }
 
@@ -221,7 +222,8 @@ impl<'a> Injector<'a> {
         }
     }
 
-    /// Makes the clock of a replica that is cut off drift away from the others, which is where drift matters most.
+    /// Makes the clock of a replica that is cut off drift away from the others, which is where
+    /// drift matters most.
     fn skew_clocks(&self, index: usize, id: u32, world: &mut World<'_>) -> Option<String> {
         let (episode, max) = (&self.plan.episodes[index], self.plan.settings.max_drift);
         if max == 0.0 || !matches!(episode.fault, Fault::Partition | Fault::Pause) {

@@ -28,7 +28,8 @@ use crate::trace::{Event, Trace};
 use crate::watchdog::Watchdog;
 use crate::workload::{Environment, Outage, Recovery};
 
-/// tokio does not reveal when its next timer is due, so idle processes are stepped at regular ticks.
+/// tokio does not reveal when its next timer is due, so idle processes are stepped at regular
+/// ticks.
 const TICKS_PER_SCALE: u32 = 50;
 
 /// How long the faults wait for the first call, whose timeout sets the time scale.

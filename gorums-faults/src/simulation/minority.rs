@@ -1,7 +1,7 @@
 //! Keeps some replicas down after all other faults have healed.
 //!
-//! Random faults end before a system must make progress, so they cannot show that it depends on one particular replica.
-//! TigerBeetle's simulator calls this phase its liveness mode.
+//! Random faults end before a system must make progress, so they cannot show that it depends on one
+//! particular replica. TigerBeetle's simulator calls this phase its liveness mode.
 
 use std::time::Duration;
 

@@ -39,9 +39,10 @@ use world::MakeReplica;
 
 /// A system of replicas and clients that runs in simulated time under random [faults](Fault).
 ///
-/// First the clients perform random operations while faults are injected. Then the faults heal, and the system must
-/// [make progress](crate#progress) again. The seed determines the faults, the operations and all delays, provided that
-/// the code under test is [deterministic](crate#determinism).
+/// First the clients perform random operations while faults are injected. Then the faults heal, and
+/// the system must [make progress](crate#progress) again. The seed determines the faults, the
+/// operations and all delays, provided that the code under test is
+/// [deterministic](crate#determinism).
 pub struct Simulation<C: Client> {
     replica: Box<MakeReplica>,
     clients: Clients<C>,
@@ -50,8 +51,9 @@ pub struct Simulation<C: Client> {
 }
 
 impl<C: Client> Simulation<C> {
-    /// Creates a simulation of the replicas 1 to `replicas`. `replica` creates a replica's services from its system and
-    /// its disk, at the start and after each crash. A crash ends all tasks that the replica has spawned.
+    /// Creates a simulation of the replicas 1 to `replicas`. `replica` creates a replica's services
+    /// from its system and its disk, at the start and after each crash. A crash ends all tasks that
+    /// the replica has spawned.
     pub fn new<S: Into<Server>>(
         replicas: u32,
         replica: impl Fn(&System, Disk) -> S + Send + Sync + 'static,
@@ -65,50 +67,54 @@ impl<C: Client> Simulation<C> {
         }
     }
 
-    /// States that the protocol makes [progress](crate#progress) while any `failures` replicas are down.
+    /// States that the protocol makes [progress](crate#progress) while any `failures` replicas are
+    /// down.
     ///
-    /// After the fault phase, that many replicas stay down, and the others must serve every client and every
-    /// [kind](Clients::kinds) of operation. So clients must fail over to another replica. Then the same is required with
-    /// all replicas, also if `failures` is 0.
+    /// After the fault phase, that many replicas stay down, and the others must serve every client
+    /// and every [kind](Clients::kinds) of operation. So clients must fail over to another replica.
+    /// Then the same is required with all replicas, also if `failures` is 0.
     ///
-    /// The replicas are crashed or isolated. If the simulation is [`without`](Self::without) both faults, they are isolated.
+    /// The replicas are crashed or isolated. If the simulation is [`without`](Self::without) both
+    /// faults, they are isolated.
     #[must_use]
     pub fn tolerates(mut self, failures: u32) -> Self {
         self.settings.tolerated = Some(failures);
         self
     }
 
-    /// Scales the durations of faults, and the clients' pauses, to a timeout of the protocol, such as its lease or its
-    /// election timeout. Seeds use between half and twice this scale, and a crash or partition lasts up to five scales.
+    /// Scales the durations of faults, and the clients' pauses, to a timeout of the protocol, such
+    /// as its lease or its election timeout. Seeds use between half and twice this scale, and a
+    /// crash or partition lasts up to five scales.
     ///
-    /// By default, the scale varies between 200 ms and four times the timeout of the clients' first call, but is at
-    /// most 5 s. An explicit scale is at least 1 ms.
+    /// By default, the scale varies between 200 ms and four times the timeout of the clients' first
+    /// call, but is at most 5 s. An explicit scale is at least 1 ms.
     #[must_use]
     pub fn time_scale(mut self, timeout: Duration) -> Self {
         self.settings.time_scale = Some(timeout.max(Duration::from_millis(1)));
         self
     }
 
-    /// Sets the length of the fault phase in simulated time. The default is 10 or 25 [time scales](Self::time_scale),
-    /// depending on the seed.
+    /// Sets the length of the fault phase in simulated time. The default is 10 or 25
+    /// [time scales](Self::time_scale), depending on the seed.
     #[must_use]
     pub fn unrest(mut self, duration: Duration) -> Self {
         self.settings.unrest = Some(duration);
         self
     }
 
-    /// Sets how much simulated time the system has to [serve every client](Client::last) after the faults heal. The
-    /// default is 20 times the clients' timeout, between 10 s and 100 s, and at least 20 times an explicit
-    /// [time scale](Self::time_scale).
+    /// Sets how much simulated time the system has to [serve every client](Client::last) after the
+    /// faults heal. The default is 20 times the clients' timeout, between 10 s and 100 s, and at
+    /// least 20 times an explicit [time scale](Self::time_scale).
     #[must_use]
     pub fn recovery(mut self, longest: Duration) -> Self {
         self.settings.recovery = Some(longest);
         self
     }
 
-    /// Lets each replica's clock run at varying rates between `1 - max` and `1 + max`. This affects tokio's `Instant` and
-    /// timers, and [`wall_clock`](crate::wall_clock). Use a large value such as 0.2, both here and in the protocol: a
-    /// realistic drift rarely matters in a run of a few seconds.
+    /// Lets each replica's clock run at varying rates between `1 - max` and `1 + max`. This affects
+    /// tokio's `Instant` and timers, and [`wall_clock`](crate::wall_clock). Use a large value such
+    /// as 0.2, both here and in the protocol: a realistic drift rarely matters in a run of a few
+    /// seconds.
     ///
     /// # Panics
     ///
@@ -123,15 +129,17 @@ impl<C: Client> Simulation<C> {
         self
     }
 
-    /// Lets the [clocks](crate::wall_clock) of any two machines differ by up to `max` at the start of a run.
+    /// Lets the [clocks](crate::wall_clock) of any two machines differ by up to `max` at the start
+    /// of a run.
     #[must_use]
     pub fn clock_offset(mut self, max: Duration) -> Self {
         self.settings.max_offset = max;
         self
     }
 
-    /// Lets commits fail while their replica keeps running. After the first failure, all its commits fail until the
-    /// simulator restarts it. A panic during that time counts as a crash, not as a bug.
+    /// Lets commits fail while their replica keeps running. After the first failure, all its
+    /// commits fail until the simulator restarts it. A panic during that time counts as a crash,
+    /// not as a bug.
     #[must_use]
     pub fn disk_errors(mut self) -> Self {
         self = self.without(Fault::DiskError);
@@ -139,8 +147,8 @@ impl<C: Client> Simulation<C> {
         self
     }
 
-    /// Disables a kind of fault that the protocol is not meant to tolerate. Disabling [`Fault::Crash`] also disables
-    /// [`Fault::PowerFailure`].
+    /// Disables a kind of fault that the protocol is not meant to tolerate. Disabling
+    /// [`Fault::Crash`] also disables [`Fault::PowerFailure`].
     #[must_use]
     pub fn without(mut self, fault: Fault) -> Self {
         self.settings.faults.retain(|&other| {
@@ -157,15 +165,17 @@ impl<C: Client> Simulation<C> {
         self
     }
 
-    /// Runs one simulation per seed, on all processors, and prints a summary of the operations and faults.
+    /// Runs one simulation per seed, on all processors, and prints a summary of the operations and
+    /// faults.
     ///
-    /// The environment variable `SEEDS=10000` sets the number of seeds. `SEED=7` runs only that seed, and prints its
-    /// operations, messages, commits and faults.
+    /// The environment variable `SEEDS=10000` sets the number of seeds. `SEED=7` runs only that
+    /// seed, and prints its operations, messages, commits and faults.
     ///
     /// # Panics
     ///
-    /// If a [run](Self::run) fails. The run is first shrunk to the faults and clients that the failure needs. The message
-    /// has the seed, the failure, those faults, and the path of a space-time diagram.
+    /// If a [run](Self::run) fails. The run is first shrunk to the faults and clients that the
+    /// failure needs. The message has the seed, the failure, those faults, and the path of a
+    /// space-time diagram.
     #[track_caller]
     pub fn seeds(seeds: Range<u64>, simulation: impl Fn(u64) -> Self + Sync) {
         let create = &simulation;
@@ -211,19 +221,21 @@ impl<C: Client> Simulation<C> {
         panic!("SEED={seed}: {}", escape_lines(&report));
     }
 
-    /// Runs one seed without shrinking, and returns the history of the clients' operations. If the environment variable
-    /// `SEED` is set, it prints a trace, and writes a diagram if the run fails.
+    /// Runs one seed without shrinking, and returns the history of the clients' operations. If the
+    /// environment variable `SEED` is set, it prints a trace, and writes a diagram if the run
+    /// fails.
     ///
-    /// Unlike [`seeds`](Self::seeds), it checks the [progress](crate#progress) of each kind of operation only if the test
-    /// asks for that.
+    /// Unlike [`seeds`](Self::seeds), it checks the [progress](crate#progress) of each kind of
+    /// operation only if the test asks for that.
     ///
-    /// If the code under test blocks the thread for 30 s of real time (`HANG_SECONDS`), the process prints the seed and
-    /// exits.
+    /// If the code under test blocks the thread for 30 s of real time (`HANG_SECONDS`), the process
+    /// prints the seed and exits.
     ///
     /// # Errors
     ///
-    /// If a model or an invariant is violated, a [fact](gorums_runtime::facts) has two values, a replica or a client
-    /// panics, the system does not recover in time, or a replica does not start.
+    /// If a model or an invariant is violated, a [fact](gorums_runtime::facts) has two values, a
+    /// replica or a client panics, the system does not recover in time, or a replica does not
+    /// start.
     pub fn run(self, seed: u64) -> Result<History<C::Operation, C::Outcome>, Failure> {
         let plan = self.plan(seed)?;
         let run = self.run_plan(&plan, trace_level(), KindCheck::Skip);
@@ -306,7 +318,8 @@ struct Run<C: Client> {
     kinds: KindReport,
     /// Whether the run failed only after it had passed, in the operations for [`KindCheck::Warn`].
     failed_late: bool,
-    /// Whether the run passes only because its plan is too [extreme](Plan::is_extreme) for the model.
+    /// Whether the run passes only because its plan is too [extreme](Plan::is_extreme) for the
+    /// model.
     is_undecided: bool,
 }
 

@@ -1,7 +1,8 @@
 //! The network between simulated processes.
 //!
-//! Unlike `gorums_runtime::testing::Link`, it has no tasks or timers, because its hosts do not share a runtime or a clock.
-//! The simulator moves the data between steps, and so sees each message. HTTP/2 flow control bounds the buffers.
+//! Unlike `gorums_runtime::testing::Link`, it has no tasks or timers, because its hosts do not
+//! share a runtime or a clock. The simulator moves the data between steps, and so sees each
+//! message. HTTP/2 flow control bounds the buffers.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::task::Waker;
@@ -15,13 +16,15 @@ use super::schedule::{Action, Trigger};
 use crate::host::Host;
 use crate::trace::{Event, Scanned, Tap, Trace};
 
-/// Time always passes between a send and its arrival, so an endless exchange of messages cannot stop the clock.
+/// Time always passes between a send and its arrival, so an endless exchange of messages cannot
+/// stop the clock.
 pub(super) const MIN_LATENCY: Duration = Duration::from_millis(1);
 
 /// A sender and a receiver.
 pub(super) type Route = (Host, Host);
 
-/// The index of one end of a connection: even for the end that connected, and the next odd number for its peer.
+/// The index of one end of a connection: even for the end that connected, and the next odd number
+/// for its peer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct EndId(usize);
 
@@ -82,8 +85,8 @@ pub(super) enum Effect {
     Hold(Duration),
     /// Resets and refuses connections.
     Reject,
-    /// Delays all replies to some calls, which stalls the caller between two phases while others overtake it. With
-    /// independent delays, a quorum of replies would rarely be late.
+    /// Delays all replies to some calls, which stalls the caller between two phases while others
+    /// overtake it. With independent delays, a quorum of replies would rarely be late.
     DelayReplies {
         percent: u8,
         max: Duration,
@@ -201,7 +204,8 @@ impl Network {
         }
     }
 
-    /// Sends the data of the step that just ended. Returns an action for each connection on which it sent messages.
+    /// Sends the data of the step that just ended. Returns an action for each connection on which
+    /// it sent messages.
     pub(super) fn flush(&mut self, trace: &Trace) -> Vec<Action> {
         let mut actions = Vec::new();
         self.written.sort_unstable();
@@ -350,7 +354,8 @@ impl Network {
         self.next_arrival = self.now;
     }
 
-    /// Makes all routes fast, so that a slow network cannot be the reason why the system does not recover.
+    /// Makes all routes fast, so that a slow network cannot be the reason why the system does not
+    /// recover.
     pub(super) fn speed_up(&mut self) {
         for path in self.paths.values_mut() {
             path.latency = path.latency.min(2 * MIN_LATENCY);
@@ -362,7 +367,8 @@ impl Network {
         self.reset(|(from, _)| from == host, rng);
     }
 
-    /// Resets the sending ends of some routes. Each peer receives a prefix of the data in flight, and then the reset.
+    /// Resets the sending ends of some routes. Each peer receives a prefix of the data in flight,
+    /// and then the reset.
     pub(super) fn reset(&mut self, is_affected: impl Fn(Route) -> bool, rng: &mut Rng) {
         let loses_data = rng.bool();
         for id in (0..self.ends.len()).map(EndId) {

@@ -14,7 +14,8 @@ use crate::pacer::Pace;
 /// The default length of the fault phase, in time scales.
 const UNREST_SCALES: f64 = 10.0;
 
-/// The default length of the fault phase for a chain, in time scales. A chain mostly waits for timeouts.
+/// The default length of the fault phase for a chain, in time scales. A chain mostly waits for
+/// timeouts.
 const CHAIN_UNREST_SCALES: f64 = 25.0;
 
 /// The bounds of a time scale that follows the clients' timeouts.
@@ -79,7 +80,8 @@ pub(super) struct Plan {
     pub(super) scale_factor: f64,
     /// The default length of the fault phase, in time scales.
     unrest_scales: f64,
-    /// Whether the faults are a chain or a storm. These lose so many operations that a model may be unable to decide.
+    /// Whether the faults are a chain or a storm. These lose so many operations that a model may be
+    /// unable to decide.
     pub(super) is_extreme: bool,
     /// Ordered by start, or in the order of their chain.
     pub(super) episodes: Vec<Episode>,
@@ -93,7 +95,8 @@ impl Plan {
     pub(super) fn draw(settings: &Settings, seed: u64) -> Self {
         let rng = &mut Rng::with_seed(seed).fork();
         let profile = pick(rng, &[Profile::Races, Profile::Outages, Profile::Mixed]);
-        // A call's timeout may be far longer than the protocol's own timeouts, so many seeds use the minimum instead.
+        // A call's timeout may be far longer than the protocol's own timeouts, so many seeds use
+        // the minimum instead.
         let scale_factors: &[f64] = match profile {
             _ if settings.time_scale.is_some() => &[0.5, 1.0, 1.0, 2.0],
             Profile::Races => &[0.0],
@@ -123,7 +126,8 @@ impl Plan {
             idle_clients: Vec::new(),
             deadline: Duration::MAX,
         };
-        // The timeout is not known yet, so plan for the smallest time scale. Episodes after the end never start.
+        // The timeout is not known yet, so plan for the smallest time scale. Episodes after the end
+        // never start.
         let min_scale = plan.time_scale(Some(Duration::ZERO));
         let horizon = plan.unrest(min_scale).div_duration_f64(min_scale);
         plan.episodes = profile.draw(&settings.faults, settings.replicas, horizon, rng);

@@ -130,7 +130,8 @@ pub(super) fn explain(seed: u64, failure: &Failure, trace: &Trace) -> Explanatio
     trace.explain(&title, &focus)
 }
 
-/// Writes the diagram and the whole trace of a failed run, and returns lines that say where they are.
+/// Writes the diagram and the whole trace of a failed run, and returns lines that say where they
+/// are.
 pub(super) fn write_files(seed: u64, diagram: &str, trace: &Trace) -> String {
     let dir = env::diagram_dir();
     let write = |extension, content: &str| -> io::Result<PathBuf> {

@@ -1,8 +1,8 @@
 //! Draws the faults of a run.
 //!
-//! Each seed enables a subset of the fault kinds, and gives each kind its own frequency, duration and aim. Runs that differ
-//! this much find more bugs than runs with the same mix (Groce et al., "Swarm Testing", ISSTA 2012). All times in this
-//! module are multiples of the time scale.
+//! Each seed enables a subset of the fault kinds, and gives each kind its own frequency, duration
+//! and aim. Runs that differ this much find more bugs than runs with the same mix (Groce et al.,
+//! "Swarm Testing", ISSTA 2012). All times in this module are multiples of the time scale.
 
 use fastrand::Rng;
 
@@ -24,7 +24,8 @@ pub(super) enum Trigger {
     Reply,
     CommitStart,
     CommitEnd,
-    /// The replica sends a message while a commit is pending, so the message may reveal state that is not durable.
+    /// The replica sends a message while a commit is pending, so the message may reveal state that
+    /// is not durable.
     SendDuringCommit,
     /// The replica is the first to state a fact.
     Fact,
@@ -50,8 +51,8 @@ impl From<Trigger> for Action {
 pub(super) enum Aim {
     AtOnce,
     After(Trigger),
-    /// After one of the actions that the episode [samples](Episode::samples). Its start counts from the injection of the
-    /// previous chained fault, which it ends.
+    /// After one of the actions that the episode [samples](Episode::samples). Its start counts from
+    /// the injection of the previous chained fault, which it ends.
     Chained,
 }
 
@@ -82,8 +83,9 @@ pub(super) struct Episode {
 impl Episode {
     /// Returns whether a chained fault waits for this action.
     ///
-    /// Each episode waits for a random subset of the kinds of actions, such as "replies to RequestVote". A kind that occurs
-    /// once per election is then hit about as often as one that occurs in every step.
+    /// Each episode waits for a random subset of the kinds of actions, such as "replies to
+    /// RequestVote". A kind that occurs once per election is then hit about as often as one that
+    /// occurs in every step.
     pub(super) fn samples(&self, action: &Action) -> bool {
         let percent = match action.trigger {
             Trigger::Note => 50,
@@ -100,8 +102,9 @@ impl Episode {
 
 /// Draws a chain of faults, each of which takes one replica out until the next one hits.
 ///
-/// A majority stays healthy, so it elects a leader or starts a recovery, and the next fault interrupts that at a random
-/// step. Independent faults rarely do so several times in a row, as figure 8 of the Raft paper requires.
+/// A majority stays healthy, so it elects a leader or starts a recovery, and the next fault
+/// interrupts that at a random step. Independent faults rarely do so several times in a row, as
+/// figure 8 of the Raft paper requires.
 ///
 /// Returns no episodes if none of the `allowed` faults takes a replica out.
 pub(super) fn draw_chain(allowed: &[Fault], rng: &mut Rng) -> Vec<Episode> {
@@ -139,10 +142,11 @@ pub(super) fn draw_chain(allowed: &[Fault], rng: &mut Rng) -> Vec<Episode> {
     links.collect()
 }
 
-/// Draws faults under which most calls reach a bare quorum, and many callers stall between two phases.
+/// Draws faults under which most calls reach a bare quorum, and many callers stall between two
+/// phases.
 ///
-/// Concurrent operations then see different parts of each other's work. Returns no episodes unless both faults are
-/// `allowed`.
+/// Concurrent operations then see different parts of each other's work. Returns no episodes unless
+/// both faults are `allowed`.
 pub(super) fn draw_storm(
     allowed: &[Fault],
     replicas: u32,
@@ -178,7 +182,8 @@ pub(super) enum Profile {
 }
 
 impl Profile {
-    /// Returns the probability that a seed enables `fault`, and the typical durations from which it picks one.
+    /// Returns the probability that a seed enables `fault`, and the typical durations from which it
+    /// picks one.
     fn odds(self, fault: Fault) -> (f64, &'static [f64]) {
         match (self, fault) {
             (Self::Races, Fault::Crash) => (0.7, &[0.0]),
@@ -197,7 +202,8 @@ impl Profile {
         }
     }
 
-    /// Draws episodes of the `allowed` faults for a fault phase of length `horizon`, ordered by their start.
+    /// Draws episodes of the `allowed` faults for a fault phase of length `horizon`, ordered by
+    /// their start.
     pub(super) fn draw(
         self,
         allowed: &[Fault],
@@ -246,9 +252,11 @@ struct Schedule {
     profile: Profile,
     replicas: u32,
     horizon: f64,
-    /// The fraction of the run that each kind of fault covers. It leaves the system time to do work.
+    /// The fraction of the run that each kind of fault covers. It leaves the system time to do
+    /// work.
     share: f64,
-    /// An exponent that moves faults towards the start, where some protocols make their only decision.
+    /// An exponent that moves faults towards the start, where some protocols make their only
+    /// decision.
     early_bias: i32,
     episodes: Vec<Episode>,
 }
@@ -292,7 +300,8 @@ impl Schedule {
             let other_target = Target::Replica(rng.u32(1..=self.replicas));
             let position = (f64::from(slot) + 0.7 * rng.f64()) / count;
             let start = match rng.choice(&self.episodes).filter(|_| rng.u8(..4) == 0) {
-                // Many bugs need a second fault while the system reacts to the first, or to its repair.
+                // Many bugs need a second fault while the system reacts to the first, or to its
+                // repair.
                 Some(first) => {
                     first.start
                         + first.duration * (2.0 * rng.f64() - 0.5).clamp(0.0, 1.0)

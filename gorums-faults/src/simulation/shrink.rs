@@ -107,8 +107,8 @@ impl Shrinker<'_, '_> {
 
 /// Returns a plan with fewer faults, and with other operations and delays.
 ///
-/// Removing a fault changes the timing of everything after it, so many faults seem to be needed although they only
-/// lead to a lucky moment. Another seed may reach such a moment without them.
+/// Removing a fault changes the timing of everything after it, so many faults seem to be needed
+/// although they only lead to a lucky moment. Another seed may reach such a moment without them.
 fn vary(plan: &Plan, rng: &mut Rng) -> Plan {
     let mut varied = plan.clone();
     varied.noise = rng.u64(..);
@@ -127,7 +127,8 @@ fn vary(plan: &Plan, rng: &mut Rng) -> Plan {
 
 /// Removes items as long as the rest still fails. No single item can be removed from the result.
 ///
-/// This is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002).
+/// This is delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing
+/// Input", 2002).
 fn minimize<T: Clone>(mut items: Vec<T>, mut fails: impl FnMut(&[T]) -> bool) -> Vec<T> {
     let mut size = items.len();
     while size > 0 {
@@ -163,7 +164,8 @@ mod tests {
             let needed = original.episodes.last().unwrap().seed;
             let mut plan = original.clone();
             shrink(&mut plan, false, &mut |plan| {
-                // Removing any fault spoils the timing of the original run. One other seed in four has a lucky timing.
+                // Removing any fault spoils the timing of the original run. One other seed in four
+                // has a lucky timing.
                 let is_lucky = match plan.noise == original.noise {
                     true => plan.episodes.len() == original.episodes.len(),
                     false => plan.noise % 4 == 0,

@@ -7,13 +7,14 @@ use super::event::Event;
 use crate::disk::DiskEvent;
 use crate::host::Host;
 
-/// A millisecond at a host. The events in it belong to one step, so the trace cannot tell which of them caused which.
+/// A millisecond at a host. The events in it belong to one step, so the trace cannot tell which of
+/// them caused which.
 pub(super) type Step = (Duration, Host);
 
 /// The links between the events of a trace, by their indices.
 pub(super) struct Causes {
-    /// The send of each arrival, the start of each finished commit, the request's arrival for each reply, and the
-    /// invocation of each return.
+    /// The send of each arrival, the start of each finished commit, the request's arrival for each
+    /// reply, and the invocation of each return.
     origins: Vec<Option<usize>>,
     /// The arrival of each send, and the end of each commit.
     ends: BTreeMap<usize, usize>,

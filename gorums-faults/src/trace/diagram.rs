@@ -1,7 +1,7 @@
 //! Draws an [`Excerpt`] as a space-time diagram in SVG.
 //!
-//! Time runs from left to right, with one column for each millisecond in which a shown event happens. The landmarks are
-//! numbered, and listed below the lanes.
+//! Time runs from left to right, with one column for each millisecond in which a shown event
+//! happens. The landmarks are numbered, and listed below the lanes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
@@ -395,7 +395,8 @@ mod tests {
     use super::super::excerpt::Focus;
     use super::*;
 
-    /// Returns operations that each send a message and cause a commit, with `text` wherever user text can appear.
+    /// Returns operations that each send a message and cause a commit, with `text` wherever user
+    /// text can appear.
     fn events(operations: u64, text: &str) -> Vec<(Duration, Event)> {
         let (host, to, text) = (Host::Client(1), Host::Replica(1), || text.to_owned());
         let mut events = Vec::new();

@@ -1,8 +1,8 @@
 //! Selects the part of a trace that explains a failure.
 //!
-//! Nearly every earlier event precedes a failure causally, so that order alone selects too much. An excerpt has the
-//! *landmarks*, which are the faults, the notes and the events that conflict. Then it adds their nearest causes for as
-//! long as they fit on a screen.
+//! Nearly every earlier event precedes a failure causally, so that order alone selects too much. An
+//! excerpt has the *landmarks*, which are the faults, the notes and the events that conflict. Then
+//! it adds their nearest causes for as long as they fit on a screen.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,7 +21,8 @@ const MAX_NOTES: usize = 8;
 /// The length of the longest chain of causes, in steps.
 const MAX_DISTANCE: usize = 5;
 
-/// The distance at which the chains of notes and faults start, so that they are shorter than those of the failure.
+/// The distance at which the chains of notes and faults start, so that they are shorter than those
+/// of the failure.
 const FAULT_DISTANCE: usize = 3;
 const NOTE_DISTANCE: usize = 4;
 
@@ -149,7 +150,8 @@ impl<'a> Excerpt<'a> {
         }
     }
 
-    /// Returns `indices`, and the messages that a client sent or received during the operations among them.
+    /// Returns `indices`, and the messages that a client sent or received during the operations
+    /// among them.
     fn with_their_messages(&self, indices: &[usize]) -> Vec<usize> {
         let mut all = indices.to_vec();
         for &index in indices {
@@ -233,7 +235,8 @@ fn latest(
         .collect()
 }
 
-/// Finds the events of a focus. An operation is represented by its return, or by its invocation if it has none.
+/// Finds the events of a focus. An operation is represented by its return, or by its invocation if
+/// it has none.
 fn culprits(events: &[(Duration, Event)], focus: &Focus<'_>) -> Vec<usize> {
     let operation = |id: &u64| {
         events.iter().rposition(|(_, event)| {

@@ -66,8 +66,8 @@ impl Formats {
             .insert(name, [format::<M::Request>, format::<M::Reply>]);
     }
 
-    /// Decodes a gRPC message. Returns `None` for keepalives and other housekeeping of a node stream.
-    /// The content is left empty unless `is_detailed`.
+    /// Decodes a gRPC message. Returns `None` for keepalives and other housekeeping of a node
+    /// stream. The content is left empty unless `is_detailed`.
     pub(super) fn decode(
         &self,
         bytes: &[u8],

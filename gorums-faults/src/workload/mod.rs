@@ -57,8 +57,8 @@ struct Session<C> {
     has_recovered: bool,
 }
 
-/// A value of the user's whose destructor does not unwind in a simulation. A second panic during the unwinding of the
-/// first would abort the process.
+/// A value of the user's whose destructor does not unwind in a simulation. A second panic during
+/// the unwinding of the first would abort the process.
 struct Contained<T> {
     value: Option<T>,
     is_simulated: bool,
@@ -119,7 +119,8 @@ impl<'a, C: Client> Workload<'a, C> {
         }
     }
 
-    /// Runs the clients through the faults and the recovery. Pass the result to [`check`](Self::check).
+    /// Runs the clients through the faults and the recovery. Pass the result to
+    /// [`check`](Self::check).
     pub(crate) async fn run(&self, environment: Environment<'_>) -> Result<(), Failure> {
         let mut rng = Rng::with_seed(environment.seed);
         let sessions = (1..)
@@ -133,7 +134,8 @@ impl<'a, C: Client> Workload<'a, C> {
                 rng: rng.fork(),
                 has_recovered: false,
             });
-        // Idle clients last as long as the others, so that their destructors cannot fail the run first.
+        // Idle clients last as long as the others, so that their destructors cannot fail the run
+        // first.
         let (_idle, mut sessions): (Vec<_>, Vec<_>) =
             sessions.partition(|session| environment.idle_clients.contains(&session.number));
 
@@ -199,7 +201,8 @@ impl<'a, C: Client> Workload<'a, C> {
         Err(failure)
     }
 
-    /// Performs random operations until an invariant fails. If the future is dropped, the operation in flight is lost.
+    /// Performs random operations until an invariant fails. If the future is dropped, the operation
+    /// in flight is lost.
     async fn operate(
         &self,
         session: &mut Session<C>,
@@ -207,7 +210,8 @@ impl<'a, C: Client> Workload<'a, C> {
     ) -> Result<Infallible, Failure> {
         let (mut lost, mut outage_start) = (0, Duration::ZERO);
         loop {
-            // Operations that fail at once would otherwise fill the history, and lost operations make the check slow.
+            // Operations that fail at once would otherwise fill the history, and lost operations
+            // make the check slow.
             for _ in 0..=(lost / LOST_PER_EXTRA_PAUSE).min(MAX_EXTRA_PAUSES) {
                 let now = self.elapsed();
                 match (self.clients.max_pause, pacer) {

@@ -182,7 +182,8 @@ impl Progress {
             })
     }
 
-    /// Returns the kinds that have not returned within the `limit` that ends `now`, although the clients kept trying.
+    /// Returns the kinds that have not returned within the `limit` that ends `now`, although the
+    /// clients kept trying.
     ///
     /// Other kinds without a return are rare, or the clients have stopped drawing them.
     pub(super) fn stalled(&self, now: Duration, limit: Duration) -> Vec<&str> {

@@ -15,10 +15,12 @@ use crate::host::Host;
 use crate::seeds::Failure;
 use crate::trace::Event;
 
-/// How many random operations a client must complete after the faults, if it names no last operations.
+/// How many random operations a client must complete after the faults, if it names no last
+/// operations.
 const RECOVERY_OPERATIONS: usize = 3;
 
-/// The max duration of a check that only warns. A test may have set a recovery time that it never expects to use.
+/// The max duration of a check that only warns. A test may have set a recovery time that it never
+/// expects to use.
 const MAX_WARNING_TIME: Duration = Duration::from_secs(100);
 
 type EntryOf<C> = Entry<<C as Client>::Operation, <C as Client>::Outcome>;
@@ -48,12 +50,13 @@ pub(crate) struct KindReport {
     pub(crate) warning: Option<Failure>,
 }
 
-/// The mode of the progress check for each kind of operation, unless the clients [name their kinds](crate::Clients::kinds).
+/// The mode of the progress check for each kind of operation, unless the clients
+/// [name their kinds](crate::Clients::kinds).
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum KindCheck {
     Skip,
-    /// Checks it after the verdict on the run. A correct protocol may have a kind that never returns, and a test
-    /// must say that it has none before that can fail it.
+    /// Checks it after the verdict on the run. A correct protocol may have a kind that never
+    /// returns, and a test must say that it has none before that can fail it.
     Warn,
     Require,
 }
@@ -169,7 +172,8 @@ impl<C: Client> Workload<'_, C> {
         Ok(())
     }
 
-    /// Returns the kinds in the history. Only the operations from the index `first` on count as progress.
+    /// Returns the kinds in the history. Only the operations from the index `first` on count as
+    /// progress.
     fn progress_since(&self, first: usize) -> Progress {
         let mut progress = Progress::default();
         self.recorder.with_history(|history| {
@@ -219,7 +223,8 @@ impl<C: Client> Workload<'_, C> {
 
     /// Performs random operations until each kind has returned at some client.
     ///
-    /// An operation that cannot show progress is cancelled after `patience`, so that it does not block its client.
+    /// An operation that cannot show progress is cancelled after `patience`, so that it does not
+    /// block its client.
     async fn try_all_kinds(
         &self,
         session: &mut Session<C>,
@@ -258,7 +263,8 @@ impl<C: Client> Workload<'_, C> {
     }
 }
 
-/// Sleeps for a random, growing time, which keeps competing clients from blocking each other forever.
+/// Sleeps for a random, growing time, which keeps competing clients from blocking each other
+/// forever.
 async fn back_off(attempt: u32, rng: &mut Rng) {
     sleep((DEFAULT_PAUSE * attempt.min(10)).mul_f64(rng.f64())).await;
 }

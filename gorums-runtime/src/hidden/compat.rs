@@ -1,7 +1,7 @@
 //! Former names of public items, kept for backward compatibility.
 
-// Re-exports rather than type aliases, so that glob imports of both the root and `errors` are not ambiguous. The
-// compiler cannot mark a re-export as deprecated.
+// Re-exports rather than type aliases, so that glob imports of both the root and `errors` are not
+// ambiguous. The compiler cannot mark a re-export as deprecated.
 pub use crate::calls::{
     Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision, FirstReply,
     MulticastCall, NodeCallFuture, QuorumCallFuture, QuorumCallHandle, Responses,

@@ -104,8 +104,8 @@ impl Message {
         }
     }
 
-    /// Encodes the message with its length prefix, its first metadata entry and no payload. Returns `None` if it
-    /// exceeds gRPC's limit.
+    /// Encodes the message with its length prefix, its first metadata entry and no payload. Returns
+    /// `None` if it exceeds gRPC's limit.
     pub fn encode(&self) -> Option<Vec<u8>> {
         let failure = self.failure.as_ref();
         let status =

@@ -27,8 +27,9 @@ use crate::server::handler::{Next, ServerCall, ServerInterceptor};
 /// `opentelemetry` propagator.
 ///
 /// Malformed or oversized entries are ignored. A parent-based sampler lets clients choose which of
-/// their calls are sampled. To prevent that, run [`AllowedPeers`](crate::interceptors::AllowedPeers) or your own
-/// check before this interceptor, or use a different sampler.
+/// their calls are sampled. To prevent that, run
+/// [`AllowedPeers`](crate::interceptors::AllowedPeers) or your own check before this interceptor,
+/// or use a different sampler.
 ///
 /// ```
 /// # fn example(replica: gorums_runtime::server::Router, manager: gorums_runtime::ManagerBuilder) {

@@ -1,7 +1,7 @@
 //! Statements about a replica's state, which the `gorums-faults` simulator checks and shows.
 //!
-//! Clients rarely see that two replicas have diverged, and then only much later. A replica that states what all replicas
-//! must [`agree`] on reveals the divergence when it happens:
+//! Clients rarely see that two replicas have diverged, and then only much later. A replica that
+//! states what all replicas must [`agree`] on reveals the divergence when it happens:
 //!
 //! ```
 //! use gorums_runtime::facts;
@@ -16,8 +16,9 @@
 //! }
 //! ```
 //!
-//! Leave these calls in production code. Outside a simulation, each reads one thread-local flag and formats nothing.
-//! The arguments are still evaluated, so pass references, or guard an expensive one with [`are_checked`].
+//! Leave these calls in production code. Outside a simulation, each reads one thread-local flag and
+//! formats nothing. The arguments are still evaluated, so pass references, or guard an expensive
+//! one with [`are_checked`].
 
 use std::cell::{Cell, RefCell};
 use std::fmt::{Debug, Display};
@@ -29,11 +30,12 @@ thread_local! {
 
 /// States that the fact `name` has this `value` for `key`, everywhere and forever.
 ///
-/// A simulation fails if any replica or client states another value, even after a restart. So state only what a crash
-/// cannot undo, such as a committed entry. If a system has several independent groups, include the group in the key.
+/// A simulation fails if any replica or client states another value, even after a restart. So state
+/// only what a crash cannot undo, such as a committed entry. If a system has several independent
+/// groups, include the group in the key.
 ///
-/// Keys and values are compared by their `Debug` output. That of a `HashMap` or `HashSet` has a random order, so use a
-/// `BTreeMap` or `BTreeSet`.
+/// Keys and values are compared by their `Debug` output. That of a `HashMap` or `HashSet` has a
+/// random order, so use a `BTreeMap` or `BTreeSet`.
 #[inline]
 pub fn agree(name: &'static str, key: impl Debug, value: impl Debug) {
     if are_checked() {
@@ -44,7 +46,8 @@ pub fn agree(name: &'static str, key: impl Debug, value: impl Debug) {
 
 /// Reports a notable event, such as an election.
 ///
-/// A simulation shows notes in its reports, and aims faults at the moments just after them. Frequent notes dilute both.
+/// A simulation shows notes in its reports, and aims faults at the moments just after them.
+/// Frequent notes dilute both.
 #[inline]
 pub fn note(text: impl Display) {
     if are_checked() {

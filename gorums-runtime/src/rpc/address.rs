@@ -78,7 +78,8 @@ impl Address {
         text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}')
     }
 
-    /// Removes the brackets around a host that is not an IPv6 address. Go accepts them around any host.
+    /// Removes the brackets around a host that is not an IPv6 address. Go accepts them around any
+    /// host.
     pub(crate) fn without_needless_brackets(text: &str) -> Cow<'_, str> {
         match text.strip_prefix('[').and_then(|it| it.split_once("]:")) {
             Some((host, port)) if !host.contains(':') => format!("{host}:{port}").into(),
@@ -149,7 +150,8 @@ pub(crate) struct NodeAddress {
 }
 
 impl NodeAddress {
-    /// Parses an address that a faulty node may have chosen. One that is not a valid `host:port` is unusable.
+    /// Parses an address that a faulty node may have chosen. One that is not a valid `host:port` is
+    /// unusable.
     pub(crate) fn untrusted(id: NodeId, text: &str) -> Self {
         let text = Address::trim(text);
         let name = truncate(text.to_owned(), MAX_UNTRUSTED_BYTES);

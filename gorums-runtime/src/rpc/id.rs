@@ -7,11 +7,11 @@ use std::str::FromStr;
 
 /// The id of a node, unique within its manager.
 ///
-/// You can choose any id above 0. Otherwise it is derived with [`NodeId::from_address`], so processes that use the same
-/// addresses agree on the ids.
+/// You can choose any id above 0. Otherwise it is derived with [`NodeId::from_address`], so
+/// processes that use the same addresses agree on the ids.
 ///
-/// Ids have 32 bits, as in the wire protocol shared with Gorums for Go. If your protocol has longer ids, number its
-/// members and carry the long ids in your own messages.
+/// Ids have 32 bits, as in the wire protocol shared with Gorums for Go. If your protocol has longer
+/// ids, number its members and carry the long ids in your own messages.
 ///
 /// ```
 /// use gorums_runtime::NodeId;
@@ -29,7 +29,8 @@ impl NodeId {
         Self(id)
     }
 
-    /// Derives an id from an address: the 32-bit FNV-1a hash of `ip:port`, as in Gorums before v0.2.
+    /// Derives an id from an address: the 32-bit FNV-1a hash of `ip:port`, as in Gorums before
+    /// v0.2.
     pub fn from_address(address: SocketAddr) -> Self {
         Self::from_text(&address.to_string())
     }
@@ -70,8 +71,8 @@ impl fmt::Display for NodeId {
 pub struct ConfigurationId(u32);
 
 impl ConfigurationId {
-    /// Computes the id of a set of nodes: the 32-bit FNV-1a hash of the sorted node ids, each as four little-endian
-    /// bytes, as in Gorums before v0.2.
+    /// Computes the id of a set of nodes: the 32-bit FNV-1a hash of the sorted node ids, each as
+    /// four little-endian bytes, as in Gorums before v0.2.
     pub fn of(nodes: impl IntoIterator<Item = NodeId>) -> Self {
         let mut nodes: Vec<NodeId> = nodes.into_iter().collect();
         nodes.sort_unstable();

@@ -46,7 +46,8 @@ pub(crate) struct LocalIdentity {
 impl LocalIdentity {
     const MAX_CLUSTER_NAME_BYTES: usize = 128;
 
-    /// Creates the identity of member `id`. With a `cluster` name, members of other clusters are rejected.
+    /// Creates the identity of member `id`. With a `cluster` name, members of other clusters are
+    /// rejected.
     ///
     /// Returns `None` if the name is not 1 to 128 visible ASCII characters.
     pub(crate) fn new(id: NodeId, cluster: Option<&str>) -> Option<Self> {
@@ -135,12 +136,14 @@ fn truncated(value: &HeaderValue) -> String {
 pub(crate) struct ExpectedPeer {
     /// The expected node id, or `None` to accept any.
     pub(crate) node_id: Option<NodeId>,
-    /// The client's own identity if it is a system member. Nodes of other clusters are then rejected.
+    /// The client's own identity if it is a system member. Nodes of other clusters are then
+    /// rejected.
     pub(crate) local_identity: Option<LocalIdentity>,
 }
 
 impl ExpectedPeer {
-    /// Fails if the response `headers` name another node or cluster. A response without identity headers passes.
+    /// Fails if the response `headers` name another node or cluster. A response without identity
+    /// headers passes.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), Status> {
         if let Some(local_identity) = &self.local_identity {
             local_identity.check_cluster(headers)?;

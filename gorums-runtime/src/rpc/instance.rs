@@ -45,12 +45,14 @@ impl ProvedIdentity {
 
 /// A client's key for a server: a digest of its instance id and of the identity that it proved.
 ///
-/// A node can copy another's instance id but not its proof, so it cannot make the other's replies look like duplicates.
+/// A node can copy another's instance id but not its proof, so it cannot make the other's replies
+/// look like duplicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ServerId(NonZeroU64);
 
 impl ServerId {
-    /// Takes the instance id out of a response's headers, so that a handler cannot forward it as its own.
+    /// Takes the instance id out of a response's headers, so that a handler cannot forward it as
+    /// its own.
     pub(crate) fn take(headers: &mut HeaderMap, proved: ProvedIdentity) -> Option<Self> {
         let instance = headers.remove(INSTANCE)?;
         Some(Self(

@@ -1,4 +1,5 @@
-//! Types that clients and servers share: ids, addresses, methods, deadlines, statuses and size limits.
+//! Types that clients and servers share: ids, addresses, methods, deadlines, statuses and size
+//! limits.
 
 mod address;
 mod codec;

@@ -10,7 +10,8 @@ pub(crate) fn encode_prefix(is_compressed: bool, len: usize) -> [u8; PREFIX_BYTE
     [is_compressed.into(), a, b, c, d]
 }
 
-/// Returns the compression flag and the message length, or `None` if `bytes` is shorter than a prefix.
+/// Returns the compression flag and the message length, or `None` if `bytes` is shorter than a
+/// prefix.
 #[inline]
 pub(crate) fn decode_prefix(bytes: &[u8]) -> Option<(u8, usize)> {
     let [flag, len @ ..] = *bytes.first_chunk::<PREFIX_BYTES>()?;

@@ -51,7 +51,8 @@ impl Envelope {
         }
     }
 
-    /// Creates an envelope that sends the deadline to the nodes, even for a client-streaming method.
+    /// Creates an envelope that sends the deadline to the nodes, even for a client-streaming
+    /// method.
     #[inline]
     pub(crate) fn with_timeout<M: Method>(
         mut metadata: Option<Arc<MetadataMap>>,
@@ -132,7 +133,8 @@ impl SendNotifier {
         sender.as_ref().is_some_and(|sender| !sender.is_closed())
     }
 
-    /// Reports `outcome`. Returns `false` if an outcome was already reported, or the receiver is gone.
+    /// Reports `outcome`. Returns `false` if an outcome was already reported, or the receiver is
+    /// gone.
     pub(crate) fn complete(&self, outcome: SendResult) -> bool {
         let mut sender = self.0.sender.lock();
         let Some(sender) = sender.take() else {
@@ -146,11 +148,12 @@ impl SendNotifier {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Transport {
-    /// One long-lived stream per node. Calls arrive in the order in which they were started, and cost a fraction of a
-    /// gRPC call. The nodes must be served by this crate, or by Gorums for Go. Its versions v0.7 to v0.11 need
-    /// [`legacy_protocol`](crate::ManagerBuilder::legacy_protocol).
+    /// One long-lived stream per node. Calls arrive in the order in which they were started, and
+    /// cost a fraction of a gRPC call. The nodes must be served by this crate, or by Gorums for Go.
+    /// Its versions v0.7 to v0.11 need [`legacy_protocol`](crate::ManagerBuilder::legacy_protocol).
     #[default]
     NodeStream,
-    /// A separate gRPC call per request, so a node can be any gRPC server. Calls may arrive in any order.
+    /// A separate gRPC call per request, so a node can be any gRPC server. Calls may arrive in any
+    /// order.
     Grpc,
 }

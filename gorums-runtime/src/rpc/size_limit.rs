@@ -22,7 +22,8 @@ const TONIC_DECOMPRESSION_ERROR: [&str; 2] = [
     " bytes, exceeded while decompressing message",
 ];
 
-/// The maximum size of the messages that a client or server sends and accepts. The default is gRPC's 4 MiB.
+/// The maximum size of the messages that a client or server sends and accepts. The default is
+/// gRPC's 4 MiB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MessageSize {
     /// The limit on the uncompressed payload, without metadata.
@@ -96,8 +97,9 @@ impl MessageSize {
         self.max_bytes
     }
 
-    /// Returns the limit for tonic, which also applies it to a compressed message. Compression can enlarge a message, which
-    /// matters under the tight limit of a method. The decoder must then [`check`](Self::check) the exact size.
+    /// Returns the limit for tonic, which also applies it to a compressed message. Compression can
+    /// enlarge a message, which matters under the tight limit of a method. The decoder must then
+    /// [`check`](Self::check) the exact size.
     pub(crate) fn max_frame_bytes(self) -> usize {
         let overhead = self.max_bytes / 128 + 128;
         (self.max_bytes).saturating_add(if self.is_of_method { overhead } else { 0 })
@@ -136,10 +138,11 @@ impl MessageSize {
         ))
     }
 
-    /// If `status` is tonic's error for this limit, replaces it with one that names the option and the side.
+    /// If `status` is tonic's error for this limit, replaces it with one that names the option and
+    /// the side.
     ///
-    /// The peer's error cannot be mistaken for ours: we never send more than our limit, so we cannot exceed an equal
-    /// limit at the peer.
+    /// The peer's error cannot be mistaken for ours: we never send more than our limit, so we
+    /// cannot exceed an equal limit at the peer.
     pub(crate) fn explain(self, status: Status, kind: &str) -> Status {
         let message = status.message();
         match parse_size_error(message) {

@@ -46,8 +46,8 @@ pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Status> {
     Status::from_header_map(&headers).map(bounded)
 }
 
-/// Repairs a malformed status in `headers`. tonic 0.14 panics on details that are not base64, and loses the code if the
-/// message is not UTF-8.
+/// Repairs a malformed status in `headers`. tonic 0.14 panics on details that are not base64, and
+/// loses the code if the message is not UTF-8.
 pub(crate) fn sanitize(headers: &mut HeaderMap) {
     if !has_valid_details(headers) {
         headers.remove(DETAILS);
@@ -79,7 +79,8 @@ fn repaired_message(headers: &HeaderMap) -> Option<String> {
     (!is_readable).then(|| message.decode_utf8_lossy().into_owned())
 }
 
-/// Maps a response that is not gRPC to a status, following [gRPC's table][table]. Returns `None` for a gRPC response.
+/// Maps a response that is not gRPC to a status, following [gRPC's table][table]. Returns `None`
+/// for a gRPC response.
 ///
 /// [table]: https://github.com/grpc/grpc/blob/master/doc/http-grpc-status-mapping.md
 pub(crate) fn from_http(status: StatusCode, headers: &HeaderMap) -> Option<Status> {
@@ -135,8 +136,8 @@ struct NeverSent(#[source] Status);
 
 /// Marks `status` as the failure of a request that did not reach a handler.
 ///
-/// Only the code that holds the request can know this. An error's cause proves nothing by itself: calls share the errors of
-/// their connection.
+/// Only the code that holds the request can know this. An error's cause proves nothing by itself:
+/// calls share the errors of their connection.
 pub(crate) fn never_sent(status: &Status) -> Status {
     let mut unsent = status.clone();
     if may_be_handled(status) {
@@ -154,8 +155,9 @@ pub(crate) fn may_be_handled(status: &Status) -> bool {
 
 /// Returns the delivery state of a request that failed with `error` before any response.
 ///
-/// A GOAWAY is proof even from a proxy, which cannot have forwarded a stream that it did not accept. REFUSED_STREAM is not:
-/// HAProxy also sends it when its backend connection breaks in mid-call.
+/// A GOAWAY is proof even from a proxy, which cannot have forwarded a stream that it did not
+/// accept. REFUSED_STREAM is not: HAProxy also sends it when its backend connection breaks in
+/// mid-call.
 pub(crate) fn delivery(error: &(dyn Error + 'static)) -> Delivery {
     for cause in causes(error) {
         if cause.is::<ConnectionClosed>() {
@@ -180,7 +182,8 @@ pub(crate) fn delivery(error: &(dyn Error + 'static)) -> Delivery {
 /// Normalises the status of a failed call:
 ///
 /// * `DeadlineExceeded` if its deadline or the timeout of a tonic server has passed;
-/// * `Unavailable` if the connection was lost or the stream was reset, regardless of the transport's code;
+/// * `Unavailable` if the connection was lost or the stream was reset, regardless of the
+///   transport's code;
 /// * otherwise, the status that the server sent.
 pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
     if let Some(NeverSent(cause)) = status.source().and_then(|source| source.downcast_ref()) {
@@ -259,19 +262,19 @@ fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn
 /// The length to which a status message is truncated.
 pub(crate) const MAX_STATUS_MESSAGE_BYTES: usize = 4 * 1024;
 
-/// The limit on a status's details, and separately on its metadata. It equals the header limit of a plain gRPC
-/// response.
+/// The limit on a status's details, and separately on its metadata. It equals the header limit of a
+/// plain gRPC response.
 pub(crate) const MAX_STATUS_DETAILS_BYTES: usize = 16 * 1024;
 
 /// The overhead per header that HTTP/2 counts towards the size of a header list.
 const HEADER_OVERHEAD_BYTES: usize = 32;
 
-/// The limit on the headers of an outgoing status. gRPC suggests 8 KiB for all response headers, and a client that
-/// receives too much resets the stream or closes the connection.
+/// The limit on the headers of an outgoing status. gRPC suggests 8 KiB for all response headers,
+/// and a client that receives too much resets the stream or closes the connection.
 const MAX_SENT_STATUS_BYTES: usize = 7 * 1024;
 
-/// Truncates a received status's message, and drops oversized details or metadata. The peer controls all three, and the
-/// client retains them in errors and events.
+/// Truncates a received status's message, and drops oversized details or metadata. The peer
+/// controls all three, and the client retains them in errors and events.
 ///
 /// A truncated status loses its source, which may be equally large.
 pub(crate) fn bounded(mut status: Status) -> Status {
@@ -320,7 +323,8 @@ fn encoded_len(status: &Status) -> usize {
     headers_size(&headers)
 }
 
-/// Truncates the message to `message` bytes, and drops details or metadata larger than `rest` bytes.
+/// Truncates the message to `message` bytes, and drops details or metadata larger than `rest`
+/// bytes.
 fn truncate_to(status: &Status, message: usize, rest: usize) -> Status {
     let (details, metadata) = (status.details().len(), metadata_size(status));
     let mut text = status.message().to_string();
@@ -348,14 +352,15 @@ fn truncate_to(status: &Status, message: usize, rest: usize) -> Status {
     )
 }
 
-/// Checks a request's headers against `max_bytes`. Servers reject oversized headers or close the connection.
+/// Checks a request's headers against `max_bytes`. Servers reject oversized headers or close the
+/// connection.
 pub(crate) fn check_headers(
     path: &str,
     headers: &HeaderMap,
     max_bytes: usize,
 ) -> Result<(), Status> {
-    /// The headers that the channel adds, without node-specific values. If those exceed the limit, the server reports
-    /// it.
+    /// The headers that the channel adds, without node-specific values. If those exceed the limit,
+    /// the server reports it.
     const IMPLICIT_HEADER_BYTES: usize =
         5 * HEADER_OVERHEAD_BYTES + ":methodPOST:schemehttp:path:authorityuser-agent".len();
     let size = IMPLICIT_HEADER_BYTES + path.len() + headers_size(headers);

@@ -90,8 +90,9 @@ impl Future for DeadlineTimer {
 
 /// The timers of a manager's ended calls, for its next calls.
 ///
-/// tokio takes a lock of the whole runtime to start or cancel a timer, but not to postpone one. A spare timer therefore keeps
-/// running. If no call takes it before its deadline, it wakes its last task in vain, and holds that task's waker until then.
+/// tokio takes a lock of the whole runtime to start or cancel a timer, but not to postpone one. A
+/// spare timer therefore keeps running. If no call takes it before its deadline, it wakes its last
+/// task in vain, and holds that task's waker until then.
 #[derive(Debug, Default)]
 pub(crate) struct SpareTimers([Shard; SHARDS]);
 
@@ -101,7 +102,8 @@ pub(crate) struct SpareTimers([Shard; SHARDS]);
 struct Shard(Mutex<Vec<Timer>>);
 
 impl SpareTimers {
-    /// Gives `timer` a spare one of the current runtime, unless it is already running. The caller must poll it next.
+    /// Gives `timer` a spare one of the current runtime, unless it is already running. The caller
+    /// must poll it next.
     pub(crate) fn lend(&self, timer: &mut DeadlineTimer) {
         let DeadlineTimer::At(at) = *timer else {
             return;
@@ -113,14 +115,16 @@ impl SpareTimers {
         }
     }
 
-    /// Keeps the timer of a call that has ended, if it belongs to the manager's `runtime`. It would keep any other alive.
+    /// Keeps the timer of a call that has ended, if it belongs to the manager's `runtime`. It would
+    /// keep any other alive.
     pub(crate) fn keep(&self, timer: DeadlineTimer, runtime: &Handle) {
         if let DeadlineTimer::Set(mut timer) = timer
             && timer.runtime == Some(runtime.id())
         {
             // The timer may fire before it is lent, and would then have no waker.
             timer.task = None;
-            // A timer that does not fit is dropped after the lock, because its waker may own other calls.
+            // A timer that does not fit is dropped after the lock, because its waker may own other
+            // calls.
             let mut spares = self.shard().lock();
             if spares.len() < MAX_SPARE_TIMERS_PER_SHARD {
                 spares.push(timer);
@@ -167,7 +171,8 @@ mod tests {
         let (spares, mut rng) = (SpareTimers::default(), fastrand::Rng::with_seed(1));
         let mut time = || Duration::from_millis(rng.u64(..100));
         for _ in 0..500 {
-            // The spare timer is earlier or later, may have fired, and may have last woken this task.
+            // The spare timer is earlier or later, may have fired, and may have last woken this
+            // task.
             if time() < time() {
                 add_spare(&spares, time()).await;
             }

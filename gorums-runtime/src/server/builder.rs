@@ -58,7 +58,8 @@ pub struct Server {
     /// Max time that shutdown waits for calls in flight.
     pub(crate) grace: Duration,
     pub(super) handshake_timeout: Duration,
-    /// `None` if pings are off, or `configure` may have changed their settings, which tonic 0.14 does not expose.
+    /// `None` if pings are off, or `configure` may have changed their settings, which tonic 0.14
+    /// does not expose.
     pub(super) keep_alive: Option<KeepAlive>,
     /// How long a client behind a proxy may be silent.
     pub(super) silence_timeout: Option<Duration>,
@@ -99,14 +100,15 @@ impl Server {
         }
     }
 
-    /// Requires TLS, and presents the certificate in `credentials`. By default, connections are not encrypted. If the
-    /// credentials contain CA certificates, clients must present a certificate signed by one of those CAs, unless that
-    /// is [optional](crate::CredentialsBuilder::optional_client_certificates). Handlers can read it from their
-    /// [`Context`](crate::Context::peer_certificates). Pass [`RotatingCredentials`] to replace the credentials at run
-    /// time.
+    /// Requires TLS, and presents the certificate in `credentials`. By default, connections are not
+    /// encrypted. If the credentials contain CA certificates, clients must present a certificate
+    /// signed by one of those CAs, unless that is
+    /// [optional](crate::CredentialsBuilder::optional_client_certificates). Handlers can read it
+    /// from their [`Context`](crate::Context::peer_certificates). Pass [`RotatingCredentials`] to
+    /// replace the credentials at run time.
     ///
-    /// Failed handshakes are logged; see [`telemetry`](crate::telemetry). Requires the `tls-ring` or `tls-aws-lc`
-    /// feature.
+    /// Failed handshakes are logged; see [`telemetry`](crate::telemetry). Requires the `tls-ring`
+    /// or `tls-aws-lc` feature.
     ///
     /// ```no_run
     /// # fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {
@@ -130,20 +132,23 @@ impl Server {
         Ok(self)
     }
 
-    /// Configures the underlying tonic server, starting from the options of [`recommended_server`]. To enable TLS, use
-    /// `tls` instead.
+    /// Configures the underlying tonic server, starting from the options of [`recommended_server`].
+    /// To enable TLS, use `tls` instead.
     ///
-    /// This hands the keepalive timeout over to tonic, which also closes connections that are merely slow. Unless you
-    /// set tonic's keepalive options yourself, call [`keep_alive`](Self::keep_alive) afterwards.
+    /// This hands the keepalive timeout over to tonic, which also closes connections that are
+    /// merely slow. Unless you set tonic's keepalive options yourself, call
+    /// [`keep_alive`](Self::keep_alive) afterwards.
     ///
-    /// The window of a connection always adapts to the link and to the [`memory_budget`](Self::memory_budget), so tonic's
-    /// `initial_connection_window_size` and `http2_adaptive_window` have no effect.
+    /// The window of a connection always adapts to the link and to the
+    /// [`memory_budget`](Self::memory_budget), so tonic's `initial_connection_window_size` and
+    /// `http2_adaptive_window` have no effect.
     ///
-    /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call that is answered at
-    /// once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
+    /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call
+    /// that is answered at once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
     ///
-    /// A `max_concurrent_streams` from 1 to 99 is announced, and clients keep to it. The server refuses streams only beyond
-    /// 100 though, because a proxy may open that many before it learns the limit.
+    /// A `max_concurrent_streams` from 1 to 99 is announced, and clients keep to it. The server
+    /// refuses streams only beyond 100 though, because a proxy may open that many before it learns
+    /// the limit.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -163,14 +168,18 @@ impl Server {
         self
     }
 
-    /// Sets the largest HTTP/2 flow control window for requests: the bytes that a client may send on one stream before this
-    /// server has read them. [`ManagerBuilder::window_size`](crate::ManagerBuilder::window_size) does the same for replies.
+    /// Sets the largest HTTP/2 flow control window for requests: the bytes that a client may send
+    /// on one stream before this server has read them.
+    /// [`ManagerBuilder::window_size`](crate::ManagerBuilder::window_size) does the same for
+    /// replies.
     ///
-    /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is 20 MiB.
+    /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is
+    /// 20 MiB.
     ///
-    /// The value is clamped to between 64 KiB and 1 GiB. The data in flight on a connection starts at 1 MiB, and grows with the
-    /// bandwidth-delay product as far as the [`memory_budget`](Self::memory_budget) allows. To use a window in full, give the
-    /// server a budget of 16 times its size.
+    /// The value is clamped to between 64 KiB and 1 GiB. The data in flight on a connection starts
+    /// at 1 MiB, and grows with the bandwidth-delay product as far as the
+    /// [`memory_budget`](Self::memory_budget) allows. To use a window in full, give the server a
+    /// budget of 16 times its size.
     pub fn window_size(mut self, bytes: usize) -> Self {
         let window = Window::new(bytes);
         self.transport = with_window(self.transport, window);
@@ -178,14 +187,16 @@ impl Server {
         self
     }
 
-    /// Sends an HTTP/2 ping on a connection that has been idle for `interval`, and closes the connection unless the
-    /// ping is acknowledged within `timeout`. This detects dead clients. The defaults are 10 s and 5 s; zero selects
-    /// the default.
+    /// Sends an HTTP/2 ping on a connection that has been idle for `interval`, and closes the
+    /// connection unless the ping is acknowledged within `timeout`. This detects dead clients. The
+    /// defaults are 10 s and 5 s; zero selects the default.
     ///
-    /// A ping can be delayed by the data ahead of it, so the timeout is extended while the connection makes progress.
+    /// A ping can be delayed by the data ahead of it, so the timeout is extended while the
+    /// connection makes progress.
     ///
-    /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends keepalives on its node stream, and
-    /// loses the stream if it is silent for `interval + timeout`.
+    /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends
+    /// keepalives on its node stream, and loses the stream if it is silent for
+    /// `interval + timeout`.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         let interval = timer_or(interval, PING_INTERVAL);
         let timeout = timer_or(timeout, PING_TIMEOUT);
@@ -198,62 +209,68 @@ impl Server {
         self
     }
 
-    /// Disables keepalive pings. If a client dies without closing its connection, the server keeps the connection and
-    /// its node stream forever.
+    /// Disables keepalive pings. If a client dies without closing its connection, the server keeps
+    /// the connection and its node stream forever.
     pub fn without_keep_alive(mut self) -> Self {
         self.silence_timeout = None;
         self.configure(|server| server.http2_keepalive_interval(None))
     }
 
-    /// Sets how long a client may take for the TLS and HTTP/2 handshakes after the server has accepted its connection.
-    /// A connection that takes longer is closed. The default, which zero selects, is 10 s.
+    /// Sets how long a client may take for the TLS and HTTP/2 handshakes after the server has
+    /// accepted its connection. A connection that takes longer is closed. The default, which zero
+    /// selects, is 10 s.
     pub fn handshake_timeout(mut self, timeout: Duration) -> Self {
         self.handshake_timeout = timer_or(timeout, Self::DEFAULT_HANDSHAKE_TIMEOUT);
         self
     }
 
-    /// Limits the connections that the server has open at once. It accepts and immediately closes further ones, and logs a
-    /// warning. There is no limit by default; choose one below the process's limit on file descriptors. If clients may be
-    /// hostile, also set `max_connections_per_identity`.
+    /// Limits the connections that the server has open at once. It accepts and immediately closes
+    /// further ones, and logs a warning. There is no limit by default; choose one below the
+    /// process's limit on file descriptors. If clients may be hostile, also set
+    /// `max_connections_per_identity`.
     pub fn max_connections(mut self, connections: usize) -> Self {
         self.max_connections = connections;
         self
     }
 
-    /// Limits the connections of each client that has proved its identity with [TLS](Self::tls). The server closes further
-    /// ones after their handshake, and logs a warning. The minimum is 1.
+    /// Limits the connections of each client that has proved its identity with [TLS](Self::tls).
+    /// The server closes further ones after their handshake, and logs a warning. The minimum is 1.
     ///
-    /// An identity is the [node id](crate::PeerCertificate::node_id) of the client's certificate, or else its public key. There
-    /// is no limit by default, because many clients may share a certificate. A manager opens up to two connections per lane,
-    /// and its dead ones count until a [ping](Self::keep_alive) fails.
+    /// An identity is the [node id](crate::PeerCertificate::node_id) of the client's certificate,
+    /// or else its public key. There is no limit by default, because many clients may share a
+    /// certificate. A manager opens up to two connections per lane, and its dead ones count until a
+    /// [ping](Self::keep_alive) fails.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn max_connections_per_identity(mut self, connections: usize) -> Self {
         self.connections_per_identity = Some(Arc::new(IdentityQuota::new(connections)));
         self
     }
 
-    /// Limits the running handlers of each [identity](Self::max_connections_per_identity), across all its connections, lanes
-    /// and transports. Further calls wait in their order of arrival. The minimum is 1.
+    /// Limits the running handlers of each [identity](Self::max_connections_per_identity), across
+    /// all its connections, lanes and transports. Further calls wait in their order of arrival. The
+    /// minimum is 1.
     ///
-    /// A call waits before it is decoded and [intercepted](Self::intercept). The limit does not give way to nested calls or to
-    /// other lanes, so leave room for handlers that wait for later calls of the same peer.
+    /// A call waits before it is decoded and [intercepted](Self::intercept). The limit does not
+    /// give way to nested calls or to other lanes, so leave room for handlers that wait for later
+    /// calls of the same peer.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn max_handlers_per_identity(mut self, handlers: usize) -> Self {
         self.router = self.router.limit_handlers(IdentityQuota::new(handlers));
         self
     }
 
-    /// Sets how long shutdown waits for calls in flight before it closes their connections. The default is 10 s.
+    /// Sets how long shutdown waits for calls in flight before it closes their connections. The
+    /// default is 10 s.
     pub fn grace(mut self, grace: Duration) -> Self {
         self.grace = grace;
         self
     }
 
-    /// Makes clients move to a new connection after `age`, so that names are resolved and certificates are verified again. By
-    /// default, and with zero, connections do not age.
+    /// Makes clients move to a new connection after `age`, so that names are resolved and
+    /// certificates are verified again. By default, and with zero, connections do not age.
     ///
-    /// A client has the [`grace`](Self::grace) period to move. Calls and reply streams that have started keep its old connection
-    /// open until they end.
+    /// A client has the [`grace`](Self::grace) period to move. Calls and reply streams that have
+    /// started keep its old connection open until they end.
     pub fn max_connection_age(mut self, age: Duration) -> Self {
         self.transport = self
             .transport
@@ -268,9 +285,9 @@ impl Server {
         self
     }
 
-    /// Also serves gRPC's reflection service, which describes the services in `descriptor_set` to clients such as
-    /// grpcurl. The set is an encoded `FileDescriptorSet` with all imports. `gorums_build` writes one, and so does
-    /// `protoc --include_imports --descriptor_set_out=FILE`.
+    /// Also serves gRPC's reflection service, which describes the services in `descriptor_set` to
+    /// clients such as grpcurl. The set is an encoded `FileDescriptorSet` with all imports.
+    /// `gorums_build` writes one, and so does `protoc --include_imports --descriptor_set_out=FILE`.
     #[cfg(feature = "reflection")]
     pub fn reflection(mut self, descriptor_set: impl Into<Vec<u8>>) -> Self {
         self.standard.descriptor_sets.push(descriptor_set.into());
@@ -283,8 +300,8 @@ impl Server {
         self
     }
 
-    /// Limits the memory for the requests and replies of all clients, on both transports; see [`Router::memory_budget`]. The
-    /// default is 1 GiB.
+    /// Limits the memory for the requests and replies of all clients, on both transports; see
+    /// [`Router::memory_budget`]. The default is 1 GiB.
     pub fn memory_budget(mut self, bytes: usize) -> Self {
         self.router = self.router.memory_budget(bytes);
         self
@@ -296,29 +313,31 @@ impl Server {
         self
     }
 
-    /// Adds the clients that [accept calls](crate::ManagerBuilder::serve) to `clients` while they are connected, so that
-    /// this process can call them.
+    /// Adds the clients that [accept calls](crate::ManagerBuilder::serve) to `clients` while they
+    /// are connected, so that this process can call them.
     pub fn clients(mut self, clients: Clients) -> Self {
         self.router = self.router.clients(clients);
         self
     }
 
-    /// Adds an interceptor for the calls of all replicas. Interceptors run in the order they were added; see
-    /// [`ServerInterceptor`].
+    /// Adds an interceptor for the calls of all replicas. Interceptors run in the order they were
+    /// added; see [`ServerInterceptor`].
     pub fn intercept(mut self, interceptor: impl ServerInterceptor) -> Self {
         self.router = self.router.intercept(interceptor);
         self
     }
 
-    /// Records [`metrics`](crate::metrics) for the calls of all replicas. Requires the `metrics` feature.
+    /// Records [`metrics`](crate::metrics) for the calls of all replicas. Requires the `metrics`
+    /// feature.
     #[cfg(feature = "metrics")]
     pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
         self.router = self.router.metrics(metrics);
         self
     }
 
-    /// Listens on `address`, which is `host:port` or, on Unix, `unix:PATH`. Port 0 selects a free port. Clients can
-    /// connect at once, but their calls wait until the returned server starts serving.
+    /// Listens on `address`, which is `host:port` or, on Unix, `unix:PATH`. Port 0 selects a free
+    /// port. Clients can connect at once, but their calls wait until the returned server starts
+    /// serving.
     ///
     /// A stale socket at `PATH` is replaced. Any other file there is an error.
     ///

@@ -42,8 +42,8 @@ impl BoundServer {
         }
     }
 
-    /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix socket.
-    /// [`listen_address`](Self::listen_address) works for both.
+    /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix
+    /// socket. [`listen_address`](Self::listen_address) works for both.
     pub fn address(&self) -> SocketAddr {
         let address = self.listener.socket_address();
         address.unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into())
@@ -67,8 +67,9 @@ impl BoundServer {
         self.serve_until(std::future::pending()).await
     }
 
-    /// Serves until `stop` completes, then shuts down gracefully. The server stops accepting connections and calls, and
-    /// waits for the calls in flight. After the [`grace`](Server::grace) period, it closes the remaining connections.
+    /// Serves until `stop` completes, then shuts down gracefully. The server stops accepting
+    /// connections and calls, and waits for the calls in flight. After the [`grace`](Server::grace)
+    /// period, it closes the remaining connections.
     ///
     /// # Errors
     ///
@@ -115,8 +116,8 @@ pub struct RunningServer {
 }
 
 impl RunningServer {
-    /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix socket.
-    /// [`listen_address`](Self::listen_address) works for both.
+    /// Returns the IP address and port that the server listens on, or `0.0.0.0:0` for a Unix
+    /// socket. [`listen_address`](Self::listen_address) works for both.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
@@ -126,7 +127,8 @@ impl RunningServer {
         &self.listen_address
     }
 
-    /// Shuts the server down gracefully and waits for it to finish; see [`BoundServer::serve_until`].
+    /// Shuts the server down gracefully and waits for it to finish; see
+    /// [`BoundServer::serve_until`].
     ///
     /// # Errors
     ///
@@ -173,8 +175,8 @@ impl Server {
         }
     }
 
-    /// Serves the connections of `incoming`, which need not be TCP, until `stop` completes or `incoming` ends. Then
-    /// shuts down as [`BoundServer::serve_until`] does.
+    /// Serves the connections of `incoming`, which need not be TCP, until `stop` completes or
+    /// `incoming` ends. Then shuts down as [`BoundServer::serve_until`] does.
     ///
     /// # Errors
     ///
@@ -243,7 +245,8 @@ impl Server {
                 ServerConnection::new(connection, permit, policy.clone())
             })
         });
-        // tonic 0.14 stops polling `stop` when the connection stream ends, so keep that stream pending.
+        // tonic 0.14 stops polling `stop` when the connection stream ends, so keep that stream
+        // pending.
         let no_more = CancellationToken::new();
         let connections = connections.chain(poll_fn(|_| {
             no_more.cancel();
@@ -262,7 +265,8 @@ impl Server {
         }
         let mut server = transport.layer(MapRequestLayer::new(ConnectionInfo::reveal));
         let handlers = router.handlers().clone();
-        // This clone outlives the connections, so that orphaned one-way handlers get the grace period too.
+        // This clone outlives the connections, so that orphaned one-way handlers get the grace
+        // period too.
         let routes = router.into_routes();
         let server = server.add_routes(routes.clone());
         let drained = async {

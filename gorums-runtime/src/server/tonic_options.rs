@@ -8,14 +8,15 @@ use crate::net::io::{MAX_FRAME_BYTES, Window};
 
 /// Max streams per connection that are reset before hyper accepts them.
 ///
-/// Beyond this, h2 0.4 assumes a rapid reset attack and closes the connection. One burst of cancelled calls exceeds its
-/// default of 20.
+/// Beyond this, h2 0.4 assumes a rapid reset attack and closes the connection. One burst of
+/// cancelled calls exceeds its default of 20.
 const MAX_PENDING_RESETS: usize = 16_384;
 
-/// Max concurrent plain gRPC calls and node streams per connection. Further ones wait at the client.
+/// Max concurrent plain gRPC calls and node streams per connection. Further ones wait at the
+/// client.
 ///
-/// With hyper 1's default, 200 waiting handlers would block all other calls. This is also the only bound on replies of
-/// up to 16 KiB, which can use 64 MiB per connection.
+/// With hyper 1's default, 200 waiting handlers would block all other calls. This is also the only
+/// bound on replies of up to 16 KiB, which can use 64 MiB per connection.
 const MAX_CONCURRENT_STREAMS: u32 = 4096;
 
 /// Idle time after which the server sends a ping.
@@ -26,14 +27,15 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Applies the options of [`Server`](crate::Server) to a tonic server of your own.
 ///
-/// tonic's defaults do not suit quorum calls, because clients cancel many of those. tonic closes a connection once 20
-/// of its calls were cancelled before their handlers began, and all its other calls fail. This function sets:
+/// tonic's defaults do not suit quorum calls, because clients cancel many of those. tonic closes a
+/// connection once 20 of its calls were cancelled before their handlers began, and all its other
+/// calls fail. This function sets:
 ///
 /// * 16,384 such cancelled calls per connection, instead of 20;
 /// * 4096 calls in flight per connection, instead of 200;
 /// * frames of up to 128 KiB, instead of 16 KiB;
-/// * [flow control windows](crate::Server::window_size) of 20 MiB per stream and 480 MiB per connection, instead of
-///   1 MiB each;
+/// * [flow control windows](crate::Server::window_size) of 20 MiB per stream and 480 MiB per
+///   connection, instead of 1 MiB each;
 /// * a keepalive ping after 10 idle seconds, with a timeout of 5 s, to detect dead clients. Unlike
 ///   [`Server`](crate::Server::keep_alive), tonic does not extend the timeout for a slow transfer.
 ///

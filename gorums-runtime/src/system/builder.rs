@@ -56,46 +56,51 @@ impl SystemBuilder {
         }
     }
 
-    /// Listens on `address` (`host:port`, or on Unix `unix:PATH`) instead of this process's address in the member list.
-    /// For example, use `0.0.0.0:4000` behind a load balancer. Port 0 selects a free port.
+    /// Listens on `address` (`host:port`, or on Unix `unix:PATH`) instead of this process's address
+    /// in the member list. For example, use `0.0.0.0:4000` behind a load balancer. Port 0 selects a
+    /// free port.
     pub fn listen(mut self, address: impl Into<String>) -> Self {
         self.listen = Some(address.into());
         self
     }
 
-    /// Sets the cluster name, 1 to 128 visible ASCII characters. Calls to and from a member of a different cluster fail
-    /// with an error that shows both names. Peers without a cluster name are accepted.
+    /// Sets the cluster name, 1 to 128 visible ASCII characters. Calls to and from a member of a
+    /// different cluster fail with an error that shows both names. Peers without a cluster name are
+    /// accepted.
     pub fn cluster(mut self, name: impl Into<String>) -> Self {
         self.cluster = Some(name.into());
         self
     }
 
-    /// Enables mutual TLS on all connections. Each member needs a certificate that is signed by a CA in `credentials`
-    /// and proves its id:
+    /// Enables mutual TLS on all connections. Each member needs a certificate that is signed by a
+    /// CA in `credentials` and proves its id:
     ///
-    /// * A certificate with the URI `gorums://node/<id>` as a subject alternative name proves only that id.
-    /// * Any other certificate proves a member's id if its DNS names or IP addresses include the host of that member's
-    ///   address. Wildcards do not count. Members that share a host can impersonate each other.
+    /// * A certificate with the URI `gorums://node/<id>` as a subject alternative name proves only
+    ///   that id.
+    /// * Any other certificate proves a member's id if its DNS names or IP addresses include the
+    ///   host of that member's address. Wildcards do not count. Members that share a host can
+    ///   impersonate each other.
     /// * [`identify_by`](Self::identify_by) sets another rule.
     ///
-    /// A client that claims a member's id without proof is rejected with `PermissionDenied`. The error and the
-    /// [`telemetry`](crate::telemetry) event show both the claimed and the proven identity. Calls to a server that
-    /// cannot prove its id fail with `Unavailable`. Clients without an id also need a certificate from one of the CAs,
-    /// with any name.
+    /// A client that claims a member's id without proof is rejected with `PermissionDenied`. The
+    /// error and the [`telemetry`](crate::telemetry) event show both the claimed and the proven
+    /// identity. Calls to a server that cannot prove its id fail with `Unavailable`. Clients
+    /// without an id also need a certificate from one of the CAs, with any name.
     ///
-    /// This overrides the TLS settings of [`manager`](Self::manager) and of the system's [`Server`](crate::Server). Use
-    /// [`System::replace_credentials`] to rotate certificates. Requires the `tls-ring` or `tls-aws-lc` feature.
+    /// This overrides the TLS settings of [`manager`](Self::manager) and of the system's
+    /// [`Server`](crate::Server). Use [`System::replace_credentials`] to rotate certificates.
+    /// Requires the `tls-ring` or `tls-aws-lc` feature.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn tls(mut self, credentials: Credentials) -> Self {
         self.credentials = Some(credentials);
         self
     }
 
-    /// Sets the function that maps a certificate to a node id, replacing the rules of [`tls`](Self::tls). It returns
-    /// `None` if the certificate proves no id.
+    /// Sets the function that maps a certificate to a node id, replacing the rules of
+    /// [`tls`](Self::tls). It returns `None` if the certificate proves no id.
     ///
-    /// The certificate chain has already been verified. `rule` runs for each connection, and for each plain gRPC call
-    /// from a member. A panic counts as `None`.
+    /// The certificate chain has already been verified. `rule` runs for each connection, and for
+    /// each plain gRPC call from a member. A panic counts as `None`.
     ///
     /// ```
     /// # fn example(builder: gorums_runtime::SystemBuilder) -> gorums_runtime::SystemBuilder {
@@ -120,8 +125,8 @@ impl SystemBuilder {
 
     /// Configures calls and connections to the members; see [`ManagerBuilder`].
     ///
-    /// Nodes that are added here are ignored: the members are the nodes. A connector, TLS and pings do not apply to the
-    /// process's calls to itself.
+    /// Nodes that are added here are ignored: the members are the nodes. A connector, TLS and pings
+    /// do not apply to the process's calls to itself.
     ///
     /// ```
     /// # fn example(builder: gorums_runtime::SystemBuilder) -> gorums_runtime::SystemBuilder {
@@ -135,13 +140,13 @@ impl SystemBuilder {
         self
     }
 
-    /// Binds the listener and starts connecting to all members in the background. Members may be down. Incoming calls
-    /// wait until the system [serves](System::serve).
+    /// Binds the listener and starts connecting to all members in the background. Members may be
+    /// down. Incoming calls wait until the system [serves](System::serve).
     ///
     /// # Errors
     ///
-    /// If the process is not among the members, an address is not valid or given twice, the process cannot listen on
-    /// its address, or its own certificate does not prove its id.
+    /// If the process is not among the members, an address is not valid or given twice, the process
+    /// cannot listen on its address, or its own certificate does not prove its id.
     ///
     /// # Panics
     ///
@@ -159,9 +164,9 @@ impl SystemBuilder {
             .await
     }
 
-    /// Like [`bind`](Self::bind), but accepts connections from `incoming` instead of a socket. Together with a
-    /// [connector](ManagerBuilder::connector) for outgoing connections, this runs a system on any network, such as a
-    /// simulated one.
+    /// Like [`bind`](Self::bind), but accepts connections from `incoming` instead of a socket.
+    /// Together with a [connector](ManagerBuilder::connector) for outgoing connections, this runs a
+    /// system on any network, such as a simulated one.
     ///
     /// # Errors
     ///

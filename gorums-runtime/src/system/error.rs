@@ -37,7 +37,8 @@ pub enum SystemError {
         /// A description of the identity that the certificate proves instead.
         why: String,
     },
-    /// The credentials lack a certificate or a CA, or their certificate cannot replace the current one.
+    /// The credentials lack a certificate or a CA, or their certificate cannot replace the current
+    /// one.
     #[cfg(feature = "_tls-any")]
     #[error("{}", refused(.0))]
     Credentials(#[from] CredentialsError),

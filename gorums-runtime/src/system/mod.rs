@@ -37,22 +37,26 @@ use crate::server::service::Servable;
 use crate::server::{Server, ServerError, ended};
 use crate::util::{Mutex, debug_fields, delayable};
 
-/// One member of a cluster whose members call each other. It combines a [`Manager`] and a [`Server`] with a shared
-/// member list.
+/// One member of a cluster whose members call each other. It combines a [`Manager`] and a
+/// [`Server`] with a shared member list.
 ///
 /// Cloning is cheap, and clones refer to the same system.
 ///
-/// * **Membership** changes only when you change it. [`configuration`](Self::configuration) contains all members,
-///   including this process, whether or not they are connected. A majority is therefore always a majority of all
-///   members. Calls to a member that is down fail with `Unavailable`.
-/// * **Connectivity** is separate. Members may start in any order; the system connects and reconnects in the
-///   background. [`connectivity`](Self::connectivity) reports the state and its changes.
-/// * **Identity**: members send their ids in requests and responses. A handler gets the caller's id from
-///   [`Context::peer`](crate::Context::peer). A server that responds with an unexpected id is rejected. Ids are
-///   authenticated only with `SystemBuilder::tls`. If two processes claim one id, the newer one wins, and the older
-///   one's stream is closed.
-/// * **Clients** that accept calls can be called without listening on an address; see [`clients`](Self::clients).
-/// * **Calls to itself** bypass the network, with the same ordering, deadlines and limits as other calls.
+/// * **Membership** changes only when you change it. [`configuration`](Self::configuration)
+///   contains all members, including this process, whether or not they are connected. A majority is
+///   therefore always a majority of all members. Calls to a member that is down fail with
+///   `Unavailable`.
+/// * **Connectivity** is separate. Members may start in any order; the system connects and
+///   reconnects in the background. [`connectivity`](Self::connectivity) reports the state and its
+///   changes.
+/// * **Identity**: members send their ids in requests and responses. A handler gets the caller's id
+///   from [`Context::peer`](crate::Context::peer). A server that responds with an unexpected id is
+///   rejected. Ids are authenticated only with `SystemBuilder::tls`. If two processes claim one id,
+///   the newer one wins, and the older one's stream is closed.
+/// * **Clients** that accept calls can be called without listening on an address; see
+///   [`clients`](Self::clients).
+/// * **Calls to itself** bypass the network, with the same ordering, deadlines and limits as other
+///   calls.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -99,8 +103,8 @@ struct Unserved {
 }
 
 impl System {
-    /// Returns a builder for the member `id`. `members` lists the id and address (`host:port`) of every member,
-    /// including this one.
+    /// Returns a builder for the member `id`. `members` lists the id and address (`host:port`) of
+    /// every member, including this one.
     ///
     /// All members must use the same list. Ids start at 1.
     pub fn builder<I: Into<NodeId>, A: Into<String>>(
@@ -157,9 +161,9 @@ impl System {
         &self.0.clients
     }
 
-    /// Adds a member and connects to it in the background. Existing configurations do not change; call
-    /// [`configuration`](Self::configuration) for a new one. The change is local to this process, so your protocol must
-    /// make the members agree on it.
+    /// Adds a member and connects to it in the background. Existing configurations do not change;
+    /// call [`configuration`](Self::configuration) for a new one. The change is local to this
+    /// process, so your protocol must make the members agree on it.
     ///
     /// # Errors
     ///
@@ -174,8 +178,8 @@ impl System {
         Ok(node)
     }
 
-    /// Changes a member's `address` (`host:port`). The member keeps its id and its streams to this process, and stays
-    /// in existing configurations. The change is local to this process.
+    /// Changes a member's `address` (`host:port`). The member keeps its id and its streams to this
+    /// process, and stays in existing configurations. The change is local to this process.
     ///
     /// # Errors
     ///
@@ -192,8 +196,8 @@ impl System {
         self.0.manager.set_address(id.into(), address)
     }
 
-    /// Adds a member at `address` (`host:port`), or updates its address. This is idempotent, which suits protocols that
-    /// replay membership changes from a log.
+    /// Adds a member at `address` (`host:port`), or updates its address. This is idempotent, which
+    /// suits protocols that replay membership changes from a log.
     ///
     /// # Errors
     ///
@@ -212,8 +216,8 @@ impl System {
         Ok(node)
     }
 
-    /// Removes a member and closes its streams in both directions. It stays in existing configurations, where calls to
-    /// it fail with `Unavailable`. Its id can be added again.
+    /// Removes a member and closes its streams in both directions. It stays in existing
+    /// configurations, where calls to it fail with `Unavailable`. Its id can be added again.
     ///
     /// # Errors
     ///
@@ -225,8 +229,9 @@ impl System {
         Ok(())
     }
 
-    /// Replaces the member list atomically, adding, updating and removing members as needed. Each member has an id and
-    /// an address (`host:port`). This suits protocols that agree on complete member lists.
+    /// Replaces the member list atomically, adding, updating and removing members as needed. Each
+    /// member has an id and an address (`host:port`). This suits protocols that agree on complete
+    /// member lists.
     ///
     /// This process remains a member only if it is listed. The change is local to this process.
     ///
@@ -274,16 +279,17 @@ impl System {
         Ok(())
     }
 
-    /// Replaces the certificate, private key and CAs of [`SystemBuilder::tls`] for new connections in both directions.
-    /// Existing connections stay open, so no call is lost. Only those of
+    /// Replaces the certificate, private key and CAs of [`SystemBuilder::tls`] for new connections
+    /// in both directions. Existing connections stay open, so no call is lost. Only those of
     /// [node keys](crate::CredentialsBuilder::node_keys) that are no longer listed are closed.
     ///
     /// `docs/identity.md` in the repository describes how to rotate the CA.
     ///
     /// # Errors
     ///
-    /// If the certificate has expired, is not valid yet or does not prove this process's id, the certificate or CA is
-    /// missing, or the system does not use TLS. On error, the credentials do not change.
+    /// If the certificate has expired, is not valid yet or does not prove this process's id, the
+    /// certificate or CA is missing, or the system does not use TLS. On error, the credentials do
+    /// not change.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn replace_credentials(&self, credentials: Credentials) -> Result<(), SystemError> {
         let tls = self.0.tls.as_ref().ok_or(SystemError::NoTls)?;
@@ -293,8 +299,8 @@ impl System {
     }
 
     /// Serves `services` in the background, on the current tokio runtime: one
-    /// [`ReplicaServer`](crate::server::ReplicaServer), a [`Router`](crate::server::Router) of several services, or a
-    /// [`Server`] with options of its own.
+    /// [`ReplicaServer`](crate::server::ReplicaServer), a [`Router`](crate::server::Router) of
+    /// several services, or a [`Server`] with options of its own.
     ///
     /// # Errors
     ///
@@ -367,7 +373,8 @@ async fn log_peer_events(own: NodeId, mut peers: ConnectivityEvents) {
     }
 }
 
-/// Frees the replica even if the runtime shuts down before the system stops. See [`ReverseService::end`].
+/// Frees the replica even if the runtime shuts down before the system stops. See
+/// [`ReverseService::end`].
 struct EndOnDrop(ReverseService);
 
 impl Drop for EndOnDrop {
@@ -430,10 +437,11 @@ impl RunningSystem {
         self.reverse.end();
     }
 
-    /// Stops the system. It accepts no more calls. Handlers that are running may still call their peers, for at most
-    /// the server's [`grace`](Server::grace). The rest of that time goes to [`Manager::shutdown`], so that stragglers and
-    /// one-way messages reach the other members; the event `shutdown_incomplete` reports any that may not have. Then all
-    /// connections are closed, in both directions.
+    /// Stops the system. It accepts no more calls. Handlers that are running may still call their
+    /// peers, for at most the server's [`grace`](Server::grace). The rest of that time goes to
+    /// [`Manager::shutdown`], so that stragglers and one-way messages reach the other members; the
+    /// event `shutdown_incomplete` reports any that may not have. Then all connections are closed,
+    /// in both directions.
     ///
     /// # Errors
     ///

@@ -5,17 +5,20 @@ use crate::client::stream::ReverseService;
 use crate::server::service::{Router, Servable};
 
 impl ManagerBuilder {
-    /// Serves calls from the nodes with `services`: one [`ReplicaServer`](crate::server::ReplicaServer), or a
-    /// [`Router`] with several.
+    /// Serves calls from the nodes with `services`: one
+    /// [`ReplicaServer`](crate::server::ReplicaServer), or a [`Router`] with several.
     ///
-    /// The calls arrive on the node streams that this process opens, so it does not need to listen. Handlers run as on
-    /// a server: in request order unless they call [`release`](crate::Context::release), and within the router's
-    /// [`StreamLimits`](crate::server::StreamLimits). [`Context::peer`](crate::Context::peer) returns the node's id.
-    /// A current server waits while those limits are reached. Any other one has its requests beyond
-    /// [`queue_limit`](Self::queue_limit) rejected, because not reading them would also block the replies to this process.
+    /// The calls arrive on the node streams that this process opens, so it does not need to listen.
+    /// Handlers run as on a server: in request order unless they call
+    /// [`release`](crate::Context::release), and within the router's
+    /// [`StreamLimits`](crate::server::StreamLimits). [`Context::peer`](crate::Context::peer)
+    /// returns the node's id. A current server waits while those limits are reached. Any other one
+    /// has its requests beyond [`queue_limit`](Self::queue_limit) rejected, because not reading
+    /// them would also block the replies to this process.
     ///
-    /// Servers with [`Server::clients`](crate::Server::clients) can make such calls, and so can servers of Gorums for
-    /// Go. The streams are opened immediately, as with [`keep_connected`](Self::keep_connected).
+    /// Servers with [`Server::clients`](crate::Server::clients) can make such calls, and so can
+    /// servers of Gorums for Go. The streams are opened immediately, as with
+    /// [`keep_connected`](Self::keep_connected).
     ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }

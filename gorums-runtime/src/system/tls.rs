@@ -17,8 +17,8 @@ pub(super) struct SystemTls {
 }
 
 impl SystemTls {
-    /// Checks that `credentials` have a certificate and a CA. The certificate's id is checked later, once the members
-    /// are known.
+    /// Checks that `credentials` have a certificate and a CA. The certificate's id is checked
+    /// later, once the members are known.
     pub(super) fn new(
         credentials: Credentials,
         proof: IdentityRule,

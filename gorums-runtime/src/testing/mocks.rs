@@ -49,7 +49,8 @@ pub fn quorum_call_error<M: Method>(
     QuorumCallError::new(M::DESCRIPTOR.full_name(), kind.into(), replies, errors).with_contacted(0)
 }
 
-/// Creates a quorum call error for method `M` from the replies, the node errors and the nodes that did not answer.
+/// Creates a quorum call error for method `M` from the replies, the node errors and the nodes that
+/// did not answer.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -77,7 +78,8 @@ pub fn undecided_call<M: Method>(
     quorum_call_error::<M>(kind, replies.len(), errors).with_answers(replied, replies, unanswered)
 }
 
-/// Creates a multicast error for method `M` from the number of target nodes and the errors of the nodes that failed.
+/// Creates a multicast error for method `M` from the number of target nodes and the errors of the
+/// nodes that failed.
 ///
 /// ```
 /// # mod storage { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/storage.rs")); }
@@ -123,7 +125,8 @@ pub fn correctable<T>() -> (Levels<T>, Correctable<T>) {
 pub struct Levels<T>(watch::Sender<Progress<T>>);
 
 impl<T> Levels<T> {
-    /// Publishes a correction, as a quorum function would return it. Has no effect after the last one.
+    /// Publishes a correction, as a quorum function would return it. Has no effect after the last
+    /// one.
     pub fn give(&self, correction: Correction<T>) {
         self.0.send_modify(|progress| {
             if progress.end.is_none() {

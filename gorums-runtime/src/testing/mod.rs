@@ -1,9 +1,10 @@
-//! Test utilities: in-memory replicas and clusters, simulated links, replies for quorum functions, and results for
-//! mocks.
+//! Test utilities: in-memory replicas and clusters, simulated links, replies for quorum functions,
+//! and results for mocks.
 //!
-//! To test code without replicas, make it generic over the service's calls. With the option `calls_trait`, the
-//! generator emits a trait for them, such as `StorageCalls` for the service `Storage`. A mock implements the calls that
-//! the test needs; the others panic. This module creates the errors and correctables that a mock returns.
+//! To test code without replicas, make it generic over the service's calls. With the option
+//! `calls_trait`, the generator emits a trait for them, such as `StorageCalls` for the service
+//! `Storage`. A mock implements the calls that the test needs; the others panic. This module
+//! creates the errors and correctables that a mock returns.
 //!
 //! ```
 //! # mod storage { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/storage.rs")); }
@@ -30,8 +31,8 @@
 //! # });
 //! ```
 //!
-//! Code under test sets options with the trait's `with_options`. A mock can store the options and inspect them with
-//! getters such as [`timeout_if_set`](crate::CallOptions::timeout_if_set):
+//! Code under test sets options with the trait's `with_options`. A mock can store the options and
+//! inspect them with getters such as [`timeout_if_set`](crate::CallOptions::timeout_if_set):
 //!
 //! ```
 //! # mod storage { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/storage.rs")); }

@@ -1,4 +1,5 @@
-//! The in-memory network under [`Servers`](crate::testing::Servers) and [`Systems`](crate::testing::Systems).
+//! The in-memory network under [`Servers`](crate::testing::Servers) and
+//! [`Systems`](crate::testing::Systems).
 
 use std::collections::BTreeMap;
 use std::io;

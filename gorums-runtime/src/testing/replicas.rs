@@ -10,8 +10,9 @@ use crate::rpc::NodeId;
 use crate::server::Server;
 use crate::server::service::{Router, Servable};
 
-/// Starts `n` in-memory replicas with the ids 1 to `n`, each created by `replica`. The manager connects to a replica on
-/// the first call. The replicas serve until the returned value is dropped. For slow links or other options, use [`Servers`].
+/// Starts `n` in-memory replicas with the ids 1 to `n`, each created by `replica`. The manager
+/// connects to a replica on the first call. The replicas serve until the returned value is dropped.
+/// For slow links or other options, use [`Servers`].
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -61,10 +62,11 @@ impl Replicas {
         self.manager.configuration()
     }
 
-    /// Kills a replica: its connections are reset, and it refuses new ones. Running handlers may continue, but cannot send
-    /// anything. Does nothing if there is no such replica.
+    /// Kills a replica: its connections are reset, and it refuses new ones. Running handlers may
+    /// continue, but cannot send anything. Does nothing if there is no such replica.
     ///
-    /// This corresponds to [`Systems::kill`](super::Systems::kill), whereas `Systems::stop` is graceful.
+    /// This corresponds to [`Systems::kill`](super::Systems::kill), whereas `Systems::stop` is
+    /// graceful.
     pub fn stop(&self, id: NodeId) {
         self.servers.kill(id);
     }

@@ -17,11 +17,12 @@ use crate::server::service::Servable;
 use crate::server::{Server, ServerError};
 use crate::util::Mutex;
 
-/// In-memory servers, each behind a [`Link`]. Use this instead of [`replicas`](super::replicas) to choose the links, or the
-/// options of servers and managers.
+/// In-memory servers, each behind a [`Link`]. Use this instead of [`replicas`](super::replicas) to
+/// choose the links, or the options of servers and managers.
 ///
-/// Clones refer to the same servers. They run until all clones and all their [clients](Self::client) are dropped. Clients have no IP
-/// address, so the limits per client and per address do not apply.
+/// Clones refer to the same servers. They run until all clones and all their
+/// [clients](Self::client) are dropped. Clients have no IP address, so the limits per client and
+/// per address do not apply.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -85,8 +86,8 @@ impl Servers {
             .connector(move |address| ready(servers.connect_to(address)))
     }
 
-    /// Opens a connection to a server over any link, for a [connector](ManagerBuilder::connector) of your own or another
-    /// HTTP/2 client.
+    /// Opens a connection to a server over any link, for a [connector](ManagerBuilder::connector)
+    /// of your own or another HTTP/2 client.
     ///
     /// # Errors
     ///
@@ -101,8 +102,8 @@ impl Servers {
         self.connect(id, &host.ok_or(io::ErrorKind::ConnectionRefused)?.link)
     }
 
-    /// Kills a server: all connections on its link are reset, and it refuses new ones. Running handlers may continue, but cannot
-    /// send anything. Does nothing if there is no such server.
+    /// Kills a server: all connections on its link are reset, and it refuses new ones. Running
+    /// handlers may continue, but cannot send anything. Does nothing if there is no such server.
     pub fn kill(&self, id: NodeId) {
         if let Some(host) = self.hosts.get(&id) {
             host.abort.abort();
@@ -115,8 +116,9 @@ impl Servers {
         self.hosts.keys().for_each(|&id| self.kill(id));
     }
 
-    /// Starts a graceful shutdown of a server at once, and returns a future that waits for its end. The future is ready
-    /// immediately if there is no such server, or if an earlier call has started its shutdown.
+    /// Starts a graceful shutdown of a server at once, and returns a future that waits for its end.
+    /// The future is ready immediately if there is no such server, or if an earlier call has
+    /// started its shutdown.
     ///
     /// # Errors
     ///

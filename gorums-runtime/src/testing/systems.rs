@@ -18,10 +18,12 @@ use crate::server::service::Servable;
 use crate::system::{RunningSystem, System, SystemBuilder, SystemError};
 use crate::util::Mutex;
 
-/// Starts an in-memory cluster of `n` systems with the ids 1 to `n`. `replica` creates the services of each system.
+/// Starts an in-memory cluster of `n` systems with the ids 1 to `n`. `replica` creates the services
+/// of each system.
 ///
 /// A test can [cut](Systems::cut) and [delay](Systems::slow) links, and [kill](Systems::kill) and
-/// [restart](Systems::start) systems. With tokio's clock paused, delays and timeouts take no real time.
+/// [restart](Systems::start) systems. With tokio's clock paused, delays and timeouts take no real
+/// time.
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -74,8 +76,8 @@ pub async fn systems_with<S: Servable<Server>>(
     systems_on(n, |_| None, configure, replica).await
 }
 
-/// Like [`systems_with`], but spawns each system's tasks on the runtime that `runtime` returns at each start. The handle
-/// is dropped when the system is killed or stopped. Used by `gorums-faults`.
+/// Like [`systems_with`], but spawns each system's tasks on the runtime that `runtime` returns at
+/// each start. The handle is dropped when the system is killed or stopped. Used by `gorums-faults`.
 #[doc(hidden)]
 pub async fn systems_on<S: Servable<Server>>(
     n: u32,
@@ -141,8 +143,8 @@ impl Systems {
         host.system.clone()
     }
 
-    /// Returns a builder for a client's manager, whose nodes are all the systems. `id` identifies the client in
-    /// [`cut`](Self::cut) and [`slow`](Self::slow).
+    /// Returns a builder for a client's manager, whose nodes are all the systems. `id` identifies
+    /// the client in [`cut`](Self::cut) and [`slow`](Self::slow).
     ///
     /// ```
     /// # async fn example(systems: gorums_runtime::testing::Systems) -> Result<(), Box<dyn std::error::Error>> {
@@ -166,7 +168,8 @@ impl Systems {
         self.network.attach(id, manager_of(self.ids()))
     }
 
-    /// Restarts a killed or stopped system with a new replica. Does nothing if the system is running.
+    /// Restarts a killed or stopped system with a new replica. Does nothing if the system is
+    /// running.
     ///
     /// # Errors
     ///
@@ -199,9 +202,9 @@ impl Systems {
         Ok(())
     }
 
-    /// Kills a system: its connections are reset, and new connections to it are refused. Running handlers and tasks
-    /// that the replica spawned continue, but cannot send anything; `gorums_faults::Cluster` also ends those. Does
-    /// nothing if the system is not running.
+    /// Kills a system: its connections are reset, and new connections to it are refused. Running
+    /// handlers and tasks that the replica spawned continue, but cannot send anything;
+    /// `gorums_faults::Cluster` also ends those. Does nothing if the system is not running.
     pub fn kill(&self, id: NodeId) {
         if let Some(host) = self.hosts.lock().remove(&id) {
             self.network.disconnect(id);
@@ -209,7 +212,8 @@ impl Systems {
         }
     }
 
-    /// Stops a system gracefully, as [`RunningSystem::stop`] does. Does nothing if the system is not running.
+    /// Stops a system gracefully, as [`RunningSystem::stop`] does. Does nothing if the system is
+    /// not running.
     ///
     /// # Errors
     ///
@@ -222,8 +226,9 @@ impl Systems {
         }
     }
 
-    /// Cuts a link in one direction: data from `from` to `to` is held until [`heal`](Self::heal). Data in the other
-    /// direction still arrives. Neither host can open a new connection to the other.
+    /// Cuts a link in one direction: data from `from` to `to` is held until [`heal`](Self::heal).
+    /// Data in the other direction still arrives. Neither host can open a new connection to the
+    /// other.
     pub fn cut(&self, from: NodeId, to: NodeId) {
         self.network.link(from, to).set_paused(true);
     }
@@ -249,7 +254,8 @@ impl Systems {
         self.network.link(from, to).set_delay(delay);
     }
 
-    /// Returns the link between two hosts, with `from` as its near host, for example to limit its rate.
+    /// Returns the link between two hosts, with `from` as its near host, for example to limit its
+    /// rate.
     pub fn link(&self, from: NodeId, to: NodeId) -> Link {
         self.network.link(from, to)
     }

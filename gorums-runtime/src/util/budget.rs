@@ -21,8 +21,9 @@ const COARSE_STEP_BYTES: usize = 64 * 1024;
 
 /// The memory that all peers of a server share.
 ///
-/// It is divided by dynamic thresholds, like the buffer of a network switch: an account may hold a multiple of the memory
-/// that is still *free*. One peer can thus use much of the budget, but some is always left for the next.
+/// It is divided by dynamic thresholds, like the buffer of a network switch: an account may hold a
+/// multiple of the memory that is still *free*. One peer can thus use much of the budget, but some
+/// is always left for the next.
 #[derive(Debug)]
 pub(crate) struct MemoryBudget {
     limit: usize,
@@ -38,16 +39,20 @@ pub(crate) struct MemoryBudget {
 /// The kind of data that an account holds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Purpose {
-    /// Requests leave an eighth of the budget to replies, because handling them must not fail for lack of memory.
+    /// Requests leave an eighth of the budget to replies, because handling them must not fail for
+    /// lack of memory.
     Requests,
-    /// Data that arrives before a handler asks for it. It gets less room, so that it cannot crowd out the data that handlers need.
+    /// Data that arrives before a handler asks for it. It gets less room, so that it cannot crowd
+    /// out the data that handlers need.
     Unread,
     Replies,
-    /// The growth of a window. Short links gain little from it, so they leave most of the room to long ones.
+    /// The growth of a window. Short links gain little from it, so they leave most of the room to
+    /// long ones.
     Window {
         is_long: bool,
     },
-    /// The windows of throttled streams. An idle stream keeps its own for ever, so they have a small part of the budget to themselves.
+    /// The windows of throttled streams. An idle stream keeps its own for ever, so they have a
+    /// small part of the budget to themselves.
     Grants,
 }
 
@@ -106,8 +111,8 @@ impl MemoryBudget {
         }
     }
 
-    /// Returns the size of a reply queue at which further replies are dropped. It is far above the threshold, because
-    /// handlers that have started cannot be slowed down.
+    /// Returns the size of a reply queue at which further replies are dropped. It is far above the
+    /// threshold, because handlers that have started cannot be slowed down.
     fn max_queued_replies(&self) -> usize {
         let min = (self.limit / 64).max(4 * MIN_SHARE_BYTES);
         self.free().saturating_mul(2).max(min)
@@ -202,7 +207,8 @@ impl ByteBudget {
         memory.warnings.lock().record().map(|_| memory.limit)
     }
 
-    /// Returns whether a reply of `bytes` may be queued. `queued` is the size of its stream's queue, if it has one.
+    /// Returns whether a reply of `bytes` may be queued. `queued` is the size of its stream's
+    /// queue, if it has one.
     pub(crate) fn has_capacity(&self, bytes: usize, queued: Option<usize>) -> bool {
         let waiting = self.bytes();
         let fits = waiting.saturating_add(bytes) <= self.limit;
@@ -312,7 +318,8 @@ impl Reservation {
         }
     }
 
-    /// Resizes the reservation only in large steps, or to zero, which spares small messages the shared counters.
+    /// Resizes the reservation only in large steps, or to zero, which spares small messages the
+    /// shared counters.
     #[inline]
     pub(crate) fn set_coarse(&mut self, bytes: usize) {
         if bytes == 0 || bytes.abs_diff(self.bytes) >= COARSE_STEP_BYTES {

@@ -1,4 +1,5 @@
-//! The hook with which this repository's simulation delays tasks. It exists only with the `_simulation` feature.
+//! The hook with which this repository's simulation delays tasks. It exists only with the
+//! `_simulation` feature.
 
 #[cfg(feature = "_simulation")]
 pub use hook::{Gate, delayable, set_gates};
@@ -28,7 +29,8 @@ mod hook {
         static NEW_GATE: RefCell<Option<NewGate>> = const { RefCell::new(None) };
     }
 
-    /// Gives a gate to each task that this thread spawns from now on. `new_gate` gets the name of the task's type.
+    /// Gives a gate to each task that this thread spawns from now on. `new_gate` gets the name of
+    /// the task's type.
     pub fn set_gates(new_gate: impl Fn(&'static str) -> Gate + 'static) {
         NEW_GATE.set(Some(Box::new(new_gate)));
     }

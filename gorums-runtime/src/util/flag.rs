@@ -5,7 +5,8 @@ use std::task::{Context, Poll};
 
 use futures::task::AtomicWaker;
 
-/// A flag that wakes one task when it is set. Unlike a `CancellationToken`, it needs no allocation or lock.
+/// A flag that wakes one task when it is set. Unlike a `CancellationToken`, it needs no allocation
+/// or lock.
 #[derive(Debug, Default)]
 pub(crate) struct Flag {
     is_set: AtomicBool,

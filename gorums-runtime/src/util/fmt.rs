@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-/// Implements `Debug` as `Display`, so that an error returned from `main` prints its message and remedy.
+/// Implements `Debug` as `Display`, so that an error returned from `main` prints its message and
+/// remedy.
 macro_rules! debug_is_text {
     ($($error:ty),*) => {
         $(
@@ -19,17 +20,18 @@ pub(crate) use debug_is_text;
 /// The length to which a decode error's text is truncated.
 pub(crate) const MAX_DECODE_ERROR_BYTES: usize = 512;
 
-/// The fraction of a truncated text that comes from its start. The end is kept too, because errors often name their
-/// cause last.
+/// The fraction of a truncated text that comes from its start. The end is kept too, because errors
+/// often name their cause last.
 const HEAD_FRACTION: f64 = 0.75;
 
-/// Returns the truncated text of a decode error. The full text grows with the nesting depth, which the peer controls.
+/// Returns the truncated text of a decode error. The full text grows with the nesting depth, which
+/// the peer controls.
 pub(crate) fn decode_error(error: &prost::DecodeError) -> String {
     truncate(error.to_string(), MAX_DECODE_ERROR_BYTES)
 }
 
-/// Truncates `text` to `max_bytes` by replacing its middle with a marker that counts the removed bytes. The marker
-/// itself is never truncated.
+/// Truncates `text` to `max_bytes` by replacing its middle with a marker that counts the removed
+/// bytes. The marker itself is never truncated.
 pub(crate) fn truncate(text: String, max_bytes: usize) -> String {
     if text.len() <= max_bytes {
         return text;
@@ -73,7 +75,8 @@ fn needs_escape(character: char) -> bool {
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Implements `Debug` from a list of expressions: `{ name: value }` for a struct, or `(value)` for a tuple.
+/// Implements `Debug` from a list of expressions: `{ name: value }` for a struct, or `(value)` for
+/// a tuple.
 macro_rules! debug_fields {
     ($([$($parameter:tt)*])? $name:ident$(<$($argument:tt),+>)?, |$it:pat_param| $fields:tt) => {
         impl$(<$($parameter)*>)? std::fmt::Debug for $name$(<$($argument),+>)? {
@@ -100,7 +103,8 @@ pub(crate) fn metadata_keys(metadata: &http::HeaderMap) -> Vec<&http::HeaderName
     metadata.keys().collect()
 }
 
-/// Parses an integer that consists only of decimal digits. `str::parse` would also accept a leading `+`.
+/// Parses an integer that consists only of decimal digits. `str::parse` would also accept a leading
+/// `+`.
 pub(crate) fn parse_decimal<T: std::str::FromStr>(text: &str) -> Option<T> {
     let is_decimal = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| is_decimal)

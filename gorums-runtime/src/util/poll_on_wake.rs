@@ -8,8 +8,8 @@ use std::task::{Context, Poll, Wake, Waker};
 use pin_project_lite::pin_project;
 
 pin_project! {
-    /// A future that polls its inner future once, and then only after a wake-up. This makes a rarely ready future, such
-    /// as a shutdown signal, cheap to check in a busy task.
+    /// A future that polls its inner future once, and then only after a wake-up. This makes a
+    /// rarely ready future, such as a shutdown signal, cheap to check in a busy task.
     #[derive(Debug)]
     pub(crate) struct PollOnWake<F> {
         #[pin]

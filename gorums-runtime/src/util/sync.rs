@@ -2,8 +2,8 @@
 
 use std::sync::{MutexGuard, PoisonError, RwLockReadGuard, RwLockWriteGuard};
 
-/// A [`std::sync::Mutex`] that ignores poisoning. Critical sections must not leave the value inconsistent if they
-/// panic.
+/// A [`std::sync::Mutex`] that ignores poisoning. Critical sections must not leave the value
+/// inconsistent if they panic.
 #[derive(Debug, Default)]
 pub(crate) struct Mutex<T>(std::sync::Mutex<T>);
 

@@ -85,8 +85,8 @@ impl Tasks {
     /// Like [`spawn`](Self::spawn), but polls `task` once before it returns.
     pub(crate) fn start(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         let mut task = task.boxed();
-        // Polling here keeps tasks in start order. Skip it if the group is closed, because timers panic after their
-        // runtime has shut down.
+        // Polling here keeps tasks in start order. Skip it if the group is closed, because timers
+        // panic after their runtime has shut down.
         let ended = !self.is_closed() && {
             let _runtime = self.runtime.enter();
             task.as_mut().now_or_never().is_some()
@@ -139,8 +139,8 @@ impl hyper::rt::Executor<BoxFuture<'static, ()>> for Tasks {
 /// The time for which a node's background tasks continue after its last handle is dropped.
 const DROP_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
-/// A guard that keeps a node's background tasks alive. They are cancelled a grace period after the last clone is
-/// dropped, so they must not hold a clone themselves.
+/// A guard that keeps a node's background tasks alive. They are cancelled a grace period after the
+/// last clone is dropped, so they must not hold a clone themselves.
 #[derive(Clone, Debug)]
 pub(crate) struct TaskGuard(
     #[expect(dead_code, reason = "it is held to be dropped")] Arc<GuardState>,
@@ -167,8 +167,8 @@ impl Drop for GuardState {
     }
 }
 
-/// A guard that closes a task group when its runtime shuts down, which wakes callers on other runtimes. Every user of
-/// the group holds a clone.
+/// A guard that closes a task group when its runtime shuts down, which wakes callers on other
+/// runtimes. Every user of the group holds a clone.
 #[derive(Clone, Debug)]
 pub(crate) struct RuntimeWatch(
     #[expect(dead_code, reason = "it is held to be dropped")] Arc<oneshot::Sender<Infallible>>,

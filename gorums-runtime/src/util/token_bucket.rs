@@ -58,8 +58,8 @@ impl TokenBucket {
         taken(self.update(|tokens| tokens - amount(taken(tokens))))
     }
 
-    /// Takes `wanted` tokens even if the bucket has fewer. Returns `false`, and takes none, while an
-    /// earlier debt is unpaid and younger than `term`.
+    /// Takes `wanted` tokens even if the bucket has fewer. Returns `false`, and takes none, while
+    /// an earlier debt is unpaid and younger than `term`.
     pub(crate) fn borrow(&self, wanted: usize, term: Duration) -> bool {
         let mut lent_at = self.lent_at.lock();
         if lent_at.is_some_and(|at| at.elapsed() >= term) {

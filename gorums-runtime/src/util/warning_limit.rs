@@ -14,7 +14,8 @@ pub(crate) struct WarningLimit {
 }
 
 impl WarningLimit {
-    /// Records an occurrence. If a warning is due, returns the number of occurrences since the last one.
+    /// Records an occurrence. If a warning is due, returns the number of occurrences since the last
+    /// one.
     pub(crate) fn record(&mut self) -> Option<u64> {
         self.unreported += 1;
         if self.last_warning.is_some_and(|at| at.elapsed() < INTERVAL) {

@@ -18,8 +18,8 @@ use super::send_queue::BatchSource;
 
 /// One or more complete, length-prefixed messages.
 ///
-/// Only a send queue creates this type, and it cannot be split. Code that interleaves these values therefore cannot
-/// put one message inside another.
+/// Only a send queue creates this type, and it cannot be split. Code that interleaves these values
+/// therefore cannot put one message inside another.
 #[derive(Debug)]
 pub(crate) struct WholeMessages(Bytes);
 
@@ -110,7 +110,8 @@ impl ReverseBody {
         (sender, Self(Source::Unopened(receiver)))
     }
 
-    /// Returns the next messages. Stays pending after the last one, because the stream outlives its reverse calls.
+    /// Returns the next messages. Stays pending after the last one, because the stream outlives its
+    /// reverse calls.
     fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<WholeMessages> {
         loop {
             self.0 = match &mut self.0 {
@@ -127,7 +128,8 @@ impl ReverseBody {
     }
 }
 
-/// A stream's own messages, interleaved with those of reverse calls. It ends when the stream's own messages end.
+/// A stream's own messages, interleaved with those of reverse calls. It ends when the stream's own
+/// messages end.
 #[derive(Debug)]
 pub(crate) struct InterleavedBody<Q> {
     own: QueueBody<Q>,
@@ -148,7 +150,8 @@ impl<Q> InterleavedBody<Q> {
         }
     }
 
-    /// Returns the cell that enables compression. A client sets it after it has started to send the body.
+    /// Returns the cell that enables compression. A client sets it after it has started to send the
+    /// body.
     pub(crate) fn compressor(&self) -> Arc<OnceLock<Compressor>> {
         Arc::clone(&self.compressor)
     }

@@ -8,7 +8,8 @@ use futures::task::AtomicWaker;
 
 use crate::util::{ByteBudget, CapacityWait, Mutex, Reservation};
 
-/// The backpressure signal for a stream's replies. It combines the stream's own queue with its peer's byte budget.
+/// The backpressure signal for a stream's replies. It combines the stream's own queue with its
+/// peer's byte budget.
 #[derive(Debug)]
 pub(super) struct Backpressure {
     capacity: Capacity,

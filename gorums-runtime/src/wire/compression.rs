@@ -1,8 +1,9 @@
 //! Payload compression on node streams.
 //!
-//! gRPC's own compression must be declared before the server has answered, and a server that lacks the encoding rejects
-//! the whole stream. Instead, each end announces the encodings that it accepts, and a compressed payload travels in a
-//! separate protobuf field. The other fields stay readable, so an oversized payload fails only its own call.
+//! gRPC's own compression must be declared before the server has answered, and a server that lacks
+//! the encoding rejects the whole stream. Instead, each end announces the encodings that it
+//! accepts, and a compressed payload travels in a separate protobuf field. The other fields stay
+//! readable, so an oversized payload fails only its own call.
 
 use std::io::{self, Read};
 
@@ -20,14 +21,15 @@ use crate::rpc::{PREFIX_BYTES, decode_prefix, encode_prefix};
 /// Smaller payloads are not worth compressing.
 const MIN_PAYLOAD_BYTES: usize = 1024;
 
-/// Compressed batches are padded to this size, because h2 0.4 closes a connection with too many smaller unread frames.
+/// Compressed batches are padded to this size, because h2 0.4 closes a connection with too many
+/// smaller unread frames.
 const MIN_BATCH_BYTES: usize = 256;
 
 /// The first allocation for a decompressed payload. Each further one doubles the buffer.
 const FIRST_OUTPUT_BYTES: usize = 16 * 1024;
 
-/// The largest zstd window, as a power of two. The decoder allocates the window that a frame announces, and the default
-/// compression level uses at most these 2 MiB.
+/// The largest zstd window, as a power of two. The decoder allocates the window that a frame
+/// announces, and the default compression level uses at most these 2 MiB.
 #[cfg(feature = "zstd")]
 const MAX_ZSTD_WINDOW_LOG: u32 = 21;
 
@@ -178,7 +180,8 @@ impl Decompressor {
         !self.0.is_empty()
     }
 
-    /// Announces the accepted encodings, replacing any announcement that came with forwarded metadata.
+    /// Announces the accepted encodings, replacing any announcement that came with forwarded
+    /// metadata.
     pub(crate) fn announce(&self, headers: &mut HeaderMap) {
         let names: Vec<_> = self.0.iter().map(|algorithm| algorithm.name).collect();
         match HeaderValue::try_from(names.join(",")) {
@@ -187,7 +190,8 @@ impl Decompressor {
         };
     }
 
-    /// Restores a message from the result of [`split_compressed`]. The caller must check `size` against its limit.
+    /// Restores a message from the result of [`split_compressed`]. The caller must check `size`
+    /// against its limit.
     pub(super) fn decompress(&self, message: &[u8], size: usize) -> Result<Bytes, Status> {
         let invalid =
             |reason: &str| Status::internal(format!("cannot decompress a message: {reason}"));
@@ -210,8 +214,8 @@ impl Decompressor {
     }
 }
 
-/// Appends all bytes of `decoder` to `output`, and fails unless there are `size` of them. The size is only the peer's claim, so
-/// the buffer grows with the bytes that are decoded.
+/// Appends all bytes of `decoder` to `output`, and fails unless there are `size` of them. The size
+/// is only the peer's claim, so the buffer grows with the bytes that are decoded.
 fn read_growing(mut decoder: impl Read, size: usize, output: &mut Vec<u8>) -> io::Result<()> {
     let mut decoded = 0;
     while decoded < size {
@@ -229,15 +233,16 @@ fn read_growing(mut decoder: impl Read, size: usize, output: &mut Vec<u8>) -> io
     }
 }
 
-/// Splits a compressed message into its announced payload size and its other fields. Returns `None` for a message that
-/// is not compressed.
+/// Splits a compressed message into its announced payload size and its other fields. Returns `None`
+/// for a message that is not compressed.
 pub(super) fn split_compressed(message: &[u8]) -> Option<(usize, &[u8])> {
     let mut fields = message.strip_prefix(&[key::UNCOMPRESSED_SIZE])?;
     let size = encoding::decode_varint(&mut fields).ok()?;
     Some((usize::try_from(size).unwrap_or(usize::MAX), fields))
 }
 
-/// Finds the length-delimited field with `key`. Returns the fields before it, its value, and the fields after it.
+/// Finds the length-delimited field with `key`. Returns the fields before it, its value, and the
+/// fields after it.
 fn split_at_field(message: &[u8], key: u8) -> Option<(&[u8], &[u8], &[u8])> {
     let mut rest = message;
     loop {

@@ -1,7 +1,8 @@
-//! Credit: a caller sends no more requests than the other end has room for, so that end can always keep reading.
+//! Credit: a caller sends no more requests than the other end has room for, so that end can always
+//! keep reading.
 //!
-//! The caller reports the total cost of the requests that it has sent, and the other end answers with a limit on that
-//! total. Both numbers are cumulative, so only the latest of each matters.
+//! The caller reports the total cost of the requests that it has sent, and the other end answers
+//! with a limit on that total. Both numbers are cumulative, so only the latest of each matters.
 
 use super::buffer::GrpcFrame;
 use super::decode::StreamMessage;
@@ -97,7 +98,8 @@ pub(crate) struct SendCredit {
     direction: u64,
     used: u64,
     reported: Usage,
-    /// The number of unsent messages up to the last one that a handler sent. It may be too high after a cancellation.
+    /// The number of unsent messages up to the last one that a handler sent. It may be too high
+    /// after a cancellation.
     until_nested: usize,
 }
 
@@ -121,7 +123,8 @@ impl SendCredit {
         self.limit = self.limit.and(Some(limit));
     }
 
-    /// Returns whether another batch may be sent. That batch may exceed the limit, so that any message can be sent.
+    /// Returns whether another batch may be sent. That batch may exceed the limit, so that any
+    /// message can be sent.
     #[inline]
     pub(crate) fn allows(&self) -> bool {
         self.limit.is_none_or(|limit| self.used < limit)
@@ -132,7 +135,8 @@ impl SendCredit {
         self.until_nested = unsent;
     }
 
-    /// Records that a batch of this `cost` has taken `messages` from the queue, and left `unsent` ones.
+    /// Records that a batch of this `cost` has taken `messages` from the queue, and left `unsent`
+    /// ones.
     #[inline]
     pub(crate) fn spend(&mut self, cost: usize, messages: usize, unsent: usize) {
         self.used += cost as u64;
@@ -150,7 +154,8 @@ impl SendCredit {
     pub(crate) fn take_usage(&mut self, unsent: usize) -> Option<Usage> {
         self.limit?;
         let is_blocked = !self.allows();
-        // A wait lasts until the queue is empty, so that it does not end and start again with each grant.
+        // A wait lasts until the queue is empty, so that it does not end and start again with each
+        // grant.
         let waiting = match unsent > 0 && (is_blocked || self.reported.waiting != Waiting::Nothing)
         {
             true if self.until_nested > 0 => Waiting::Nested,

@@ -174,7 +174,8 @@ impl<'a> StreamMessage<'a> {
         self.extras.as_ref()?.failure(self.entries())
     }
 
-    /// Merges the fields in `rest`, up to the first error. If a scalar field repeats, the last value wins.
+    /// Merges the fields in `rest`, up to the first error. If a scalar field repeats, the last
+    /// value wins.
     fn read(&mut self, mut rest: &'a [u8]) -> Result<(), DecodeError> {
         while !rest.is_empty() {
             let (tag, wire_type) = encoding::decode_key(&mut rest)?;
@@ -236,7 +237,8 @@ impl Extras {
         })
     }
 
-    /// Adds an entry unless the limits are exceeded. The count is limited because even an empty entry costs memory.
+    /// Adds an entry unless the limits are exceeded. The count is limited because even an empty
+    /// entry costs memory.
     fn add_entry(&mut self, entry: &[u8]) -> Result<(), DecodeError> {
         self.entry_bytes += entry.len();
         self.has_excess |=
@@ -292,7 +294,8 @@ impl RpcStatus {
     }
 }
 
-/// Adds `entries` to `metadata`, replacing values with the same keys. Skips entries that are not valid headers.
+/// Adds `entries` to `metadata`, replacing values with the same keys. Skips entries that are not
+/// valid headers.
 pub(crate) fn replace_entries<'a>(
     metadata: &mut MetadataMap,
     entries: impl IntoIterator<Item = (&'a str, &'a str), IntoIter: Clone>,

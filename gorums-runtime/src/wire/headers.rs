@@ -12,8 +12,8 @@ pub(crate) const SERVICE: &str = "stream.Gorums";
 /// The gRPC path of node streams.
 pub(crate) const PATH: &str = "/stream.Gorums/NodeStream";
 
-/// The gRPC path of a lane of a client that sends a node id. Servers without lane support reject it, whereas they
-/// would take a second stream at [`PATH`] for a second process.
+/// The gRPC path of a lane of a client that sends a node id. Servers without lane support reject
+/// it, whereas they would take a second stream at [`PATH`] for a second process.
 pub(crate) const LANE_PATH: &str = "/stream.Gorums/LaneStream";
 
 /// The response header that announces support for [`LANE_PATH`].
@@ -28,7 +28,8 @@ pub(crate) static FLUSH: MethodDescriptor = MethodDescriptor::new("/stream.Gorum
 /// The name of [`FLUSH`] in a message.
 pub(crate) const FLUSH_NAME: &[u8] = b"stream.Gorums.Flush";
 
-/// The response header that confirms a stream immediately. Go clients after v0.11.0 wait for it or for a reply.
+/// The response header that confirms a stream immediately. Go clients after v0.11.0 wait for it or
+/// for a reply.
 pub(crate) const ACCEPTED: &str = "gorums-accepted";
 
 /// The header that announces support for the protocol extensions.
@@ -43,21 +44,23 @@ pub(super) const ACCEPT_ENCODING: &str = "gorums-accept-encoding";
 /// The header that carries the client id.
 pub(crate) const CLIENT: &str = "gorums-client";
 
-/// The header that carries the stream number, which tells the server which of a client's streams is newest.
+/// The header that carries the stream number, which tells the server which of a client's streams is
+/// newest.
 pub(crate) const STREAM: &str = "gorums-stream";
 
-/// The header that asks the server to let the client's previous stream drain instead of aborting it. Servers that
-/// support this echo the header.
+/// The header that asks the server to let the client's previous stream drain instead of aborting
+/// it. Servers that support this echo the header.
 ///
-/// As a metadata key, it marks the end of requests on the previous stream, which stays open for cancellations and
-/// reverse calls.
+/// As a metadata key, it marks the end of requests on the previous stream, which stays open for
+/// cancellations and reverse calls.
 pub(crate) const FOLLOWS: &str = "gorums-follows";
 
-/// The header that negotiates the server's keepalive interval, and the metadata key of keepalive messages.
+/// The header that negotiates the server's keepalive interval, and the metadata key of keepalive
+/// messages.
 pub(crate) const KEEP_ALIVE: &str = "gorums-keep-alive";
 
-/// The header by which a client offers the signals for streams that pass through an HTTP/2 proxy. A server that needs them
-/// answers with the interval of the client's keepalives.
+/// The header by which a client offers the signals for streams that pass through an HTTP/2 proxy. A
+/// server that needs them answers with the interval of the client's keepalives.
 pub(crate) const PROXIED: &str = "gorums-proxied";
 
 /// The shortest interval in a [`PROXIED`] header.
@@ -66,15 +69,16 @@ pub(crate) const MIN_CLIENT_KEEP_ALIVE: Duration = Duration::from_millis(100);
 /// The metadata key that tells a client behind a proxy that the server has sent GOAWAY.
 pub(crate) const GOAWAY: &str = "gorums-goaway";
 
-/// The metadata key of a head-of-line blocking notice. The value is the blocking call's id, a space, and its
-/// method.
+/// The metadata key of a head-of-line blocking notice. The value is the blocking call's id, a
+/// space, and its method.
 pub(crate) const BLOCKED_NOTICE: &str = "gorums-held-turn";
 
-/// The header that makes a plain gRPC stream of one-way messages report failures. If both ends send it, the response has
-/// a `google.rpc.Status` for each failed message instead of one reply.
+/// The header that makes a plain gRPC stream of one-way messages report failures. If both ends send
+/// it, the response has a `google.rpc.Status` for each failed message instead of one reply.
 pub(crate) const FAILURES: &str = "gorums-failures";
 
-/// The part of the protocol that the other end of a stream supports. Each includes the ones before it.
+/// The part of the protocol that the other end of a stream supports. Each includes the ones before
+/// it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Support {
     Base,

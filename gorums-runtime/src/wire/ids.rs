@@ -63,11 +63,12 @@ impl CallId {
     }
 }
 
-/// A fast hasher for locally assigned call ids. It is not collision-resistant, so never insert a peer's ids.
+/// A fast hasher for locally assigned call ids. It is not collision-resistant, so never insert a
+/// peer's ids.
 pub(crate) type HashCallId = BuildHasherDefault<CallIdHasher>;
 
-/// A hasher that maps consecutive ids to adjacent buckets. Calls that are sent together are answered together, so
-/// fewer cache lines move between threads.
+/// A hasher that maps consecutive ids to adjacent buckets. Calls that are sent together are
+/// answered together, so fewer cache lines move between threads.
 #[derive(Debug, Default)]
 pub(crate) struct CallIdHasher(u64);
 
@@ -88,8 +89,8 @@ impl Hasher for CallIdHasher {
     }
 }
 
-/// The number of a stream, unique within its manager. Numbers are never reused, so a stale event cannot affect a later
-/// stream.
+/// The number of a stream, unique within its manager. Numbers are never reused, so a stale event
+/// cannot affect a later stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct StreamNumber(NonZeroU64);
 
@@ -119,8 +120,8 @@ impl StreamNumbers {
     }
 }
 
-/// A secret 128-bit id by which a node recognises a client's streams. The client uses a different id for each node, so
-/// one node cannot impersonate it to another.
+/// A secret 128-bit id by which a node recognises a client's streams. The client uses a different
+/// id for each node, so one node cannot impersonate it to another.
 #[derive(Clone)]
 pub(crate) struct ClientId(HeaderValue);
 

@@ -7,7 +7,8 @@
 //! current:  gRPC prefix |          fields 1 to 4 | key of field 5, length | payload
 //! ```
 //!
-//! The adapter converts HTTP headers and bodies, so the rest of the stream, including its limits, is the same for both.
+//! The adapter converts HTTP headers and bodies, so the rest of the stream, including its limits,
+//! is the same for both.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -53,7 +54,8 @@ pub(crate) fn decode_response(mut response: Response<Body>) -> Response<Body> {
     response.map(DecodingBody::wrap)
 }
 
-/// Sets the content type, and removes the headers that enable compression, control messages or reverse calls.
+/// Sets the content type, and removes the headers that enable compression, control messages or
+/// reverse calls.
 pub(crate) fn adapt_headers(headers: &mut HeaderMap) {
     headers.insert(
         CONTENT_TYPE,
@@ -65,7 +67,8 @@ pub(crate) fn adapt_headers(headers: &mut HeaderMap) {
     refuse_calls(headers);
 }
 
-/// Replaces the error "EOF" with OK. A Go server sends it once it has dispatched all requests of a half-closed stream.
+/// Replaces the error "EOF" with OK. A Go server sends it once it has dispatched all requests of a
+/// half-closed stream.
 fn adapt_status(trailers: &mut HeaderMap) {
     if status::failure(trailers)
         .is_some_and(|it| it.code() == Code::Unknown && it.message() == "EOF")
@@ -74,8 +77,8 @@ fn adapt_status(trailers: &mut HeaderMap) {
     }
 }
 
-/// Converts whole messages to the legacy framing. Omits control messages and barriers, because a legacy peer ends the
-/// stream when it does not know a message's method.
+/// Converts whole messages to the legacy framing. Omits control messages and barriers, because a
+/// legacy peer ends the stream when it does not know a message's method.
 pub(crate) fn encode(mut messages: &[u8]) -> Result<Bytes, Status> {
     let mut output = Vec::with_capacity(messages.len() + MAX_VARINT_BYTES);
     let mut metadata = Vec::new();
@@ -99,7 +102,8 @@ pub(crate) fn encode(mut messages: &[u8]) -> Result<Bytes, Status> {
     Ok(output.into())
 }
 
-/// Returns the method and payload of `message`, and stores all fields except the payload in `metadata`.
+/// Returns the method and payload of `message`, and stores all fields except the payload in
+/// `metadata`.
 fn split_payload<'a>(
     mut message: &'a [u8],
     metadata: &mut Vec<u8>,
@@ -137,7 +141,8 @@ struct Decoder {
 }
 
 impl Decoder {
-    /// Appends the conversion of `input`, which may start and end anywhere in a message, to `output`.
+    /// Appends the conversion of `input`, which may start and end anywhere in a message, to
+    /// `output`.
     fn decode(&mut self, mut input: &[u8], output: &mut Vec<u8>) -> Result<(), Status> {
         while let [byte, rest @ ..] = input {
             if let Some(left) = &mut self.metadata_left {

@@ -9,13 +9,16 @@ const SINGLE_BATCHES: u8 = 4;
 
 const MAX_YIELDS: u8 = 2;
 
-/// The time after which the writer does not yield again. A yield takes long if other tasks keep the thread busy.
+/// The time after which the writer does not yield again. A yield takes long if other tasks keep the
+/// thread busy.
 const MAX_DURATION: Duration = Duration::from_millis(1);
 
-/// The policy by which a writer yields before it takes a batch, so that concurrent callers can add to that batch.
+/// The policy by which a writer yields before it takes a batch, so that concurrent callers can add
+/// to that batch.
 ///
-/// A write costs both ends as much as ten small calls. Without a yield, the message that wakes the writer would be sent alone.
-/// tokio's `yield_now` defers the task until its worker is idle, but callers on other workers may still be sending then.
+/// A write costs both ends as much as ten small calls. Without a yield, the message that wakes the
+/// writer would be sent alone. tokio's `yield_now` defers the task until its worker is idle, but
+/// callers on other workers may still be sending then.
 #[derive(Debug, Default)]
 pub(super) struct Linger {
     /// The number of further batches before which the writer yields.
@@ -45,7 +48,8 @@ impl Linger {
         self.state = State::Idle;
     }
 
-    /// Returns whether the writer should yield instead of taking a batch from a queue of `queued` messages.
+    /// Returns whether the writer should yield instead of taking a batch from a queue of `queued`
+    /// messages.
     #[inline]
     pub(super) fn should_yield(&mut self, queued: usize) -> bool {
         let yielding = |since, yields| State::Yielding {
@@ -84,7 +88,8 @@ impl Linger {
 mod tests {
     use super::*;
 
-    /// Wakes the writer, which sees these queue lengths in turn. Returns how often it yields before its batch.
+    /// Wakes the writer, which sees these queue lengths in turn. Returns how often it yields before
+    /// its batch.
     fn yields(linger: &mut Linger, lengths: &[usize]) -> usize {
         linger.reset();
         let yields = lengths.iter().position(|it| !linger.should_yield(*it));

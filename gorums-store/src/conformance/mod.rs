@@ -11,7 +11,8 @@
 //! # }
 //! ```
 //!
-//! The checks have no timeout, so they hang if a backend never completes a request. They cannot detect a missing `fsync`.
+//! The checks have no timeout, so they hang if a backend never completes a request. They cannot
+//! detect a missing `fsync`.
 
 use std::collections::BTreeMap;
 
@@ -33,8 +34,8 @@ fn require(holds: bool, otherwise: &str) -> Result<(), Violation> {
 
 /// Checks a healthy backend: commits are atomic, ordered and durable, and `ready` waits for them.
 ///
-/// Each call of `open` must open the same storage, which starts empty. The previous `Disk` has been dropped by then. If the
-/// backend can simulate a crash, `open` should do that first.
+/// Each call of `open` must open the same storage, which starts empty. The previous `Disk` has been
+/// dropped by then. If the backend can simulate a crash, `open` should do that first.
 ///
 /// # Errors
 ///
@@ -56,7 +57,8 @@ pub async fn check(mut open: impl AsyncFnMut() -> Disk) -> Result<(), Violation>
 
 /// Checks that a failed write fails its commit, and all later commits and calls of `ready`.
 ///
-/// `fail` must make the next write of `disk` fail. The check is strongest if the storage itself recovers after that write.
+/// `fail` must make the next write of `disk` fail. The check is strongest if the storage itself
+/// recovers after that write.
 ///
 /// # Errors
 ///
@@ -102,7 +104,8 @@ async fn check_burst(disk: &Disk, model: &mut Model, awaits_ready: bool) -> Resu
         let batch = Batch::new().put("first", value).put([1, n], value);
         drop(disk.commit(model.apply(batch.put("last", value))));
         prefixes.push(model.pairs());
-        // Some backends block `load` while they write, so frequent loads would keep their queues empty.
+        // Some backends block `load` while they write, so frequent loads would keep their queues
+        // empty.
         if n == BURST_SIZE / 2 {
             let is_prefix = prefixes.contains(&load(disk)?);
             require(is_prefix, "`load` shows a partial or reordered commit")?;

@@ -44,8 +44,8 @@ impl Disk {
     /// Waits until all earlier commits are durable, and the loaded state has passed the check for
     /// [lost state](crate#lost-state). The future fails if an earlier commit fails.
     ///
-    /// Await this before a reply that does not wait for a commit. Call it after you have read the state for the reply: it does
-    /// not wait for later commits.
+    /// Await this before a reply that does not wait for a commit. Call it after you have read the
+    /// state for the reply: it does not wait for later commits.
     pub fn ready(&self) -> Durable {
         let (completion, durable) = Completion::new();
         self.backend.ready(completion);
@@ -77,11 +77,12 @@ pub trait Backend: Debug + Send + Sync {
 
     /// Queues `batch` without blocking, and calls [`Completion::succeed`] once it is durable.
     ///
-    /// Batches must be written atomically and in order. After one has failed, all later ones must fail.
+    /// Batches must be written atomically and in order. After one has failed, all later ones must
+    /// fail.
     fn commit(&self, batch: Batch, completion: Completion);
 
-    /// Calls [`Completion::succeed`] once all earlier batches are durable and the replica may serve the loaded state. Drops
-    /// `completion` if an earlier batch fails.
+    /// Calls [`Completion::succeed`] once all earlier batches are durable and the replica may serve
+    /// the loaded state. Drops `completion` if an earlier batch fails.
     ///
     /// The default commits an empty batch. Override it if that costs an `fsync`.
     fn ready(&self, completion: Completion) {
@@ -175,7 +176,8 @@ pub enum DiskError {
 
 /// The error of a commit: a write failed, or the simulator crashed the replica.
 ///
-/// The batch may or may not be on the disk. All later commits fail too, because only a restart can tell which.
+/// The batch may or may not be on the disk. All later commits fail too, because only a restart can
+/// tell which.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the disk has failed; restart the replica")]
 pub struct DiskFailed;

@@ -1,6 +1,7 @@
 //! The causes of failed writes, for the message of [`StoreError::Write`](super::StoreError::Write).
 //!
-//! That variant has no field for a cause, and a new field would break the programs that match on it.
+//! That variant has no field for a cause, and a new field would break the programs that match on
+//! it.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,8 @@
 //! Distinguishes a damaged file from an I/O error.
 //!
-//! redb's errors do not: it reports some damage as an I/O error, and panics on other damage. So the errors of the operating system
-//! are recorded below redb, and a failure counts as damage only if there was none.
+//! redb's errors do not: it reports some damage as an I/O error, and panics on other damage. So the
+//! errors of the operating system are recorded below redb, and a failure counts as damage only if
+//! there was none.
 
 use std::cell::Cell;
 use std::io;
@@ -15,7 +16,8 @@ use redb::StorageBackend;
 use super::StoreError;
 use crate::BoxError;
 
-/// Runs `open` on `storage`, and classifies a failure as [`StoreError::Open`] or [`StoreError::Damaged`].
+/// Runs `open` on `storage`, and classifies a failure as [`StoreError::Open`] or
+/// [`StoreError::Damaged`].
 pub(super) fn classify<S: StorageBackend, T>(
     path: &Path,
     storage: S,
@@ -53,7 +55,8 @@ impl<S: StorageBackend> StorageBackend for ErrorRecorder<S> {
 
     fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         match self.storage.read(offset, len) {
-            // The file is truncated, or contains a wrong offset. redb's in-memory backend reports that as invalid input.
+            // The file is truncated, or contains a wrong offset. redb's in-memory backend reports
+            // that as invalid input.
             Err(error) if matches!(error.kind(), UnexpectedEof | InvalidInput) => Err(error),
             result => self.record(result),
         }

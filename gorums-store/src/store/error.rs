@@ -12,7 +12,8 @@ use crate::{BoxError, DiskFailed};
 /// An error that prevents a member from using its file.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The file cannot be opened, for example because of an I/O error. This does not indicate damage.
+    /// The file cannot be opened, for example because of an I/O error. This does not indicate
+    /// damage.
     #[error("cannot open {}: {source}", path.display())]
     Open {
         /// The file's path.

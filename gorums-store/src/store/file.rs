@@ -22,7 +22,8 @@ pub(super) struct File {
 }
 
 impl File {
-    /// Opens and verifies an existing file. Also returns its encoded label, which is `None` in format 1.
+    /// Opens and verifies an existing file. Also returns its encoded label, which is `None` in
+    /// format 1.
     pub(super) fn open(path: &Path) -> Result<(Self, Option<Vec<u8>>), StoreError> {
         let storage = lock(path, false).map_err(|error| StoreError::open(path, error))?;
         sync_ancestors(path);
@@ -39,9 +40,9 @@ impl File {
                 return Err("it is empty".into());
             }
             let mut database = open_database(storage)?;
-            // redb does not verify checksums on ordinary reads. A crash cannot explain a mismatch here: closing and
-            // crash recovery both end in a two-phase commit. `Ok(false)` is not damage: redb rebuilt its free-page map, which an
-            // interrupted open leaves outdated.
+            // redb does not verify checksums on ordinary reads. A crash cannot explain a mismatch
+            // here: closing and crash recovery both end in a two-phase commit. `Ok(false)` is not
+            // damage: redb rebuilt its free-page map, which an interrupted open leaves outdated.
             database.check_integrity()?;
             let label = schema::read_label(&database)?;
             schema::read_records(&database)?;
@@ -49,7 +50,8 @@ impl File {
         })
     }
 
-    /// Creates a file under a temporary name and renames it, so that a crash never leaves a partial file at `path`.
+    /// Creates a file under a temporary name and renames it, so that a crash never leaves a partial
+    /// file at `path`.
     pub(super) fn create(path: &Path, label: &[u8]) -> Result<Self, BoxError> {
         let mut temporary = OsString::from(path);
         temporary.push(".new");
@@ -118,8 +120,9 @@ pub(super) fn lock(path: &Path, create: bool) -> Result<FileBackend, BoxError> {
     Ok(storage)
 }
 
-/// Drops a file's pages from the cache. After a failed sync, Linux keeps pages that never reached the disk and marks them clean.
-/// They would pass verification, and later commits would depend on them.
+/// Drops a file's pages from the cache. After a failed sync, Linux keeps pages that never reached
+/// the disk and marks them clean. They would pass verification, and later commits would depend on
+/// them.
 #[cfg(target_os = "linux")]
 fn drop_cached_pages(path: &Path) -> io::Result<()> {
     use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
@@ -141,9 +144,11 @@ fn sync_parent_directory(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Makes the file's whole path durable: its directories may be new, or a process may have died just after a rename.
+/// Makes the file's whole path durable: its directories may be new, or a process may have died just
+/// after a rename.
 ///
-/// This ignores errors, because a process may lack the permission to open the directories above its own.
+/// This ignores errors, because a process may lack the permission to open the directories above its
+/// own.
 fn sync_ancestors(path: &Path) {
     if let Ok(path) = path.canonicalize() {
         for entry in path.ancestors().filter(|entry| entry.parent().is_some()) {

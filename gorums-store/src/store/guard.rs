@@ -1,6 +1,7 @@
 //! Workarounds for the ways in which redb 2.6 loses a file or a commit in a power cut.
 //!
-//! The versions of redb that fix them need a newer Rust than this crate. The offsets come from redb's file format.
+//! The versions of redb that fix them need a newer Rust than this crate. The offsets come from
+//! redb's file format.
 
 use std::io;
 
@@ -12,7 +13,8 @@ const SECOND_SLOT_IS_PRIMARY: u8 = 1;
 const RECOVERY_REQUIRED: u8 = 2;
 const TWO_PHASE_COMMIT: u8 = 4;
 
-/// The offset of the two commit slots. Each describes one transaction, and ends with its own checksum.
+/// The offset of the two commit slots. Each describes one transaction, and ends with its own
+/// checksum.
 pub(super) const SLOTS_OFFSET: usize = 64;
 pub(super) const SLOT_BYTES: usize = 128;
 const HEADER_BYTES: usize = SLOTS_OFFSET + 2 * SLOT_BYTES;
@@ -23,7 +25,8 @@ pub(super) struct Guard<S>(S);
 
 impl<S: StorageBackend> Guard<S> {
     pub(super) fn new(storage: S) -> io::Result<Self> {
-        // A killed process may have left an unsynced length, which recovery would store in the header.
+        // A killed process may have left an unsynced length, which recovery would store in the
+        // header.
         storage.sync_data(false)?;
         Ok(Self(storage))
     }
@@ -46,7 +49,8 @@ impl<S: StorageBackend> StorageBackend for Guard<S> {
     fn set_len(&self, len: u64) -> io::Result<()> {
         let grows = len > self.0.len()?;
         self.0.set_len(len)?;
-        // redb cannot open a file that is shorter than its header says, so the length must reach the disk first.
+        // redb cannot open a file that is shorter than its header says, so the length must reach
+        // the disk first.
         if grows {
             self.0.sync_data(false)?;
         }
@@ -62,14 +66,15 @@ impl<S: StorageBackend> StorageBackend for Guard<S> {
     }
 }
 
-/// Makes redb treat the file as crashed. redb clears this flag before a recovery has finished, and after a second power cut it
-/// would trust a half-written map of free pages, or panic on a length that it was about to reduce.
+/// Makes redb treat the file as crashed. redb clears this flag before a recovery has finished, and
+/// after a second power cut it would trust a half-written map of free pages, or panic on a length
+/// that it was about to reduce.
 fn require_recovery(header: &mut [u8; HEADER_BYTES]) {
     header[FLAGS_OFFSET] |= RECOVERY_REQUIRED;
 }
 
-/// Replaces a commit slot that fails its checksum with the other slot. redb would write it back with a correct checksum, and a
-/// later recovery could then prefer it to the last commit.
+/// Replaces a commit slot that fails its checksum with the other slot. redb would write it back
+/// with a correct checksum, and a later recovery could then prefer it to the last commit.
 fn discard_torn_slot(header: &mut [u8; HEADER_BYTES]) {
     let flags = header[FLAGS_OFFSET];
     let (first, second) = header[SLOTS_OFFSET..].split_at_mut(SLOT_BYTES);
@@ -79,7 +84,8 @@ fn discard_torn_slot(header: &mut [u8; HEADER_BYTES]) {
     };
     match (is_intact(primary), is_intact(secondary)) {
         (true, false) => secondary.copy_from_slice(primary),
-        // A two-phase commit syncs its slot first, so a wrong checksum is damage, which redb reports.
+        // A two-phase commit syncs its slot first, so a wrong checksum is damage, which redb
+        // reports.
         (false, true) if flags & TWO_PHASE_COMMIT == 0 => primary.copy_from_slice(secondary),
         _ => {}
     }

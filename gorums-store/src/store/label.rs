@@ -1,4 +1,5 @@
-//! A file's metadata, and the rules that detect lost state from it. `proto/store.proto` describes the fields.
+//! A file's metadata, and the rules that detect lost state from it. `proto/store.proto` describes
+//! the fields.
 
 use std::path::Path;
 
@@ -10,10 +11,12 @@ use super::{Owner, StoreError};
 /// The format that this version writes. Format 1 has no label.
 pub(super) const FORMAT: u32 = 2;
 
-/// The number of run ids that a file retains. A member that misses this many restarts of another reports it as lost.
+/// The number of run ids that a file retains. A member that misses this many restarts of another
+/// reports it as lost.
 const MAX_RUNS: usize = 1 << 16;
 
-/// The number of members that a file records. It needs a limit because, without TLS, a caller can claim any id.
+/// The number of members that a file records. It needs a limit because, without TLS, a caller can
+/// claim any id.
 const MAX_MEMBERS: usize = 1024;
 
 /// The runtime's limit on a cluster name.
@@ -21,8 +24,8 @@ const MAX_CLUSTER_NAME_BYTES: usize = 128;
 
 /// The run id that stands for all runs in format 1.
 ///
-/// An earlier version recorded it for every listed peer when it migrated a file, without having met them. Such a record proves
-/// nothing, and is ignored in files and in greetings.
+/// An earlier version recorded it for every listed peer when it migrated a file, without having met
+/// them. Such a record proves nothing, and is ignored in files and in greetings.
 const FORMAT_1_RUN: u64 = 0;
 
 impl Label {
@@ -50,7 +53,8 @@ impl Label {
     ) -> Result<Self, StoreError> {
         let Some(encoded) = encoded else {
             return Ok(Self {
-                // A peer with the earlier version records our new runs only if they follow this one.
+                // A peer with the earlier version records our new runs only if they follow this
+                // one.
                 runs: vec![FORMAT_1_RUN],
                 cluster: String::new(),
                 ..Self::new(owner)
@@ -58,7 +62,8 @@ impl Label {
         };
         let label = Self::parse(encoded, path)?;
         if label.runs.is_empty() {
-            // The first start failed, perhaps because of wrong arguments. Nothing depends on them yet.
+            // The first start failed, perhaps because of wrong arguments. Nothing depends on them
+            // yet.
             return Ok(Self::new(owner));
         }
         if label.system != owner.system || label.member != owner.member {

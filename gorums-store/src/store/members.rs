@@ -48,20 +48,24 @@ impl Check {
 }
 
 impl Store {
-    /// Returns the service that answers the other members' checks. Serve it with the replica's own services.
+    /// Returns the service that answers the other members' checks. Serve it with the replica's own
+    /// services.
     pub fn service(&self) -> MembersReplicaServer {
         MembersReplicaServer::new(self.clone())
     }
 
     /// Checks this member's state with all reachable members, and then lets commits complete.
     ///
-    /// Call it after [`start`](Self::start). Members that do not respond within two seconds are left to [`watch`](Self::watch).
+    /// Call it after [`start`](Self::start). Members that do not respond within two seconds are
+    /// left to [`watch`](Self::watch).
     ///
     /// # Errors
     ///
-    /// Returns [`StoreError::Lost`] if a member has seen a later state, and [`StoreError::Write`] if a write fails.
+    /// Returns [`StoreError::Lost`] if a member has seen a later state, and [`StoreError::Write`]
+    /// if a write fails.
     pub async fn meet(&self, system: &System) -> Result<(), StoreError> {
-        // Ask before announcing. A member that recorded the run of a rejected file would later reject the right file.
+        // Ask before announcing. A member that recorded the run of a rejected file would later
+        // reject the right file.
         let mut unresponsive = Vec::new();
         for error in self.greet(system, &[]).await? {
             match error.code() {
@@ -79,10 +83,12 @@ impl Store {
         Ok(())
     }
 
-    /// Repeats the check every second with the members that have not responded, including those added later.
+    /// Repeats the check every second with the members that have not responded, including those
+    /// added later.
     ///
-    /// Completes only with [`StoreError::Lost`], or with [`StoreError::Write`] as soon as any write to the file has failed. The
-    /// caller must then stop serving, and should exit with a failure so that its supervisor restarts it.
+    /// Completes only with [`StoreError::Lost`], or with [`StoreError::Write`] as soon as any write
+    /// to the file has failed. The caller must then stop serving, and should exit with a failure so
+    /// that its supervisor restarts it.
     pub async fn watch(&self, system: &System) -> StoreError {
         loop {
             if let Ok(error) = timeout(RETRY_INTERVAL, self.fatal_error()).await {
@@ -94,7 +100,8 @@ impl Store {
         }
     }
 
-    /// Greets the members that have not recorded this run, except `skip`. Returns the errors of the failed calls.
+    /// Greets the members that have not recorded this run, except `skip`. Returns the errors of the
+    /// failed calls.
     async fn greet(&self, system: &System, skip: &[NodeId]) -> Result<Vec<NodeError>, StoreError> {
         tokio::select! {
             biased;
@@ -192,7 +199,8 @@ impl MembersReplica for Store {
         match self.receive(from, &greeting).await {
             Ok(()) => Ok(self.greeting()),
             Err(StoreError::Lost { .. }) => {
-                // Delay the caller's start until this process has exited, so that the two do not form a quorum.
+                // Delay the caller's start until this process has exited, so that the two do not
+                // form a quorum.
                 ctx.cancelled().await;
                 Err(Status::unavailable("the member has lost its state"))
             }

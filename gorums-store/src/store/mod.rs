@@ -48,13 +48,15 @@ pub struct Owner {
     ///
     /// The first start stores this list, and later starts ignore it. See [`Store::founders`].
     pub founders: Vec<Peer>,
-    /// Instructions for replacing a member. They follow the word "Otherwise" in the message of [`StoreError::Lost`].
+    /// Instructions for replacing a member. They follow the word "Otherwise" in the message of
+    /// [`StoreError::Lost`].
     pub replacement: &'static str,
 }
 
 /// A member's [`Disk`] in a redb file, with a check for [lost state](crate#lost-state).
 ///
-/// Clones share the file. Dropping the last clone and the last `Disk` waits for queued commits, and closes the file.
+/// Clones share the file. Dropping the last clone and the last `Disk` waits for queued commits, and
+/// closes the file.
 ///
 /// ```no_run
 /// use gorums_runtime::System;
@@ -95,7 +97,8 @@ struct Inner {
 impl Store {
     /// Opens and verifies the file at `path`, or creates it. Blocks the thread meanwhile.
     ///
-    /// redb panics on some damaged files. This function catches those panics, and wraps the process's panic hook to silence them.
+    /// redb panics on some damaged files. This function catches those panics, and wraps the
+    /// process's panic hook to silence them.
     ///
     /// # Errors
     ///
@@ -128,7 +131,8 @@ impl Store {
         }))
     }
 
-    /// Returns the table. Its commits are written after [`start`](Self::start), and complete after [`meet`](Self::meet).
+    /// Returns the table. Its commits are written after [`start`](Self::start), and complete after
+    /// [`meet`](Self::meet).
     pub fn disk(&self) -> Disk {
         Disk::new(Arc::clone(&self.0.file) as _)
     }
@@ -143,22 +147,25 @@ impl Store {
     /// Returns a name for `SystemBuilder::cluster`, so that members with different
     /// founders reject each other.
     ///
-    /// Returns `None` if there are no founders, if their ids do not fit in a name, or if the file was created in format 1.
+    /// Returns `None` if there are no founders, if their ids do not fit in a name, or if the file
+    /// was created in format 1.
     pub fn cluster(&self) -> Option<String> {
         Some(self.label().cluster.clone()).filter(|name| !name.is_empty())
     }
 
-    /// Declares this member new, so that it may start empty although other members remember its id. Call it before
-    /// [`start`](Self::start).
+    /// Declares this member new, so that it may start empty although other members remember its id.
+    /// Call it before [`start`](Self::start).
     ///
-    /// **This can lose acknowledged writes** if a quorum ever included the member. Call it only on an operator's request.
+    /// **This can lose acknowledged writes** if a quorum ever included the member. Call it only on
+    /// an operator's request.
     ///
-    /// The declaration is stored, so it also reaches members that are down now. A later loss of state is detected as usual.
-    /// Declarations for the same id are ordered by the system clock.
+    /// The declaration is stored, so it also reaches members that are down now. A later loss of
+    /// state is detected as usual. Declarations for the same id are ordered by the system clock.
     ///
     /// # Errors
     ///
-    /// Returns [`StoreError::Open`] if the table is not empty. This keeps a forgotten flag from disabling the check for good.
+    /// Returns [`StoreError::Open`] if the table is not empty. This keeps a forgotten flag from
+    /// disabling the check for good.
     pub fn declare_new(&self) -> Result<(), StoreError> {
         let Inner { path, file, .. } = &*self.0;
         let records = file.load().map_err(|error| StoreError::open(path, error))?;
@@ -174,8 +181,8 @@ impl Store {
 
     /// Records a new run in the file, migrates the file if necessary, and starts writing commits.
     ///
-    /// Call it after the replica has loaded and validated its state. A format 1 file does not name its owner, so until then it
-    /// may be another program's.
+    /// Call it after the replica has loaded and validated its state. A format 1 file does not name
+    /// its owner, so until then it may be another program's.
     ///
     /// # Errors
     ///

@@ -235,12 +235,14 @@ fn workload(rng: &mut Rng) -> Vec<Batch> {
     let mut batches = vec![small_batch(rng), small_batch(rng).put("large", large)];
     let emptied = (0..8).fold(Batch::new(), |batch, key| batch.delete([key]));
     batches.push(emptied.delete("large"));
-    // redb frees the pages two commits later, and shrinks the file in steps. Closing and opening take steps too.
+    // redb frees the pages two commits later, and shrinks the file in steps. Closing and opening
+    // take steps too.
     batches.extend((0..rng.usize(3..7)).map(|_| small_batch(rng)));
     batches
 }
 
-/// Kills the process or cuts the power, restarts, and does so again during that run, `crashes` times in all.
+/// Kills the process or cuts the power, restarts, and does so again during that run, `crashes`
+/// times in all.
 fn crash(machine: &Machine, allowed: &Allowed, crashes: u32, rng: &mut Rng) {
     let machine = match rng.u8(..4) {
         0 if crashes > 1 => machine.clone(),
@@ -283,7 +285,8 @@ fn acknowledged_commits_survive_power_cuts() {
     }
 }
 
-/// Random subsets rarely hit this case: only the header reaches the disk, in the run of a process or of its successor.
+/// Random subsets rarely hit this case: only the header reaches the disk, in the run of a process
+/// or of its successor.
 #[test]
 fn header_never_gets_ahead_of_the_rest_of_the_file() {
     let keep_only_the_header = |machine: &Machine, allowed: &Allowed| {
@@ -304,7 +307,8 @@ fn header_never_gets_ahead_of_the_rest_of_the_file() {
     });
 }
 
-/// A slot that has a new transaction id and an old root would roll back the last commit if it passed for intact.
+/// A slot that has a new transaction id and an old root would roll back the last commit if it
+/// passed for intact.
 #[test]
 fn torn_commit_slot_stays_invalid_during_recovery() {
     const TRANSACTION_ID_OFFSET: usize = 104;

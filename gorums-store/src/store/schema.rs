@@ -9,7 +9,8 @@ const FORMAT_1_RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new
 
 pub(super) const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
 
-/// The label. It reuses the table name of format 1 so that an old program fails with a type mismatch instead of starting empty.
+/// The label. It reuses the table name of format 1 so that an old program fails with a type
+/// mismatch instead of starting empty.
 pub(super) const LABEL: TableDefinition<'_, (), EncodedLabel> = TableDefinition::new("state");
 
 /// Returns the encoded label, or `None` in format 1.
@@ -43,7 +44,8 @@ pub(super) fn read_records(database: &Database) -> Result<Vec<Pair>, BoxError> {
     pairs.collect()
 }
 
-/// Writes the label durably. The same transaction converts an empty or format 1 database to format 2.
+/// Writes the label durably. The same transaction converts an empty or format 1 database to
+/// format 2.
 pub(super) fn write_label(database: &Database, label: &[u8]) -> Result<(), BoxError> {
     let is_format_1 = read_label(database)?.is_none();
     let transaction = database.begin_write()?;
@@ -55,7 +57,8 @@ pub(super) fn write_label(database: &Database, label: &[u8]) -> Result<(), BoxEr
     Ok(transaction.commit()?)
 }
 
-/// The value type of [`LABEL`]: bytes, under a type name that explains the mismatch to the user of an old program.
+/// The value type of [`LABEL`]: bytes, under a type name that explains the mismatch to the user of
+/// an old program.
 #[derive(Debug)]
 pub(super) struct EncodedLabel;
 

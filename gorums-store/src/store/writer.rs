@@ -138,8 +138,9 @@ fn write(database: &Database, group: &[Request]) -> Result<(), BoxError> {
     if changes.is_empty() && label.is_none() {
         return Ok(());
     }
-    // redb 2.6 overflows a 16-bit count if one transaction appends that many keys to the page of a large value. In descending
-    // order, it appends at most one. The sort is stable, so the last change of a key still wins.
+    // redb 2.6 overflows a 16-bit count if one transaction appends that many keys to the page of a
+    // large value. In descending order, it appends at most one. The sort is stable, so the last
+    // change of a key still wins.
     if changes.len() > MAX_UNSORTED_CHANGES {
         changes.sort_by(|(left, _), (right, _)| right.cmp(left));
     }

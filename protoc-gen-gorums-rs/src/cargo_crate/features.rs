@@ -46,7 +46,8 @@ impl Features {
     }
 }
 
-/// Returns the packages that each package imports. The imports of gorums.proto do not affect generated code.
+/// Returns the packages that each package imports. The imports of gorums.proto do not affect
+/// generated code.
 fn imports(sources: &Sources) -> HashMap<&str, BTreeSet<&str>> {
     let package_of: HashMap<&str, &str> = sources
         .iter()
@@ -61,8 +62,8 @@ fn imports(sources: &Sources) -> HashMap<&str, BTreeSet<&str>> {
     imports
 }
 
-/// Returns the generated packages that `package` imports, directly or through packages without code. Cargo resolves the
-/// remaining transitive imports.
+/// Returns the generated packages that `package` imports, directly or through packages without
+/// code. Cargo resolves the remaining transitive imports.
 fn needs<'a>(
     package: &'a str,
     imports: &HashMap<&'a str, BTreeSet<&'a str>>,

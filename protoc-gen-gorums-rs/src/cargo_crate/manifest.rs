@@ -11,7 +11,8 @@ use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
 
-/// Marks where the features go in a template, as in protoc-gen-prost-crate. The output keeps the marker.
+/// Marks where the features go in a template, as in protoc-gen-prost-crate. The output keeps the
+/// marker.
 const PLACE: &str = "@@protoc_insertion_point(features)";
 
 /// Marks the start of previously generated features, so that the output can serve as a template.

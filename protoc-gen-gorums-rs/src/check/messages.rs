@@ -13,8 +13,8 @@ use crate::names;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
 
-/// Reports names that collide or are not valid in Rust. `proto` is the lowered file, and `scope` is the package's
-/// module.
+/// Reports names that collide or are not valid in Rust. `proto` is the lowered file, and `scope` is
+/// the package's module.
 pub(super) fn check(
     source: &Source,
     proto: &FileDescriptorProto,
@@ -135,7 +135,8 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Returns the names of the accessors that prost derives for `field`, or `None` if they would be invalid.
+    /// Returns the names of the accessors that prost derives for `field`, or `None` if they would
+    /// be invalid.
     fn functions(
         &self,
         message: &Element<'_, DescriptorProto>,

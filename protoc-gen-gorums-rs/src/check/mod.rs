@@ -1,7 +1,7 @@
 //! Rejects input that would fail in prost, tonic or rustc, or at run time.
 //!
-//! Distinct proto names can map to the same Rust name. To detect this, [`messages`] and [`services`] register every
-//! generated name in a [`Scope`].
+//! Distinct proto names can map to the same Rust name. To detect this, [`messages`] and
+//! [`services`] register every generated name in a [`Scope`].
 
 mod messages;
 mod packages;
@@ -24,8 +24,8 @@ pub use paths::Coverage;
 pub(crate) use paths::check_paths;
 use scope::{Named, Scope};
 
-/// Runs all checks. `lowered` starts with the files of `packages`, in order, followed by their imports. Problems that
-/// only affect message code go to `of_messages`.
+/// Runs all checks. `lowered` starts with the files of `packages`, in order, followed by their
+/// imports. Problems that only affect message code go to `of_messages`.
 pub(crate) fn check(
     packages: &[Package<'_>],
     sources: &Sources,
@@ -48,7 +48,8 @@ pub(crate) fn check(
     }
 }
 
-/// Returns a warning if the input declares nothing. protoc reads a file that way if a comment never ends.
+/// Returns a warning if the input declares nothing. protoc reads a file that way if a comment never
+/// ends.
 pub(crate) fn empty_input(sources: &Sources, parameters: &Parameters) -> Option<Problem> {
     let files: Vec<_> = sources
         .packages(parameters)

@@ -136,7 +136,8 @@ fn has_module(file: &Source, parameters: &Parameters) -> bool {
     !is_elsewhere && (has_types || !proto.service.is_empty())
 }
 
-/// Returns whether a package name segment is invalid as a module name. The unnamed package has one empty segment.
+/// Returns whether a package name segment is invalid as a module name. The unnamed package has one
+/// empty segment.
 fn is_unusable(part: &str) -> bool {
     !part.is_empty() && names::is_unusable(part)
 }

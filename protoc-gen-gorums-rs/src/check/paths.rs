@@ -34,7 +34,8 @@ pub enum Coverage {
     Part,
 }
 
-/// Returns each `parameter=path`, with a warning if it matches nothing in `sources` and cannot match in other runs.
+/// Returns each `parameter=path`, with a warning if it matches nothing in `sources` and cannot
+/// match in other runs.
 pub(crate) fn check_paths(
     sources: &Sources,
     parameters: &Parameters,

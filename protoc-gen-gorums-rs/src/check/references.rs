@@ -8,7 +8,8 @@ use crate::descriptor::{Element, Source, Sources};
 use crate::model::Package;
 use crate::problems::Problems;
 
-/// Reports fields and methods whose types are missing. protoc never produces these; other descriptors may.
+/// Reports fields and methods whose types are missing. protoc never produces these; other
+/// descriptors may.
 pub(super) fn check(packages: &[Package<'_>], sources: &Sources, problems: &mut Problems) {
     // The kind of each type, keyed by full name with a leading dot.
     let mut kinds = HashMap::new();

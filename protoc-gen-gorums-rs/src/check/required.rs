@@ -8,8 +8,8 @@ use crate::graph::Components;
 use crate::model::Package;
 use crate::problems::Problems;
 
-/// Reports required fields that form a cycle. Such a message has no finite value, so its `Default`, and therefore all
-/// decoding, would overflow the stack.
+/// Reports required fields that form a cycle. Such a message has no finite value, so its `Default`,
+/// and therefore all decoding, would overflow the stack.
 pub(super) fn check(
     packages: &[Package<'_>],
     lowered: &[FileDescriptorProto],

@@ -19,7 +19,8 @@ pub(super) struct Named<'a> {
 }
 
 impl<'a> Named<'a> {
-    /// Validates the element's name. Reports a problem and returns `None` if it has no Rust equivalent.
+    /// Validates the element's name. Reports a problem and returns `None` if it has no Rust
+    /// equivalent.
     pub(super) fn new(
         file: &'a Source,
         path: &[i32],
@@ -57,7 +58,8 @@ impl Scope {
         self.owners.entry(name).or_insert(owner);
     }
 
-    /// Registers the name of the element's Rust item. Reports the problem and returns false if the name is taken.
+    /// Registers the name of the element's Rust item. Reports the problem and returns false if the
+    /// name is taken.
     pub(super) fn item(
         &mut self,
         name: String,
@@ -72,8 +74,8 @@ impl Scope {
         false
     }
 
-    /// Registers additional items generated for `element`, such as accessors or modules. Reports at most one conflict
-    /// per other element.
+    /// Registers additional items generated for `element`, such as accessors or modules. Reports at
+    /// most one conflict per other element.
     pub(super) fn companions(
         &mut self,
         kind: &str,

@@ -9,7 +9,8 @@ use crate::names;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
 
-/// Reports names of services and methods that collide or cannot become Rust names. `scope` is the package's module.
+/// Reports names of services and methods that collide or cannot become Rust names. `scope` is the
+/// package's module.
 pub(super) fn check(
     package: &Package<'_>,
     scope: &mut Scope,
@@ -35,7 +36,8 @@ pub(super) fn check(
     }
 }
 
-/// Checks method names. This reads the descriptor, because the model omits methods with invalid options.
+/// Checks method names. This reads the descriptor, because the model omits methods with invalid
+/// options.
 fn check_methods(
     file: &Source,
     service: &Element<'_, ServiceDescriptorProto>,

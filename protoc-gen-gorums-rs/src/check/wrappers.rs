@@ -1,7 +1,7 @@
 //! Checks the messages that `extern_path` maps to primitive types.
 //!
-//! prost encodes such a type like a well-known wrapper: as field 1, which it omits if the value is zero. It drops all other
-//! fields silently.
+//! prost encodes such a type like a well-known wrapper: as field 1, which it omits if the value is
+//! zero. It drops all other fields silently.
 
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto};
@@ -60,7 +60,8 @@ fn is_used(sources: &Sources, path: &str) -> bool {
     })
 }
 
-/// Returns the types of field that the Rust type holds without loss, or `None` if it is not a primitive of prost's.
+/// Returns the types of field that the Rust type holds without loss, or `None` if it is not a
+/// primitive of prost's.
 fn field_types(rust: &str) -> Option<&'static [Type]> {
     let rust = rust.replace(' ', "");
     let name = match rust.strip_prefix("::") {

@@ -4,8 +4,8 @@ use prost::{DecodeError, Message};
 
 use super::mirror;
 
-/// Converts the comments in an encoded file descriptor to UTF-8, reading invalid bytes as Latin-1. protoc copies
-/// comments verbatim, but prost only decodes valid UTF-8.
+/// Converts the comments in an encoded file descriptor to UTF-8, reading invalid bytes as Latin-1.
+/// protoc copies comments verbatim, but prost only decodes valid UTF-8.
 pub(crate) fn in_utf8(descriptor: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut file = mirror::RawFile::decode(descriptor)?;
     let locations = file

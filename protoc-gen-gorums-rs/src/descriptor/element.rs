@@ -84,7 +84,8 @@ impl<'a> Element<'a, DescriptorProto> {
         self.inner(4, &self.proto.enum_type, EnumDescriptorProto::name)
     }
 
-    /// Returns the name that `boxed` and `field_attribute` match. Unlike the full name, it includes the field's oneof.
+    /// Returns the name that `boxed` and `field_attribute` match. Unlike the full name, it includes
+    /// the field's oneof.
     pub(crate) fn field_path(&self, field: &FieldDescriptorProto) -> String {
         let index = field.oneof_index.filter(|_| in_oneof(field));
         match index.and_then(|index| self.proto.oneof_decl.get(usize::try_from(index).ok()?)) {
@@ -116,7 +117,8 @@ pub(crate) fn is_map_entry(message: &DescriptorProto) -> bool {
     options.is_some_and(MessageOptions::map_entry)
 }
 
-/// Returns whether `field` is in a real oneof, not the synthetic oneof of a proto3 `optional` field.
+/// Returns whether `field` is in a real oneof, not the synthetic oneof of a proto3 `optional`
+/// field.
 pub(crate) fn in_oneof(field: &FieldDescriptorProto) -> bool {
     field.oneof_index.is_some() && !field.proto3_optional()
 }

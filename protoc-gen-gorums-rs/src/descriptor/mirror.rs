@@ -1,7 +1,7 @@
 //! The parts of the descriptor messages that `prost_types` lacks.
 //!
-//! `prost_types` drops fields that it does not know: the extensions that hold method options, and everything that
-//! editions added. These messages read only those fields, from the same bytes.
+//! `prost_types` drops fields that it does not know: the extensions that hold method options, and
+//! everything that editions added. These messages read only those fields, from the same bytes.
 
 use prost::Message;
 
@@ -154,7 +154,8 @@ pub(crate) struct Method {
     pub(crate) options: Vec<u8>,
 }
 
-/// Declares the options message of each element. The `features` field has a different number in each.
+/// Declares the options message of each element. The `features` field has a different number in
+/// each.
 macro_rules! options {
     ($($element:ident: $options:ident = $tag:tt,)*) => {$(
         #[doc = concat!("`google.protobuf.", stringify!($options), "`.")]

@@ -37,7 +37,8 @@ impl Source {
         Element::file(&self.proto)
     }
 
-    /// Returns the full name and the path of each message, enum and service at the top level of the file.
+    /// Returns the full name and the path of each message, enum and service at the top level of the
+    /// file.
     pub(crate) fn declarations(&self) -> Vec<(String, Vec<i32>)> {
         let file = self.element();
         let messages = file

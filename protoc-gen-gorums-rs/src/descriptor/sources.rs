@@ -72,8 +72,8 @@ impl Sources {
         self.files.iter()
     }
 
-    /// Returns the packages to generate, each with all its known files sorted by name. A package is one Rust module, so
-    /// it cannot be generated in part.
+    /// Returns the packages to generate, each with all its known files sorted by name. A package is
+    /// one Rust module, so it cannot be generated in part.
     ///
     /// With `compile_well_known_types`, the result includes the imported well-known types.
     pub(crate) fn packages(&self, parameters: &Parameters) -> BTreeMap<&str, Vec<&Source>> {
@@ -103,8 +103,8 @@ impl Sources {
         packages
     }
 
-    /// Returns the `google.protobuf` files that were requested or that `files` import. Imports of `gorums.proto` do not
-    /// count.
+    /// Returns the `google.protobuf` files that were requested or that `files` import. Imports of
+    /// `gorums.proto` do not count.
     fn well_known(&self, files: &[&Source]) -> Vec<&Source> {
         let options = self.files.iter().filter(|file| file.package() == "gorums");
         let imported = self.imported(files.iter().copied());

@@ -13,9 +13,11 @@ use super::{Deprecated, Docs, markdown};
 use crate::descriptor::{Element, in_oneof};
 use crate::parameters::any_matches;
 
-/// Adds a source location for every element. Comments are moved to `docs` and replaced with placeholders.
+/// Adds a source location for every element. Comments are moved to `docs` and replaced with
+/// placeholders.
 ///
-/// Unless the code `may_allow_missing_docs`, a type or member without a comment gets an empty one. A crate may forbid that lint.
+/// Unless the code `may_allow_missing_docs`, a type or member without a comment gets an empty one.
+/// A crate may forbid that lint.
 pub(crate) fn complete(
     file: &mut FileDescriptorProto,
     may_allow_missing_docs: bool,
@@ -77,7 +79,8 @@ impl Completion<'_> {
         is_documented
     }
 
-    /// Records a type's comment and `attributes`. One more attribute silences the lint for the type and its members.
+    /// Records a type's comment and `attributes`. One more attribute silences the lint for the type
+    /// and its members.
     fn document_type<T>(
         &mut self,
         element: &Element<'_, T>,

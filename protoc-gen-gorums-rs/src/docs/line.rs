@@ -1,6 +1,7 @@
 //! Classifies single lines of a comment.
 
-/// Removes control and bidirectional override characters, which rustc rejects in comments, and expands tabs for clippy.
+/// Removes control and bidirectional override characters, which rustc rejects in comments, and
+/// expands tabs for clippy.
 pub(super) fn printable(line: &str) -> String {
     let mut printable = String::with_capacity(line.len());
     for letter in line.chars() {
@@ -72,7 +73,8 @@ pub(super) fn is_heading(text: &str) -> bool {
     (1..=6).contains(&(text.len() - rest.len())) && (rest.is_empty() || rest.starts_with(' '))
 }
 
-/// Escapes a leading block quote, heading, table or list marker, which would change how the following lines parse.
+/// Escapes a leading block quote, heading, table or list marker, which would change how the
+/// following lines parse.
 pub(super) fn protect(text: &str) -> String {
     if text.starts_with('>') || text == "--" || is_delimiter_row(text) || is_made_of(text, '=') {
         return format!("\\{text}");

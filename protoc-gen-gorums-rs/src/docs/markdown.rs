@@ -1,7 +1,7 @@
 //! Converts proto comments to Markdown that rustdoc and clippy accept.
 //!
-//! Without this, rustdoc would compile indented text as doctests and parse brackets as HTML or links. The content of
-//! code blocks is preserved.
+//! Without this, rustdoc would compile indented text as doctests and parse brackets as HTML or
+//! links. The content of code blocks is preserved.
 
 use super::escape::escape;
 use super::line::{
@@ -34,7 +34,8 @@ enum Block {
     None,
     /// A paragraph that begins at output line `start`.
     Paragraph { start: usize },
-    /// Indented code that begins at output line `start`. `indent` spaces are removed from each line.
+    /// Indented code that begins at output line `start`. `indent` spaces are removed from each
+    /// line.
     Code { start: usize, indent: usize },
     /// A fenced block with this indentation.
     Fence { fence: String, indent: usize },
@@ -129,7 +130,8 @@ impl Cleaner {
         }
     }
 
-    /// Opens a list item. `indent` is relative to the parent item, and `text_indent` is the original content column.
+    /// Opens a list item. `indent` is relative to the parent item, and `text_indent` is the
+    /// original content column.
     fn item(&mut self, mark: &str, text: &str, indent: usize, text_indent: usize) {
         // A larger margin would make it code.
         let margin = self.column() + indent.min(3);

@@ -8,7 +8,8 @@ use super::gorums::Names;
 use super::service_code::{MethodCode, ServiceCode};
 use crate::model::Form;
 
-/// Emits the trait and its implementation for the configuration type. Returns `None` if the service has no calls.
+/// Emits the trait and its implementation for the configuration type. Returns `None` if the service
+/// has no calls.
 pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<TokenStream> {
     let calls = service.methods.iter();
     let calls: Vec<Call> = calls.filter_map(|code| Call::new(code, names)).collect();

@@ -14,7 +14,8 @@ pub(super) const SENT: &str = "The call starts immediately, without being awaite
 /// The documentation of a multicast that takes a stream.
 const ON_ONE_STREAM: &str = "Each node receives all calls of this method in order on one stream.";
 
-/// Emits the configuration type. It is generic over the quorum spec if the service has quorum functions.
+/// Emits the configuration type. It is generic over the quorum spec if the service has quorum
+/// functions.
 pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let type_doc = doc(&[format!(
         "A client that calls the `{}` service on a set of nodes.",
@@ -31,7 +32,8 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
             pub struct #name(gorums_runtime::codegen::Caller<()>);
 
             impl #name {
-                /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
+                /// Creates a client for `members`: a fixed configuration, or a node set that
+                /// changes over time.
                 pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
                     Self(gorums_runtime::codegen::Caller::new(members, ()))
                 }
@@ -65,8 +67,9 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
         }
 
         impl #name {
-            /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
-            /// with a quorum function also require [`with_spec`](Self::with_spec).
+            /// Creates a client for `members`: a fixed configuration, or a node set that changes
+            /// over time. Methods with a quorum function also require
+            /// [`with_spec`](Self::with_spec).
             pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
                 Self(gorums_runtime::codegen::Caller::new(members, ()))
             }
@@ -159,7 +162,8 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
     let function = names.configuration_function(code);
     let doc = function_doc(code, lines(code, names), &function);
     let function = format_ident!("{function}");
-    // With the bound on the function instead of the `impl`, rustc shows our `with_spec` hint if the spec is missing.
+    // With the bound on the function instead of the `impl`, rustc shows our `with_spec` hint if the
+    // spec is missing.
     let quorum_spec = &names.quorum_spec;
     let needs_spec = code
         .method

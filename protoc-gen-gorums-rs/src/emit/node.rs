@@ -35,7 +35,8 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
                 Self(gorums_runtime::codegen::NodeCaller::new(node))
             }
 
-            /// Returns a client that uses `options` for every call, in place of the current options.
+            /// Returns a client that uses `options` for every call, in place of the current
+            /// options.
             pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self(self.0.with_options(options))
             }
@@ -59,7 +60,8 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
 
 /// Emits the handle type, and the trait implementation that passes it to the steps of `each`.
 ///
-/// Neither adds an inherent method to the node or configuration type, where it could clash with one of the user's.
+/// Neither adds an inherent method to the node or configuration type, where it could clash with one
+/// of the user's.
 pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let Names {
         handle,
@@ -90,7 +92,8 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
                 Self(node)
             }
 
-            /// Returns a handle that uses `options` for every call, in place of the current options.
+            /// Returns a handle that uses `options` for every call, in place of the current
+            /// options.
             pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self(self.0.with_options(options))
             }

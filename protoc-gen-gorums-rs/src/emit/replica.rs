@@ -57,7 +57,8 @@ pub(super) fn replica(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     }
 }
 
-/// Returns a handler's registration function on `Handlers`, its arguments after the context, and its result type.
+/// Returns a handler's registration function on `Handlers`, its arguments after the context, and
+/// its result type.
 fn signature(code: &MethodCode<'_>) -> (&'static str, TokenStream, TokenStream) {
     let MethodCode { request, reply, .. } = code;
     let shape = code.method.shape;

@@ -14,8 +14,8 @@ pub(crate) struct RustType {
 }
 
 impl RustType {
-    /// Converts a type from prost-build: a path relative to the package's module, an absolute path, or a primitive
-    /// type. `prost_path` is the path of the prost crate.
+    /// Converts a type from prost-build: a path relative to the package's module, an absolute path,
+    /// or a primitive type. `prost_path` is the path of the prost crate.
     pub(crate) fn new(path: &str, prost_path: &str) -> Result<Self, syn::Error> {
         let parsed: Type = syn::parse_str(path)?;
         let is_absolute = match &parsed {

@@ -41,8 +41,8 @@ pub(crate) struct MethodCode<'a> {
 }
 
 impl<'a> ServiceCode<'a> {
-    /// Combines a service's model with the types that prost-build resolved. `resolved` lists the service's methods,
-    /// followed by one synthetic method per custom return type.
+    /// Combines a service's model with the types that prost-build resolved. `resolved` lists the
+    /// service's methods, followed by one synthetic method per custom return type.
     pub(crate) fn new(
         package: &'a str,
         service: &'a Service,
@@ -91,7 +91,8 @@ impl<'a> ServiceCode<'a> {
 }
 
 impl MethodCode<'_> {
-    /// Returns the proto's comment, or `words` if there is none, followed by the paragraphs in `more`.
+    /// Returns the proto's comment, or `words` if there is none, followed by the paragraphs in
+    /// `more`.
     pub(super) fn documentation<'p>(
         &self,
         words: String,

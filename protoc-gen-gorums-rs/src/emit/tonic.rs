@@ -134,7 +134,8 @@ fn rename(tokens: TokenStream, names: &[(String, String)]) -> TokenStream {
     tokens.collect()
 }
 
-/// Selects the attributes that match the service. tonic's own matching does not support a leading dot.
+/// Selects the attributes that match the service. tonic's own matching does not support a leading
+/// dot.
 fn attributes(
     service: &ServiceCode<'_>,
     module: &[(String, String)],
@@ -154,8 +155,8 @@ fn attributes(
     attributes
 }
 
-/// Imports tonic from the runtime, adds the lints to those that tonic's module allows, and deprecates the module if the
-/// service is deprecated.
+/// Imports tonic from the runtime, adds the lints to those that tonic's module allows, and
+/// deprecates the module if the service is deprecated.
 fn complete(
     service: &ServiceCode<'_>,
     lints: &[&str],
@@ -185,7 +186,8 @@ struct Stubs<'a> {
     service: &'a ServiceCode<'a>,
     /// The name of the server trait. tonic derives all other names from it.
     type_name: String,
-    /// Lines with a leading space. tonic adds one to lines without it, which would change the indentation of code.
+    /// Lines with a leading space. tonic adds one to lines without it, which would change the
+    /// indentation of code.
     comment: Vec<String>,
     methods: Vec<Stub<'a>>,
 }

@@ -6,7 +6,8 @@ use prost_types::FieldDescriptorProto;
 
 use crate::descriptor::Sources;
 
-/// Maps `.package.Enum.ALIAS` to the first name with the same number, the only one that gets a Rust variant.
+/// Maps `.package.Enum.ALIAS` to the first name with the same number, the only one that gets a Rust
+/// variant.
 #[derive(Debug, Default)]
 pub(crate) struct Aliases<'a>(HashMap<String, &'a str>);
 

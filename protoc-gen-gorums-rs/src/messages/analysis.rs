@@ -1,7 +1,7 @@
 //! Decides which fields are boxed, and which messages derive `Copy`, `Eq` and `Hash`.
 //!
-//! The rules are prost-build's, but its implementation takes exponential time, overlooks recursive groups and boxed
-//! oneof fields, and cannot be told the traits of an extern type.
+//! The rules are prost-build's, but its implementation takes exponential time, overlooks recursive
+//! groups and boxed oneof fields, and cannot be told the traits of an extern type.
 
 use std::collections::HashMap;
 

@@ -8,8 +8,8 @@ use super::analysis::Analysis;
 use super::stand_ins::SUFFIXES;
 use crate::parameters::Parameters;
 
-/// The path of the well-known types in generated code. The runtime re-exports them, so that a user's crate needs no
-/// `prost-types`, and cannot have another version.
+/// The path of the well-known types in generated code. The runtime re-exports them, so that a
+/// user's crate needs no `prost-types`, and cannot have another version.
 const WELL_KNOWN_TYPES: &str = "::gorums_runtime::prost_types";
 
 pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
@@ -22,7 +22,8 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
     for path in &analysis.boxed {
         config.boxed(path);
     }
-    // Turn off prost-build's own mappings of the well-known types, which cannot be overridden one by one.
+    // Turn off prost-build's own mappings of the well-known types, which cannot be overridden one
+    // by one.
     config.compile_well_known_types();
     for (path, rust) in extern_paths(parameters) {
         for (suffix, _) in SUFFIXES {
@@ -57,7 +58,8 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
     config
 }
 
-/// Returns the Rust paths of all types that are not generated: the user's, on top of prost's defaults.
+/// Returns the Rust paths of all types that are not generated: the user's, on top of prost's
+/// defaults.
 fn extern_paths(parameters: &Parameters) -> BTreeMap<String, String> {
     let mut paths = BTreeMap::new();
     if !parameters.compile_well_known_types && !parameters.replaces_well_known_types() {

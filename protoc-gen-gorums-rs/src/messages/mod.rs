@@ -20,7 +20,8 @@ use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
 
-/// Helper types that prost-derive declares inside functions. They shadow unqualified enums of the same name.
+/// Helper types that prost-derive declares inside functions. They shadow unqualified enums of the
+/// same name.
 const DERIVED_TYPES: [&str; 5] = [
     "Inner",
     "KeyWrapper",
@@ -173,7 +174,8 @@ mod tests {
     use prost_types::field_descriptor_proto::{Label, Type};
     use prost_types::{EnumDescriptorProto, EnumValueDescriptorProto, ServiceDescriptorProto};
 
-    /// Returns a file that makes prost-build panic, because two enum values have the same Rust name.
+    /// Returns a file that makes prost-build panic, because two enum values have the same Rust
+    /// name.
     fn file_that_fails(name: &str) -> FileDescriptorProto {
         let value = |name: &str, number| EnumValueDescriptorProto {
             name: Some(name.to_owned()),

@@ -1,9 +1,9 @@
 //! Makes prost-build derive the traits that the [analysis](super::analysis) chose.
 //!
-//! prost-build has no setting for derives: it always walks the types of a message's fields. Each singular message field
-//! is therefore redirected to a stand-in, a flat message with the right traits. The stand-in for `.p.M` has a name such
-//! as `.p.M?-`. The punctuation cannot occur in a proto, and prost-build drops it from Rust names, so the generated field
-//! still has the type `M`.
+//! prost-build has no setting for derives: it always walks the types of a message's fields. Each
+//! singular message field is therefore redirected to a stand-in, a flat message with the right
+//! traits. The stand-in for `.p.M` has a name such as `.p.M?-`. The punctuation cannot occur in a
+//! proto, and prost-build drops it from Rust names, so the generated field still has the type `M`.
 
 use std::collections::BTreeMap;
 

@@ -109,8 +109,8 @@ impl Method {
         matches!(self.form(), Form::Quorum(_) | Form::Correctable)
     }
 
-    /// Returns whether the quorum function receives the request. For `quorumcall` and `async` it always does, as in
-    /// Gorums v0.2 to v0.10.
+    /// Returns whether the quorum function receives the request. For `quorumcall` and `async` it
+    /// always does, as in Gorums v0.2 to v0.10.
     pub(crate) fn shows_request(&self) -> bool {
         self.qf_with_req || matches!(self.call_type, CallType::QuorumCall | CallType::Async)
     }

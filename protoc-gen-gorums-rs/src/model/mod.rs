@@ -1,6 +1,7 @@
 //! The validated model of packages, services and methods.
 //!
-//! [`read`] builds it from descriptors and reports invalid options. Later stages use only the model.
+//! [`read`] builds it from descriptors and reports invalid options. Later stages use only the
+//! model.
 
 mod call_type;
 mod message_names;

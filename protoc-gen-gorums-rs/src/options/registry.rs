@@ -1,7 +1,8 @@
 //! Reads options by name.
 //!
-//! Option numbers differ between Gorums versions: 50001 is `correctable` in one and `rpc` in another. The names are
-//! stable, so the numbers are taken from whichever `gorums.proto` the input imports.
+//! Option numbers differ between Gorums versions: 50001 is `correctable` in one and `rpc` in
+//! another. The names are stable, so the numbers are taken from whichever `gorums.proto` the input
+//! imports.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -132,7 +133,8 @@ impl Registry {
         }
     }
 
-    /// Returns the files whose options `source` can use: itself, its imports, and their public imports.
+    /// Returns the files whose options `source` can use: itself, its imports, and their public
+    /// imports.
     fn visible<'a>(&'a self, source: &'a Source) -> HashSet<&'a str> {
         let imports = |file| self.files.get(file).into_iter();
         let all = imports(source.name()).flat_map(|imports| &imports.all);
@@ -145,7 +147,8 @@ impl Registry {
         visible
     }
 
-    /// Reports an undeclared extension if a descriptor is missing, because it could be a Gorums option.
+    /// Reports an undeclared extension if a descriptor is missing, because it could be a Gorums
+    /// option.
     fn explain_unknown(&self, source: &Source, number: u32) -> Option<String> {
         if number < FIRST_EXTENSION {
             return None;

@@ -4,8 +4,9 @@ use proc_macro2::{Group, Literal, TokenStream, TokenTree};
 use quote::{ToTokens, format_ident, quote};
 use syn::{Attribute, Item, parse_quote};
 
-/// Moves deprecated types into a private `#[allow(deprecated)]` module and re-exports them. prost's derived code uses
-/// the type, and offers no other way to allow the lint. `number` starts at 1, and tells the files of a package apart.
+/// Moves deprecated types into a private `#[allow(deprecated)]` module and re-exports them. prost's
+/// derived code uses the type, and offers no other way to allow the lint. `number` starts at 1, and
+/// tells the files of a package apart.
 pub(super) fn wrap(items: Vec<Item>, number: usize) -> Result<Vec<Item>, syn::Error> {
     let mut wrapped = Vec::with_capacity(items.len() + 2);
     let mut moved = Vec::new();
@@ -65,7 +66,8 @@ fn is_deprecated(attributes: &[Attribute]) -> bool {
         .any(|attribute| attribute.path().is_ident("deprecated"))
 }
 
-/// Adjusts `super` paths for a move into a child module, including those in the strings of prost attributes.
+/// Adjusts `super` paths for a move into a child module, including those in the strings of prost
+/// attributes.
 fn deeper(tokens: TokenStream, in_attribute: bool) -> TokenStream {
     let mut result = TokenStream::new();
     let (mut before, mut last) = (String::new(), String::new());

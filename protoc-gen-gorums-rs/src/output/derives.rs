@@ -1,7 +1,7 @@
 //! Removes derives that the attribute parameters duplicate.
 //!
-//! prost derives `Eq`, `Copy` and others for some types only. An attribute such as `#[derive(Eq)]` on a whole package
-//! would conflict with those.
+//! prost derives `Eq`, `Copy` and others for some types only. An attribute such as `#[derive(Eq)]`
+//! on a whole package would conflict with those.
 
 use std::collections::HashSet;
 
@@ -36,7 +36,8 @@ struct Derived {
 }
 
 impl Derived {
-    /// Removes known traits from a `derive`, and records the rest. Returns false if the attribute is now empty.
+    /// Removes known traits from a `derive`, and records the rest. Returns false if the attribute
+    /// is now empty.
     fn retain_new(&mut self, attribute: &mut Meta) -> bool {
         retain_arguments(attribute, "derive", |derive| self.insert(derive.path())) != Some(0)
     }
@@ -75,7 +76,8 @@ impl Derived {
     }
 }
 
-/// Filters the arguments of `#[name(..)]` and returns how many remain. Returns `None` for other attributes.
+/// Filters the arguments of `#[name(..)]` and returns how many remain. Returns `None` for other
+/// attributes.
 fn retain_arguments(
     attribute: &mut Meta,
     name: &str,

@@ -52,7 +52,8 @@ impl<'a> Tree<'a> {
         let indent = "    ".repeat(path.len());
         // Writing to a string cannot fail.
         if let Some(file) = self.file {
-            // Subpackages have their own features, so gate only the include. Leaf modules are gated as a whole below.
+            // Subpackages have their own features, so gate only the include. Leaf modules are gated
+            // as a whole below.
             if path.is_empty() || !self.inner.is_empty() {
                 write_feature(file, &indent, content);
             }

@@ -5,7 +5,8 @@ use crate::parameters::Parameters;
 
 /// Returns the name of a package's output file.
 ///
-/// Flat output follows prost-build's naming. Nested output follows protoc-gen-prost, which keeps the package's case.
+/// Flat output follows prost-build's naming. Nested output follows protoc-gen-prost, which keeps
+/// the package's case.
 pub(crate) fn file_name(package: &Package<'_>, parameters: &Parameters) -> String {
     let modules = package.modules();
     let stem = match modules.as_slice() {
@@ -44,7 +45,8 @@ fn directory(package: &Package<'_>, parameters: &Parameters) -> String {
     modules.collect()
 }
 
-/// Returns the directory for Rust files. With `gen_crate`, this is the directory of the include file.
+/// Returns the directory for Rust files. With `gen_crate`, this is the directory of the include
+/// file.
 fn code_root(parameters: &Parameters) -> &str {
     let included_by = match parameters.gen_crate {
         Some(_) => parameters.included_by(),

@@ -4,7 +4,8 @@ use syn::{Attribute, Field, Item, ItemEnum, ItemStruct, parse_quote};
 
 use super::derives;
 
-/// Adjusts `items`, which are in the module named `around`. `has_usual_prost` is true if prost is at `::prost`.
+/// Adjusts `items`, which are in the module named `around`. `has_usual_prost` is true if prost is
+/// at `::prost`.
 pub(super) fn add(items: &mut [Item], around: Option<&str>, has_usual_prost: bool) {
     for item in items {
         if let Item::Struct(ItemStruct { attrs, .. }) | Item::Enum(ItemEnum { attrs, .. }) = item {

@@ -65,8 +65,8 @@ fn messages(
     Ok(parts)
 }
 
-/// Generates the package's services in declaration order. This runs in parallel, because parsing and formatting
-/// dominate the generator's run time.
+/// Generates the package's services in declaration order. This runs in parallel, because parsing
+/// and formatting dominate the generator's run time.
 fn services(
     package: &Package<'_>,
     generated: &Generated,

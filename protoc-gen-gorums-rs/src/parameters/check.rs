@@ -1,7 +1,8 @@
 //! Checks the values of parameters.
 //!
-//! The check is separate from parsing, because build scripts set values without a parser. The values refused here would
-//! make prost-build or tonic-build panic, or lead to code that does not parse.
+//! The check is separate from parsing, because build scripts set values without a parser. The
+//! values refused here would make prost-build or tonic-build panic, or lead to code that does not
+//! parse.
 
 use super::kind::{PROTO_PATH, RUST_PATH};
 use super::{ParameterError, ParameterErrors, Parameters, Traits};

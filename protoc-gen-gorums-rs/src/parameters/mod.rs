@@ -1,7 +1,7 @@
 //! The parameters of the generator.
 //!
-//! [`set`] declares each parameter once. The parser, the help text and the setters of [`Parameters`] all derive from
-//! that list.
+//! [`set`] declares each parameter once. The parser, the help text and the setters of
+//! [`Parameters`] all derive from that list.
 
 mod check;
 mod combinations;

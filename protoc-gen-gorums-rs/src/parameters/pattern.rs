@@ -5,7 +5,8 @@ pub(crate) fn any_matches(paths: &[String], full_name: &str) -> bool {
     paths.iter().any(|path| matches(path, full_name))
 }
 
-/// Returns whether `path` matches `full_name`: as a prefix if it has a leading dot, otherwise as a suffix.
+/// Returns whether `path` matches `full_name`: as a prefix if it has a leading dot, otherwise as a
+/// suffix.
 pub(crate) fn matches(path: &str, full_name: &str) -> bool {
     match path.strip_prefix('.') {
         Some("") => true,
@@ -14,7 +15,8 @@ pub(crate) fn matches(path: &str, full_name: &str) -> bool {
     }
 }
 
-/// Ranks the paths that match `full_name`. One that names the element itself beats one that names its package or parent.
+/// Ranks the paths that match `full_name`. One that names the element itself beats one that names
+/// its package or parent.
 pub(crate) fn specificity(path: &str, full_name: &str) -> (bool, usize) {
     let names_element = path.strip_prefix('.').is_none_or(|path| path == full_name);
     (names_element, path.len())

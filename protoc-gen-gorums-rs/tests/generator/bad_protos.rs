@@ -1,4 +1,5 @@
-//! Golden tests for error messages, with one invalid proto per rule. `UPDATE_EXPECT=1` updates them.
+//! Golden tests for error messages, with one invalid proto per rule. `UPDATE_EXPECT=1` updates
+//! them.
 
 use expect_test::expect_file;
 

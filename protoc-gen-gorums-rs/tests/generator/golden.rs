@@ -1,4 +1,5 @@
-//! Golden tests for generated code. `UPDATE_EXPECT=1 cargo test -p protoc-gen-gorums-rs` updates them.
+//! Golden tests for generated code. `UPDATE_EXPECT=1 cargo test -p protoc-gen-gorums-rs` updates
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -153,8 +154,9 @@ fn options() -> Vec<(&'static str, bool)> {
     declared.collect()
 }
 
-/// Finds all combinations of call type, modifiers and streaming that the generator accepts. `ordered`, `concurrent`
-/// and `lane` do not interact with other options, so they are checked separately.
+/// Finds all combinations of call type, modifiers and streaming that the generator accepts.
+/// `ordered`, `concurrent` and `lane` do not interact with other options, so they are checked
+/// separately.
 #[test]
 fn golden_protos_cover_every_valid_option_combination() {
     const TOGETHER: [&str; 3] = ["ordered", "concurrent", "lane"];

@@ -1,5 +1,5 @@
-//! Mutates the descriptors of the golden protos. The generator must return errors or code without name conflicts, and
-//! must never panic.
+//! Mutates the descriptors of the golden protos. The generator must return errors or code without
+//! name conflicts, and must never panic.
 
 use std::collections::HashSet;
 use std::fmt::Write;
@@ -14,7 +14,8 @@ use syn::{Ident, ImplItem, Item, TraitItem};
 use crate::support::protoc::{golden, protoc};
 use crate::support::{names, seeds};
 
-/// The default number of seeds. Override it with `MUTATIONS=1000`, or with a range such as `MUTATIONS=7..8`.
+/// The default number of seeds. Override it with `MUTATIONS=1000`, or with a range such as
+/// `MUTATIONS=7..8`.
 const MUTATIONS: u64 = 80;
 
 /// A field number in `FileDescriptorProto`.
@@ -142,7 +143,8 @@ fn try_mutation(sets: &[Vec<u8>], seed: u64) -> Result<Outcome, String> {
     // The golden proto comes last, after its imports.
     let mutated = files.len() - 1;
     if random.u8(..4) > 0 {
-        // Source information dominates a descriptor. Drop it, so that more mutations hit declarations.
+        // Source information dominates a descriptor. Drop it, so that more mutations hit
+        // declarations.
         let mut fields = fields(&files[mutated]).expect("a descriptor");
         fields.retain(|field| field.number != SOURCE_CODE_INFO);
         files[mutated] = encode(&fields);

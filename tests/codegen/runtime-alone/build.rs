@@ -1,4 +1,5 @@
-//! Generates the code of golden protos that together have each kind of field and of method, with all parts of it.
+//! Generates the code of golden protos that together have each kind of field and of method, with
+//! all parts of it.
 
 use gorums_build::{Error, Parameters};
 

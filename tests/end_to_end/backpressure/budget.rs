@@ -247,7 +247,8 @@ async fn repeated_throttles_let_no_more_unread_data_in() {
     assert!(most < 4 * BUDGET + UPLOADS * MIB / 2, "{} MiB", most / MIB);
 }
 
-/// A replica that gives up waiting for an upload's first parcel, and then keeps the stream without reading it.
+/// A replica that gives up waiting for an upload's first parcel, and then keeps the stream without
+/// reading it.
 struct Impatient(Courier);
 
 impl CourierReplica for Impatient {

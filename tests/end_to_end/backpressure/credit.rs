@@ -60,7 +60,8 @@ async fn calls_to_a_client_wait_for_credit_and_can_be_cancelled() {
 #[tokio::test(start_paused = true)]
 async fn members_that_flood_each_other_with_nested_calls_finish() {
     let (short, never) = (SECOND / 20, 1000 * SECOND);
-    // The second case exceeds the backlog and the credit. In the third, the nested calls use newer connections.
+    // The second case exceeds the backlog and the credit. In the third, the nested calls use newer
+    // connections.
     for (calls, bytes, handlers, age) in [
         (40_000, 1000, 1024, never),
         (400, MIB, 4, never),

@@ -1,4 +1,5 @@
-//! Credit, the memory budget, adaptive windows and unread replies. `process/memory_budget.rs` measures the memory itself.
+//! Credit, the memory budget, adaptive windows and unread replies. `process/memory_budget.rs`
+//! measures the memory itself.
 
 mod budget;
 mod credit;

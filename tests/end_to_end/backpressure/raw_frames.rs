@@ -228,7 +228,8 @@ async fn waiting_requests_fail_if_the_admitted_ones_stop_arriving() {
     assert!(header[8] > 20, "the first requests were admitted");
 }
 
-/// A replica whose uploads read on after an error, and report whether each of three reads succeeded.
+/// A replica whose uploads read on after an error, and report whether each of three reads
+/// succeeded.
 struct Persistent(UnboundedSender<bool>);
 
 impl CourierReplica for Persistent {

@@ -1,4 +1,5 @@
-//! Long-lived uploads whose handlers stall again and again, so that their connections go through many throttles.
+//! Long-lived uploads whose handlers stall again and again, so that their connections go through
+//! many throttles.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -76,7 +77,8 @@ impl Replica {
         assert!(admitted * MIB >= budget * 2 / 5, "{admitted} calls");
     }
 
-    /// Starts an upload in `tasks`. Each message to the returned sender makes it send a number of parcels.
+    /// Starts an upload in `tasks`. Each message to the returned sender makes it send a number of
+    /// parcels.
     fn upload(
         &self,
         channel: &NodeChannel,
@@ -132,7 +134,8 @@ async fn repeated_stalls_keep_the_bound_and_leave_no_delay_behind() {
         for stalled in [0, 2] {
             replica.is_stalled.send_replace(true);
             send(stalled, Task::Wait).await;
-            // These are read during the throttle, and then stay idle with the rest of their windows.
+            // These are read during the throttle, and then stay idle with the rest of their
+            // windows.
             send(1, Task::Answer).await;
             // The client itself holds up to three parcels of each upload.
             let unread = replica

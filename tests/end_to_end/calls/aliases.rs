@@ -21,7 +21,8 @@ use tonic::transport::{Server, ServerTlsConfig};
 
 use tests::reported;
 
-/// Sets up three nodes. The name of node 2 resolves to the replica in the returned cell, at first replica 1.
+/// Sets up three nodes. The name of node 2 resolves to the replica in the returned cell, at first
+/// replica 1.
 fn with_stale_name(cluster: &Cluster) -> (ManagerBuilder, Arc<AtomicU8>) {
     let record = Arc::new(AtomicU8::new(1));
     let host = Arc::clone(&record);

@@ -70,7 +70,8 @@ const ZERO_REJECTS: &[Setter] = &[
     Setter::HandlerTimeout,
 ];
 
-/// Makes calls before and after an idle period and a shutdown. Returns the first error before the shutdown.
+/// Makes calls before and after an idle period and a shutdown. Returns the first error before the
+/// shutdown.
 async fn exercise(
     transport: Transport,
     setter: Setter,
@@ -137,7 +138,8 @@ async fn exercise(
     Ok(())
 }
 
-/// Returns the number of panics on this thread since the first call, including those that tasks have caught.
+/// Returns the number of panics on this thread since the first call, including those that tasks
+/// have caught.
 fn panics() -> usize {
     thread_local!(static PANICS: Cell<usize> = const { Cell::new(0) });
     static HOOK: Once = Once::new();

@@ -18,7 +18,8 @@ use tonic::codegen::http;
 pub(crate) struct Host(Arc<Mutex<Vec<Link>>>);
 
 impl Host {
-    /// Returns a host that runs `serve` for each connection, and a builder with that host as its node.
+    /// Returns a host that runs `serve` for each connection, and a builder with that host as its
+    /// node.
     pub(crate) fn start<F: Future<Output = ()> + Send + 'static>(
         serve: impl Fn(Socket) -> F + Send + Sync + 'static,
     ) -> (Self, ManagerBuilder) {
@@ -46,8 +47,8 @@ impl Host {
         })
     }
 
-    /// Starts a server that echoes each request after `delay`. Like Gorums for Go, it sends no keepalives, and sends
-    /// its response headers with the first reply.
+    /// Starts a server that echoes each request after `delay`. Like Gorums for Go, it sends no
+    /// keepalives, and sends its response headers with the first reply.
     pub(crate) fn go(delay: Duration) -> (Self, ManagerBuilder) {
         Self::start(move |socket| echo(socket, delay))
     }

@@ -11,8 +11,8 @@ use tonic::codegen::http::HeaderMap;
 
 use crate::connections::fixture::{Host, connect, response};
 
-/// Returns the number of streams that an idle client opens in 10 s, if the node sends `message` on each and ends it.
-/// With `goaway`, the node first retires the connection.
+/// Returns the number of streams that an idle client opens in 10 s, if the node sends `message` on
+/// each and ends it. With `goaway`, the node first retires the connection.
 async fn streams_opened(message: &'static [u8], goaway: bool) -> usize {
     let streams = Arc::new(AtomicUsize::new(0));
     let count = Arc::clone(&streams);

@@ -1,4 +1,5 @@
-//! A silent host is noticed within three keepalive intervals, whatever it runs and whenever it goes silent.
+//! A silent host is noticed within three keepalive intervals, whatever it runs and whenever it goes
+//! silent.
 
 use std::future::ready;
 use std::io;
@@ -36,7 +37,8 @@ fn hosts() -> [(&'static str, Host, ManagerBuilder); 4] {
     .map(|(name, (host, builder))| (name, host, builder))
 }
 
-/// Silences the host. A call must then fail in time, and the next one must succeed on a new connection.
+/// Silences the host. A call must then fail in time, and the next one must succeed on a new
+/// connection.
 async fn assert_redials(name: &str, host: &Host, node: &NumberedNode) {
     host.silence();
     let start = Instant::now();

@@ -1,4 +1,5 @@
-//! Nodes that are removed, restarted or replaced while the client still has messages or connections for them.
+//! Nodes that are removed, restarted or replaced while the client still has messages or connections
+//! for them.
 
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::calls::MulticastCall;
@@ -61,7 +62,8 @@ async fn connection_that_closed_before_its_first_use_is_replaced() {
             let network = network.clone();
             sleep(SECOND).then(move |()| network.connect(address))
         });
-        // With pings, calls use tonic's channel, which leaves the connection of a cancelled call unattended.
+        // With pings, calls use tonic's channel, which leaves the connection of a cancelled call
+        // unattended.
         let manager = builder
             .keep_alive(SECOND, SECOND)
             .connect_lazy()

@@ -1,4 +1,5 @@
-//! No caller waits for a one-way handler, so it outlives its sender, and its calls outlive the message's deadline.
+//! No caller waits for a one-way handler, so it outlives its sender, and its calls outlive the
+//! message's deadline.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

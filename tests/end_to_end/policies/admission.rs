@@ -163,7 +163,8 @@ async fn overloaded_group_does_not_limit_another() {
     assert!(goodput >= 0.9, "{goodput}");
 }
 
-/// A thrifty client moves its load on before a replica detects the overload, so the guide recommends this combination.
+/// A thrifty client moves its load on before a replica detects the overload, so the guide
+/// recommends this combination.
 #[tokio::test(start_paused = true)]
 async fn thrifty_calls_of_one_client_keep_their_goodput() {
     for is_in_order in [true, false] {

@@ -48,7 +48,8 @@ pub(crate) struct State {
     pub(crate) notes: usize,
     /// Replaces the plain mutex in front of the disk.
     pub(crate) semaphore: Option<Semaphore>,
-    /// Whether a handler replies as soon as it has the semaphore, and leaves the disk work to a task.
+    /// Whether a handler replies as soon as it has the semaphore, and leaves the disk work to a
+    /// task.
     pub(crate) writes_behind: bool,
     /// The time before which no handler starts its work.
     pub(crate) stalled_until: Option<Instant>,

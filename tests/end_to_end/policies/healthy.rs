@@ -1,4 +1,5 @@
-//! Workloads that a cluster without overload control serves in full. Neither the replicas nor the client may shed a call.
+//! Workloads that a cluster without overload control serves in full. Neither the replicas nor the
+//! client may shed a call.
 
 use std::time::Duration;
 

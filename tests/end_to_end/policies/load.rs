@@ -62,7 +62,8 @@ pub(crate) async fn results(calls: Vec<Call>) -> (f64, Vec<Code>) {
     ((results.len() - errors.len()) as f64, errors)
 }
 
-/// Checks that the goodput is 0.9 or more once a peak is detected, and that no call fails before it or from a second after it.
+/// Checks that the goodput is 0.9 or more once a peak is detected, and that no call fails before it
+/// or from a second after it.
 pub(crate) async fn assert_survives_peak(
     cluster: Cluster,
     clients: usize,
@@ -72,7 +73,8 @@ pub(crate) async fn assert_survives_peak(
     assert_peak_goodput(cluster, clients, load, call, [0.9, 0.85]).await;
 }
 
-/// Like [`assert_survives_peak`], with the floors for the second half of the peak and for all of it.
+/// Like [`assert_survives_peak`], with the floors for the second half of the peak and for all of
+/// it.
 pub(crate) async fn assert_peak_goodput(
     cluster: Cluster,
     clients: usize,
@@ -90,7 +92,8 @@ pub(crate) async fn assert_peak_goodput(
     assert_eq!(results(before).await.1, [], "{case}");
     let goodput = results(peak).await.0 / 5.0 / CAPACITY;
     assert_eq!(results(after).await.1, [], "{case}");
-    // Nothing acts until calls keep timing out, and admission control then has to wait for the queue to drain.
+    // Nothing acts until calls keep timing out, and admission control then has to wait for the
+    // queue to drain.
     let overall = (results(onset).await.0 / CAPACITY + 5.0 * goodput) / 10.0;
     assert!(goodput >= min_goodput, "{case}: {goodput}");
     assert!(overall >= min_overall, "{case}: {overall} overall");

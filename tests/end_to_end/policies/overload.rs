@@ -1,4 +1,5 @@
-//! The replica's overload rule, in the stream backlog and in a semaphore. The clients have no options.
+//! The replica's overload rule, in the stream backlog and in a semaphore. The clients have no
+//! options.
 
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::{CallOptions, Transport};

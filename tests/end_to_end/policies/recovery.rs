@@ -1,4 +1,5 @@
-//! Admission control after a pause or a slowdown. Once the nodes are healthy again, a limit must not cost calls.
+//! Admission control after a pause or a slowdown. Once the nodes are healthy again, a limit must
+//! not cost calls.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -15,7 +16,8 @@ use crate::policies::load::{Call, offer, results, spawn};
 
 /// 40 calls per second.
 const LOAD: f64 = 0.2;
-/// The percentage of cache hits, and the duration of the other handlers in milliseconds. They never queue.
+/// The percentage of cache hits, and the duration of the other handlers in milliseconds. They never
+/// queue.
 const HANDLERS: [(u32, Range<u32>); 9] = [
     (0, 100..101),
     (0, 450..451),

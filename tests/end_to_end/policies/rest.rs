@@ -125,7 +125,8 @@ async fn reply_that_arrived_with_the_decision_is_ready_at_once() {
     assert!(matches!(rest.next().now_or_never(), Some(Some((_, Ok(_))))));
 }
 
-/// A replica whose writes with a wait first write to all members, and whose other writes are counted.
+/// A replica whose writes with a wait first write to all members, and whose other writes are
+/// counted.
 struct Coordinator {
     members: DiskConfiguration,
     /// Whether a write fails like its first straggler.
@@ -166,7 +167,8 @@ impl DiskReplica for Coordinator {
     }
 }
 
-/// Lets the first of three members coordinate a write for itself. Returns its result, and the number of applied writes.
+/// Lets the first of three members coordinate a write for itself. Returns its result, and the
+/// number of applied writes.
 async fn coordinate(wait_ms: u32, awaits_rest: bool) -> (Result<(), QuorumCallError>, usize) {
     let writes = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&writes);

@@ -1,4 +1,5 @@
-//! Stalls, bursts and stray timeouts that pass by themselves. They may cost only the calls that miss their deadline.
+//! Stalls, bursts and stray timeouts that pass by themselves. They may cost only the calls that
+//! miss their deadline.
 
 use gorums_runtime::{CallOptions, Transport};
 use tests::generated::disk::Job;

@@ -11,7 +11,8 @@ use tokio::time::sleep;
 use crate::proxies::connect;
 use crate::proxies::mock::{Proxy, client, link, serve};
 
-/// Returns a server whose connections get a GOAWAY after 10 s, and whose grace period ends after 15 s.
+/// Returns a server whose connections get a GOAWAY after 10 s, and whose grace period ends after
+/// 15 s.
 fn ageing(cluster: &Cluster) -> Server {
     Server::new(cluster.router(1))
         .grace(5 * SECOND)
@@ -25,7 +26,8 @@ pub(crate) fn watch(manager: &Manager) -> JoinHandle<bool> {
     tokio::spawn(async { call.await.is_ok() })
 }
 
-/// Makes ten calls a second for a minute, each after a one-way message. Returns the number of failed calls.
+/// Makes ten calls a second for a minute, each after a one-way message. Returns the number of
+/// failed calls.
 async fn call_for_a_minute(node: &NumberedNode) -> usize {
     let mut failed = 0;
     for number in 1..=600 {

@@ -14,7 +14,8 @@ use tonic::codegen::http::Response;
 use crate::proxies::connect;
 use crate::proxies::mock::{Proxy, client, link};
 
-/// Accepts a node stream and sends GOAWAY. Discards the requests, and ends the response without a status.
+/// Accepts a node stream and sends GOAWAY. Discards the requests, and ends the response without a
+/// status.
 async fn stop_softly(socket: Socket) {
     let mut connection = h2::server::handshake(socket).await.expect("HTTP/2");
     while let Some(Ok((request, mut respond))) = connection.accept().await {

@@ -33,7 +33,8 @@ async fn client_sends_its_settings_before_it_has_heard_from_the_server() {
                 });
             });
             let (_manager, node) = connect(builder.transport(transport)).await;
-            // The reply needs the frame size that h2 announces. The pause makes the client probe the connection.
+            // The reply needs the frame size that h2 announces. The pause makes the client probe
+            // the connection.
             for _ in 0..2 {
                 let size = 200_000;
                 let reply = node.call(Request { size, ..request(1) }).await;
@@ -45,8 +46,8 @@ async fn client_sends_its_settings_before_it_has_heard_from_the_server() {
     .await;
 }
 
-/// Relays a connection, and drops every SETTINGS acknowledgement after the server's first. Go's net/http may answer
-/// several SETTINGS frames with one.
+/// Relays a connection, and drops every SETTINGS acknowledgement after the server's first. Go's
+/// net/http may answer several SETTINGS frames with one.
 async fn acknowledge_once(client: Socket, server: Socket) -> io::Result<()> {
     const SETTINGS_ACK: [u8; 9] = [0, 0, 0, 4, 1, 0, 0, 0, 0];
     let (mut from_client, mut to_client) = split(client);

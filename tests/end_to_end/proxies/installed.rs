@@ -1,4 +1,5 @@
-//! The configurations of `docs/operations.md`, in nginx and HAProxy. A proxy that is not installed is skipped.
+//! The configurations of `docs/operations.md`, in nginx and HAProxy. A proxy that is not installed
+//! is skipped.
 
 mod process;
 

@@ -10,7 +10,8 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::proxies::connect;
 use crate::proxies::mock::{Proxy, link};
 
-/// Returns the seconds from a client's disappearance to the cancellation of its handler, if they are less than a minute.
+/// Returns the seconds from a client's disappearance to the cancellation of its handler, if they
+/// are less than a minute.
 async fn detection_time(configure: impl FnOnce(Server) -> Server) -> Option<u64> {
     let (mut cluster, proxy) = (Cluster::start(0), Proxy::new());
     let builder = proxy.start([configure(Server::new(cluster.router(1)))]);

@@ -39,7 +39,8 @@ pub(crate) fn link() -> Link {
     Link::new().with_delay(Duration::from_millis(2))
 }
 
-/// Returns a builder whose only node is at the far end of `link`, and passes its connections to `accept`.
+/// Returns a builder whose only node is at the far end of `link`, and passes its connections to
+/// `accept`.
 pub(crate) fn client(
     link: Link,
     accept: impl Fn(Socket) + Send + Sync + 'static,
@@ -125,7 +126,8 @@ impl Proxy {
     }
 }
 
-/// Copies one direction of a stream, with backpressure. Reopens the window in steps of `step_bytes`.
+/// Copies one direction of a stream, with backpressure. Reopens the window in steps of
+/// `step_bytes`.
 async fn copy(
     mut from: RecvStream,
     mut to: SendStream<Bytes>,

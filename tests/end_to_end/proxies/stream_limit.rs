@@ -1,4 +1,5 @@
-//! Bursts at a server's limit on concurrent streams. A refused call cannot be resent, so none may be refused.
+//! Bursts at a server's limit on concurrent streams. A refused call cannot be resent, so none may
+//! be refused.
 
 use std::future::pending;
 use std::io;

@@ -1,6 +1,7 @@
 //! Handlers that keep their thread busy do not hold back earlier replies or cancellations.
 //!
-//! The clock is real, because a paused one does not advance during a handler. No assertion depends on it.
+//! The clock is real, because a paused one does not advance during a handler. No assertion depends
+//! on it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

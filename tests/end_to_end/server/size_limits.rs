@@ -176,7 +176,8 @@ async fn limits_apply_to_the_uncompressed_size() {
 
 static DECODED_FIELDS: AtomicUsize = AtomicUsize::new(0);
 
-/// A request type that counts its decoded fields. It is also the marker type of its method and service.
+/// A request type that counts its decoded fields. It is also the marker type of its method and
+/// service.
 #[derive(Default)]
 struct Counted;
 

@@ -277,7 +277,8 @@ async fn reply_is_delivered_if_the_next_message_breaks_the_stream() {
     let unanswered = read(&client);
     stream.request().await;
 
-    // Both travel in one DATA frame. The second has an uncompressed size, but no compressed payload.
+    // Both travel in one DATA frame. The second has an uncompressed size, but no compressed
+    // payload.
     stream.reply(&Message::reply_to(&request).with(&value("v")));
     stream.reply_bytes(Bytes::from_static(&[12 << 3, 1]));
     let reply = soon("the reply", answered).await.expect("no panic");

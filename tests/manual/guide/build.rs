@@ -1,12 +1,13 @@
 //! Turns each Rust example in the guide into a test, named after its chapter and line.
 //!
-//! Doctests would need hidden lines, which Markdown viewers display. Instead, every example gets the same imports and
-//! in-memory cluster. HTML comments above an example add any further code:
+//! Doctests would need hidden lines, which Markdown viewers display. Instead, every example gets
+//! the same imports and in-memory cluster. HTML comments above an example add any further code:
 //!
 //! * `<!-- before: CODE -->` and `<!-- after: CODE -->` run before and after it.
 //! * `<!-- omitted: CODE -->` replaces its `// ...` line.
 //!
-//! As in rustdoc, an example may define `main`, `rust,no_run` is only compiled, and `rust,ignore` is skipped.
+//! As in rustdoc, an example may define `main`, `rust,no_run` is only compiled, and `rust,ignore`
+//! is skipped.
 
 use std::error::Error;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! A node that answers with garbage. It reads the requests on node streams, so that it can answer them wrongly.
+//! A node that answers with garbage. It reads the requests on node streams, so that it can answer
+//! them wrongly.
 
 use std::collections::VecDeque;
 use std::error::Error;

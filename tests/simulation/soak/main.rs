@@ -1,5 +1,6 @@
-//! Makes calls of all types to five replicas for a given time, while replicas are killed, stopped, slow, removed or
-//! answer with garbage. Then compares the resources of the last quiet state with those of the first.
+//! Makes calls of all types to five replicas for a given time, while replicas are killed, stopped,
+//! slow, removed or answer with garbage. Then compares the resources of the last quiet state with
+//! those of the first.
 //!
 //! ```sh
 //! cargo run --release -p tests --example soak -- --seconds 1200
@@ -40,16 +41,16 @@ const QUIET_STATES: u32 = 10;
 /// The minimum duration of load and faults before a quiet state.
 const PART: Duration = Duration::from_secs(30);
 
-/// Makes calls of all types to five replicas, which are child processes, with random faults at no more than two of them
-/// at a time. Prints a line of figures every 10 seconds.
+/// Makes calls of all types to five replicas, which are child processes, with random faults at no
+/// more than two of them at a time. Prints a line of figures every 10 seconds.
 ///
-/// Ten times in a run, or every 30 seconds of a short one, the faults are lifted and the calls end. The program then
-/// prints the resident memory, tasks and descriptors of this quiet state. The last quiet state must not exceed the
-/// first by more than 8 tasks, 8 descriptors, and a third and 32 MiB of resident memory, for the client and for all
-/// servers together.
+/// Ten times in a run, or every 30 seconds of a short one, the faults are lifted and the calls end.
+/// The program then prints the resident memory, tasks and descriptors of this quiet state. The last
+/// quiet state must not exceed the first by more than 8 tasks, 8 descriptors, and a third and
+/// 32 MiB of resident memory, for the client and for all servers together.
 ///
-/// The program also checks that nothing panics, that no replica exits by itself, and that every call ends once the
-/// faults are lifted.
+/// The program also checks that nothing panics, that no replica exits by itself, and that every
+/// call ends once the faults are lifted.
 #[derive(Debug, Parser)]
 #[command(name = "soak", after_help = EXIT_CODES)]
 struct Arguments {

@@ -35,8 +35,8 @@ pub(crate) fn id(index: usize) -> NodeId {
 }
 
 impl Replicas {
-    /// Starts all children as honest replicas. Their ports are outside the ephemeral range, so that they stay free
-    /// while no replica listens there.
+    /// Starts all children as honest replicas. Their ports are outside the ephemeral range, so that
+    /// they stay free while no replica listens there.
     pub(crate) fn start() -> io::Result<Self> {
         let mut addresses = Vec::new();
         for index in 0..REPLICAS {

@@ -191,8 +191,9 @@ impl Drop for Busy<'_> {
     }
 }
 
-/// Runs the blocking code that spawns and kills processes on a dedicated thread. The thread never exits, because its
-/// child processes would die with it. Its runtime also outlives the program's main runtime.
+/// Runs the blocking code that spawns and kills processes on a dedicated thread. The thread never
+/// exits, because its child processes would die with it. Its runtime also outlives the program's
+/// main runtime.
 fn on_a_thread(work: impl Future<Output = ()> + Send + 'static) -> std::io::Result<()> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     std::thread::spawn(move || runtime.block_on(work));

@@ -1,4 +1,5 @@
-//! Systems of peers under turmoil: connectivity events and id claims on a network that drops packets.
+//! Systems of peers under turmoil: connectivity events and id claims on a network that drops
+//! packets.
 //!
 //! Each seed is one run. `SEEDS=1000` makes that many runs, and `SEED=42` the one with that seed.
 

@@ -226,8 +226,8 @@ fn alive_tasks() -> usize {
     Handle::current().metrics().num_alive_tasks()
 }
 
-/// Runs a process at another address that temporarily claims to be member `id`. The others must work without that
-/// member, and reconnect to it afterwards.
+/// Runs a process at another address that temporarily claims to be member `id`. The others must
+/// work without that member, and reconnect to it afterwards.
 async fn impostor(
     id: u32,
     begin: Duration,

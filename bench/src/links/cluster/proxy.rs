@@ -16,7 +16,8 @@ use super::setup::LinkSpec;
 /// The link time of the largest chunk. Connections take turns chunk by chunk.
 const CHUNK_TIME: Duration = Duration::from_millis(1);
 
-/// The idle time that a link may make up for. Real timers fire late, which would otherwise lower the rate.
+/// The idle time that a link may make up for. Real timers fire late, which would otherwise lower
+/// the rate.
 const MAX_BURST_TIME: Duration = Duration::from_millis(10);
 
 const MAX_CHUNKS_IN_FLIGHT: usize = 1024;
@@ -72,8 +73,8 @@ impl Proxy {
     }
 }
 
-/// Creates a socket with a small receive buffer. That buffer acts as the router's queue in front of the link, and the
-/// kernel would grow it to several seconds of a slow link.
+/// Creates a socket with a small receive buffer. That buffer acts as the router's queue in front of
+/// the link, and the kernel would grow it to several seconds of a slow link.
 fn socket_for(link: LinkSpec) -> io::Result<TcpSocket> {
     let socket = TcpSocket::new_v4()?;
     let bytes = link.bytes_in(MAX_BURST_TIME).max(MIN_RECEIVE_BUFFER_BYTES);

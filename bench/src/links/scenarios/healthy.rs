@@ -1,5 +1,5 @@
-//! Workloads that queue, or whose latency varies, but that the replicas can serve in full. They show whether overload
-//! control does harm.
+//! Workloads that queue, or whose latency varies, but that the replicas can serve in full. They
+//! show whether overload control does harm.
 
 use std::time::Duration;
 

@@ -12,11 +12,12 @@ use crate::links::cluster::{Call, Client};
 pub(super) const KIB: usize = 1 << 10;
 pub(super) const MIB: usize = 1 << 20;
 
-/// The pause after a failed call. Without it, calls that fail at once would stop the simulated clock.
+/// The pause after a failed call. Without it, calls that fail at once would stop the simulated
+/// clock.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The usual time between the starts of two callers. Multiplexed calls that start together also end together, and would then
-/// leave the link idle for a round trip.
+/// The usual time between the starts of two callers. Multiplexed calls that start together also end
+/// together, and would then leave the link idle for a round trip.
 pub(super) const START_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Determines whether the request or the reply carries the payload.
@@ -48,7 +49,8 @@ impl fmt::Display for Operation {
     }
 }
 
-/// Starts callers that repeat `call` until the returned stream is dropped. The stream yields the time of each success.
+/// Starts callers that repeat `call` until the returned stream is dropped. The stream yields the
+/// time of each success.
 pub(super) fn closed_loop(
     client: &Client,
     callers: usize,

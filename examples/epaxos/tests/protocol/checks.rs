@@ -24,7 +24,8 @@ pub(crate) struct Checks {
     replicas: HashMap<NodeId, Executed>,
 }
 
-/// The execution of an instance: the outcomes, and how many writes on the key of each command came before.
+/// The execution of an instance: the outcomes, and how many writes on the key of each command came
+/// before.
 #[derive(Debug, PartialEq)]
 struct Execution {
     outcomes: Vec<Outcome>,
@@ -47,7 +48,8 @@ impl Checks {
         self.before.insert(instance, before);
     }
 
-    /// Records that a command leader announced a durable instance, and checks that the instance is not reused.
+    /// Records that a command leader announced a durable instance, and checks that the instance is
+    /// not reused.
     pub(crate) fn pre_accept(&mut self, instance: InstanceId) -> Result<(), Violation> {
         if self.given.insert(instance) {
             Ok(())
@@ -56,8 +58,8 @@ impl Checks {
         }
     }
 
-    /// Checks a durable record: once a majority has voted for commands in one ballot, all votes in higher ones are for
-    /// the same commands. The proof in the crate documentation relies on this.
+    /// Checks a durable record: once a majority has voted for commands in one ballot, all votes in
+    /// higher ones are for the same commands. The proof in the crate documentation relies on this.
     pub(crate) fn record(
         &mut self,
         replica: NodeId,
@@ -87,7 +89,8 @@ impl Checks {
         }
     }
 
-    /// Checks a commit: replicas agree on the value, and one of any two interfering commands depends on the other.
+    /// Checks a commit: replicas agree on the value, and one of any two interfering commands
+    /// depends on the other.
     pub(crate) fn commit(&mut self, instance: InstanceId, value: &Value) -> Result<(), Violation> {
         if let Some(first) = self.committed.get(&instance) {
             return if first == value {
@@ -108,8 +111,8 @@ impl Checks {
         Ok(())
     }
 
-    /// Checks an execution: it has the same order as at other replicas, and follows the instances committed before its
-    /// proposal.
+    /// Checks an execution: it has the same order as at other replicas, and follows the instances
+    /// committed before its proposal.
     pub(crate) fn execute(
         &mut self,
         replica: NodeId,

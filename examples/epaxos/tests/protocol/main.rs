@@ -1,4 +1,5 @@
-//! The protocol under adversarial schedules: messages are delayed, reordered, lost and duplicated, and replicas crash.
+//! The protocol under adversarial schedules: messages are delayed, reordered, lost and duplicated,
+//! and replicas crash.
 
 mod calls;
 mod checks;

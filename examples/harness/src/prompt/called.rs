@@ -42,7 +42,8 @@ impl Called {
         }
     }
 
-    /// Counts the nodes that were reachable during a failed call. An error reply counts as reachable.
+    /// Counts the nodes that were reachable during a failed call. An error reply counts as
+    /// reachable.
     pub fn answering(&self, error: &QuorumCallError) -> Answering {
         let failed = error.errors().iter().map(NodeError::node_id);
         let others = error.replied().iter().chain(error.unanswered());
@@ -66,7 +67,8 @@ impl Called {
         let _ = timeout(CONNECT_TIMEOUT, self.connectivity.wait_until(tried)).await;
     }
 
-    /// Prints the unreachable nodes, and then each disconnect and reconnect, until the manager closes.
+    /// Prints the unreachable nodes, and then each disconnect and reconnect, until the manager
+    /// closes.
     pub(super) async fn report(self) {
         let Self { connectivity, noun } = self;
         let mut events = connectivity.events();
@@ -92,7 +94,8 @@ impl Called {
         }
     }
 
-    /// Returns a message such as `1 of 3 servers reachable, 2 required` if no majority is reachable.
+    /// Returns a message such as `1 of 3 servers reachable, 2 required` if no majority is
+    /// reachable.
     pub(super) fn shortage(&self, Answering { nodes, of }: Answering) -> Option<String> {
         let needed = of / 2 + 1;
         let plural = if of == 1 { "" } else { "s" };

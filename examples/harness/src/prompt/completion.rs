@@ -7,8 +7,8 @@ use super::EXIT;
 /// The placeholder for a key in a usage string.
 const KEY: &str = "KEY";
 
-/// A completer for usage strings such as `read KEY | write KEY VALUE`. Lowercase words are literals, and the others are
-/// placeholders.
+/// A completer for usage strings such as `read KEY | write KEY VALUE`. Lowercase words are
+/// literals, and the others are placeholders.
 #[derive(Debug)]
 pub(super) struct Completion {
     usages: Vec<&'static str>,

@@ -35,7 +35,8 @@ pub enum CommandError {
 }
 
 impl CommandError {
-    /// Returns the error for `words` that match none of `commands`, which are pairs of usage and description.
+    /// Returns the error for `words` that match none of `commands`, which are pairs of usage and
+    /// description.
     pub fn of(words: &[&str], commands: &[(&'static str, &str)]) -> Self {
         let name = words.first().copied().unwrap_or_default();
         let usages = commands.iter().map(|(usage, _)| *usage);
@@ -60,7 +61,8 @@ pub enum PromptError {
 
 /// The error of a command.
 pub trait Failure: Display {
-    /// Counts the reachable nodes, or returns `None` if the error cannot be due to a missing majority.
+    /// Counts the reachable nodes, or returns `None` if the error cannot be due to a missing
+    /// majority.
     fn answering(&self, called: &Called) -> Option<Answering>;
 }
 
@@ -69,11 +71,11 @@ const FAILURE: Style = AnsiColor::Red.on_default();
 
 /// Runs the commands on standard input until it ends, or until `exit` or `quit`.
 ///
-/// Each line is split into words as in a shell, and passed to `answer`. Empty lines and comments are skipped, and
-/// errors go to standard error.
+/// Each line is split into words as in a shell, and passed to `answer`. Empty lines and comments
+/// are skipped, and errors go to standard error.
 ///
-/// On a terminal, the prompt prints `welcome` and reports connectivity changes. Tab completes `commands`, and Ctrl-C
-/// cancels the running command.
+/// On a terminal, the prompt prints `welcome` and reports connectivity changes. Tab completes
+/// `commands`, and Ctrl-C cancels the running command.
 ///
 /// Without a terminal, the exit code is 1 if any command failed.
 ///
@@ -176,7 +178,8 @@ pub fn help(commands: &[(&str, &str)], out: &mut impl Write) -> io::Result<()> {
     Ok(())
 }
 
-/// Standard output that strips colours unless the terminal supports them. A write error ends the prompt.
+/// Standard output that strips colours unless the terminal supports them. A write error ends the
+/// prompt.
 #[derive(Debug)]
 pub struct Output {
     stdout: anstream::Stdout,

@@ -43,7 +43,8 @@ fn member(keys: &[KeyPair], id: u32) -> Member {
 }
 
 impl Network {
-    /// Starts `n` validators, the first of which have `faults`. Those are the nearest, so their replies come first.
+    /// Starts `n` validators, the first of which have `faults`. Those are the nearest, so their
+    /// replies come first.
     fn start(n: u32, faults: &[Fault]) -> Result<Self> {
         let keys = (0..=n).map(|_| KeyPair::generate());
         let keys = keys.collect::<std::result::Result<Vec<_>, _>>()?;

@@ -14,7 +14,8 @@ const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     read: "get greeting\n",
 };
 
-/// Returns a directory of stored files. Commit 1741eba wrote those of format 1, and ab29a1e those of format 2.
+/// Returns a directory of stored files. Commit 1741eba wrote those of format 1, and ab29a1e those
+/// of format 2.
 fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/data")

@@ -32,7 +32,8 @@ fn a_server_that_was_down_follows_a_leader_that_it_does_not_know() {
     seeds::all_hold(0..10, |seed| simulate(replace_while_one_is_down(seed)));
 }
 
-/// Starts six servers. Servers 1 to 3 are the initial members and know only each other; the rest know all six.
+/// Starts six servers. Servers 1 to 3 are the initial members and know only each other; the rest
+/// know all six.
 async fn cluster(seed: u64) -> Result<Cluster, Failure> {
     let options = Options {
         compact_after: 20,

@@ -1,5 +1,5 @@
-//! Scripted scenarios: figure 8 of the paper, a leader unaware that it is deposed, a follower whose log ends where the
-//! leader's begins, and hostile requests.
+//! Scripted scenarios: figure 8 of the paper, a leader unaware that it is deposed, a follower whose
+//! log ends where the leader's begins, and hostile requests.
 
 use gorums_runtime::NodeId;
 use raft::proto::client_request::Request as ClientRequest;
@@ -65,7 +65,8 @@ impl Three {
         self.answers.pop()
     }
 
-    /// Delivers one message, and its reply, if `arrives` says so. Otherwise it is lost. Returns whether there was one.
+    /// Delivers one message, and its reply, if `arrives` says so. Otherwise it is lost. Returns
+    /// whether there was one.
     fn deliver(&mut self, arrives: impl Fn(u32, u32, &Request) -> bool) -> bool {
         if self.messages.is_empty() {
             return false;

@@ -64,7 +64,8 @@ async fn operations(
             0 | 1 => Operation::Read,
             2 | 3 => Operation::Write((u64::from(number) << 32 | u64::from(count)).to_string()),
             _ if number < 4 => {
-                // No other client adds the same replica or removes it concurrently, so some replicas always remain.
+                // No other client adds the same replica or removes it concurrently, so some
+                // replicas always remain.
                 let added = (rng.u32(..4) > 0).then_some(100 * number + count);
                 let present = client.configuration().added;
                 let few = if added.is_some() { 0 } else { 3 };
@@ -145,7 +146,8 @@ pub(crate) const ALL: [Algorithm; 4] = [
     Algorithm::SmartMerge,
 ];
 
-/// Seeds that expose each flaw. To keep the test fast, a rare flaw's range starts shortly before the first such seed.
+/// Seeds that expose each flaw. To keep the test fast, a rare flaw's range starts shortly before
+/// the first such seed.
 const FLAWS: [(Flaw, &[Algorithm], Range<u64>); 10] = [
     (Flaw::SmallQuorum, &ALL, 0..100),
     (Flaw::NoWriteBack, &ALL, 0..500),
@@ -170,8 +172,9 @@ fn each_flaw_is_found() {
     }
 }
 
-/// Replaces all replicas one by one, ten times over, and stops the removed ones. A client that was idle throughout must
-/// find the newest configuration if one replica of its stale configuration is still up.
+/// Replaces all replicas one by one, ten times over, and stops the removed ones. A client that was
+/// idle throughout must find the newest configuration if one replica of its stale configuration is
+/// still up.
 fn wake_up(algorithm: Algorithm, seed: u64) -> Result<(), Failure> {
     let world = World::new(seed, None, Invariants::new(algorithm));
     world.end_faults();

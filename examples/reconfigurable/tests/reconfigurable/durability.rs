@@ -11,7 +11,8 @@ const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     read: "read\n",
 };
 
-/// Returns a directory of stored files. Commit 1741eba wrote those of format 1, and ab29a1e those of format 2.
+/// Returns a directory of stored files. Commit 1741eba wrote those of format 1, and ab29a1e those
+/// of format 2.
 fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/data")
@@ -33,7 +34,8 @@ fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> 
     CHECKS.accepts_unknown_members(&data("format-1"))
 }
 
-/// Commit ab29a1e migrated these files from format 1, and recorded meetings with nodes 4 and 5 that never happened.
+/// Commit ab29a1e migrated these files from format 1, and recorded meetings with nodes 4 and 5 that
+/// never happened.
 #[test]
 fn earlier_migration_is_repaired() -> Result<(), Box<dyn Error>> {
     CHECKS.opens_format_2(&data("format-2-migrated"))?;

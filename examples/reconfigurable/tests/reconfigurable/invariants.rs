@@ -45,7 +45,8 @@ impl Invariants {
         Ok(())
     }
 
-    /// Checks that the installed configurations form a chain, and that a quorum of each covers all returned values.
+    /// Checks that the installed configurations form a chain, and that a quorum of each covers all
+    /// returned values.
     fn check_installed<'a>(
         &mut self,
         cur: &Blueprint,
@@ -76,7 +77,8 @@ impl Invariants {
         Ok(())
     }
 
-    /// Checks that each configuration has one successor (RAMBO), or that all form a chain (SmartMerge).
+    /// Checks that each configuration has one successor (RAMBO), or that all form a chain
+    /// (SmartMerge).
     fn check_next(&mut self, this: &Blueprint, next: &[Blueprint]) -> Result<(), Failure> {
         for next in next {
             if self.next.get(this).is_some_and(|seen| seen.contains(next)) {

@@ -22,7 +22,8 @@ pub(crate) struct Registers {
     change: Mutex<Option<Blueprint>>,
 }
 
-/// Makes clients, each with a change of its own. Two of them replace all replicas, and at least three remain.
+/// Makes clients, each with a change of its own. Two of them replace all replicas, and at least
+/// three remain.
 pub(crate) fn clients(algorithm: Algorithm, flaw: Option<Flaw>) -> impl Fn(Manager) -> Registers {
     let last = AtomicU32::new(0);
     move |manager| {

@@ -1,4 +1,5 @@
-//! A replica that always answers last, and is the only one that knows the configuration's successor.
+//! A replica that always answers last, and is the only one that knows the configuration's
+//! successor.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -14,7 +15,8 @@ use crate::adversary::ALL;
 /// More calls than any operation needs here.
 const CALLS: usize = 100;
 
-/// Replicas in memory. A call waits only for as many replies as it needs, and higher ids reply first.
+/// Replicas in memory. A call waits only for as many replies as it needs, and higher ids reply
+/// first.
 struct Replicas(Mutex<State>);
 
 struct State {

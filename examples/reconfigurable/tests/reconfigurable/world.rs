@@ -1,5 +1,5 @@
-//! A seeded in-memory model of the network and machines. Messages are reordered, dropped and duplicated, and replicas
-//! crash and restart from their disks.
+//! A seeded in-memory model of the network and machines. Messages are reordered, dropped and
+//! duplicated, and replicas crash and restart from their disks.
 
 use std::any::Any;
 use std::collections::{BTreeMap, HashMap};

@@ -10,8 +10,8 @@ type Entry<K, V> = history::Entry<Operation<K, V>, Outcome<V>>;
 
 /// Returns an equivalent history with fewer lost operations.
 ///
-/// If a lost operation is the only writer of an observed value, it took effect before the observer returned. If its
-/// value cannot have been observed, it is removed.
+/// If a lost operation is the only writer of an observed value, it took effect before the observer
+/// returned. If its value cannot have been observed, it is removed.
 pub(super) fn settle<K: Clone + Ord, V: Clone + Eq + Hash>(
     history: History<Operation<K, V>, Outcome<V>>,
     initial: &V,

@@ -1,11 +1,13 @@
 //! An adaptive concurrency limit, as a state machine without locks or timers.
 //!
-//! A growing queue has a signature: answers get late, and then they turn into timeouts. Only that sequence starts a limit,
-//! and only if calls that start after the first timeout run out of time too, which they do not after a burst or a stall.
-//! A dead quorum or a pause lacks the late answers, a slow method lacks the timeouts, and a method that always has both is
-//! never healthy in between. Only answers and timeouts prolong a limit, never the calls that it holds back.
+//! A growing queue has a signature: answers get late, and then they turn into timeouts. Only that
+//! sequence starts a limit, and only if calls that start after the first timeout run out of time
+//! too, which they do not after a burst or a stall. A dead quorum or a pause lacks the late
+//! answers, a slow method lacks the timeouts, and a method that always has both is never healthy in
+//! between. Only answers and timeouts prolong a limit, never the calls that it holds back.
 //!
-//! A *latency* is a share of the call's own timeout. A *delay* is 0 at the [`Baseline`], and 1 at the timeout.
+//! A *latency* is a share of the call's own timeout. A *delay* is 0 at the [`Baseline`], and 1 at
+//! the timeout.
 
 use std::time::Duration;
 
@@ -13,12 +15,14 @@ use tokio::time::Instant;
 
 use super::baseline::Baseline;
 
-/// A limit steers the answers towards this latency, or towards [`MIN_TARGET_DELAY`] if that is later.
+/// A limit steers the answers towards this latency, or towards [`MIN_TARGET_DELAY`] if that is
+/// later.
 const TARGET_LATENCY: f64 = 0.5;
 const MIN_TARGET_DELAY: f64 = 1.0 / 3.0;
 /// An answer with a higher delay is late.
 const MAX_TIMELY_DELAY: f64 = 0.5;
-/// An answer without a sign of a queue raises the limit to at least this multiple of the usual calls in flight.
+/// An answer without a sign of a queue raises the limit to at least this multiple of the usual
+/// calls in flight.
 const HEADROOM: f64 = 1.5;
 /// A call waits for at most this fraction (1/n) of its timeout.
 const WAIT_DIVISOR: u32 = 3;
@@ -26,7 +30,8 @@ const WAIT_DIVISOR: u32 = 3;
 const MAX_QUIET_DELAY: f64 = 0.125;
 /// After a timeout, late answers count again only after this many answers in a row.
 const HEALTHY_RUN_CALLS: u32 = 16;
-/// The number of timeouts, net of answers, that a slow tail of the latencies does not produce by chance.
+/// The number of timeouts, net of answers, that a slow tail of the latencies does not produce by
+/// chance.
 const MIN_TIMED_OUT_CALLS: u32 = 6;
 /// The number of timeouts after which a limit ends if there is no sign of a queue.
 const QUIET_TIMEOUTS: u32 = 4;
@@ -43,7 +48,8 @@ pub(super) struct Limiter {
     in_flight: u32,
     /// Learns only while there is no limit.
     baseline: Baseline,
-    /// The recent late answers minus the timely ones, weighted by their distance from the threshold.
+    /// The recent late answers minus the timely ones, weighted by their distance from the
+    /// threshold.
     lateness: f64,
     /// The recent timeouts minus the answers.
     timeouts: u32,
@@ -57,7 +63,8 @@ pub(super) struct Limiter {
 
 #[derive(Debug)]
 struct Limit {
-    /// `None` after a timeout's length without a sign of a queue. The next sign needs no new detection.
+    /// `None` after a timeout's length without a sign of a queue. The next sign needs no new
+    /// detection.
     calls: Option<f64>,
     /// The timeout of the call that started the limit.
     timeout: Duration,
@@ -78,7 +85,8 @@ impl Limit {
             || now - self.started_at > self.timeout.saturating_mul(MAX_LIFETIME_TIMEOUTS)
     }
 
-    /// Records a sign of a queue, and scales the limit. By Little's law, a round trip of answers scales it to the target.
+    /// Records a sign of a queue, and scales the limit. By Little's law, a round trip of answers
+    /// scales it to the target.
     fn adjust(&mut self, latency_over_target: f64, in_flight: u32, now: Instant) {
         let mut calls = self.calls.unwrap_or(f64::from(in_flight + 1));
         let change = 1.0 - latency_over_target + INCREASE_CALLS / calls;
@@ -159,7 +167,8 @@ impl Limiter {
             limit.adjust(1.0 / TARGET_LATENCY, self.in_flight, now);
         } else if self.lateness > 0.0 && is_lasting {
             self.lateness = 0.0;
-            // The nodes may still work on the calls that timed out. One call at a time finds out when they are done.
+            // The nodes may still work on the calls that timed out. One call at a time finds out
+            // when they are done.
             self.limit = Some(Limit {
                 calls: Some(1.0),
                 timeout,
@@ -182,7 +191,8 @@ mod tests {
 
     const TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Returns a limiter whose ten calls in flight have timed out by `now`, after answers with these latencies.
+    /// Returns a limiter whose ten calls in flight have timed out by `now`, after answers with
+    /// these latencies.
     fn timed_out(latencies: impl IntoIterator<Item = f64>, now: Instant) -> Limiter {
         let mut limiter = Limiter::default();
         assert!((0..10).all(|_| limiter.acquire(now)));
@@ -209,7 +219,8 @@ mod tests {
         assert!(timed_out([0.7; 1000], now).limit.is_none());
     }
 
-    /// Keeps a limit full, with one answer of this latency per timeout. Returns the number of timeouts until it ends.
+    /// Keeps a limit full, with one answer of this latency per timeout. Returns the number of
+    /// timeouts until it ends.
     fn lifetime(latency: f64) -> Option<u32> {
         let start = Instant::now() + 2 * TIMEOUT;
         let mut limiter = timed_out(rising(), start);

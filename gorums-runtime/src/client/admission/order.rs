@@ -8,7 +8,8 @@ use crate::util::Mutex;
 pub(crate) struct LaneOrder(Mutex<Ticket>);
 
 impl LaneOrder {
-    /// Records that a call is about to overtake the calls up to `ticket`, if they are still waiting.
+    /// Records that a call is about to overtake the calls up to `ticket`, if they are still
+    /// waiting.
     pub(crate) fn overtake(&self, ticket: Ticket) {
         let mut overtaken = self.0.lock();
         *overtaken = ticket.max(*overtaken);

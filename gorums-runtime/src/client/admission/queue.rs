@@ -44,7 +44,8 @@ pub(crate) struct Permit {
     outcome: CallOutcome,
 }
 
-/// A call's place in a queue. The next call gets its turn when this is dropped, so keep it until the requests are sent.
+/// A call's place in a queue. The next call gets its turn when this is dropped, so keep it until
+/// the requests are sent.
 pub(crate) struct Place {
     queue: Arc<Mutex<Queue>>,
     ticket: Ticket,
@@ -121,7 +122,8 @@ impl Place {
         Poll::Pending
     }
 
-    /// Gives up the place. The call still fails only at the end of its wait, so that a loop of calls cannot spin.
+    /// Gives up the place. The call still fails only at the end of its wait, so that a loop of
+    /// calls cannot spin.
     pub(crate) fn leave(&self) {
         Queue::update(&self.queue, |it| drop(it.waiting.remove(&self.ticket)));
     }
@@ -146,7 +148,8 @@ impl Permit {
         })
     }
 
-    /// Records a reply. The caller of a response stream may drop it as soon as it has enough of them.
+    /// Records a reply. The caller of a response stream may drop it as soon as it has enough of
+    /// them.
     pub(crate) fn record_reply(&mut self) {
         self.outcome = CallOutcome::Decided;
     }

@@ -111,13 +111,15 @@ impl<M: Method> AggregateCall<M> {
         self.decided_by(QuorumOf(system.clone()))
     }
 
-    /// Waits until a quorum of `system` has sent replies with equal keys, and returns those replies.
+    /// Waits until a quorum of `system` has sent replies with equal keys, and returns those
+    /// replies.
     ///
-    /// `key` runs once per reply. The key, such as a digest, must cover everything that you use of the replies. Otherwise a
-    /// lying node could match the key and send a different value.
+    /// `key` runs once per reply. The key, such as a digest, must cover everything that you use of
+    /// the replies. Otherwise a lying node could match the key and send a different value.
     ///
-    /// The call fails with [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete) as soon as no key can reach a
-    /// quorum. The error then [holds all replies](QuorumCallError::replies_of). This method does not compile if the nodes
+    /// The call fails with [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete) as soon
+    /// as no key can reach a quorum. The error then
+    /// [holds all replies](QuorumCallError::replies_of). This method does not compile if the nodes
     /// stream their replies; use [`Replies::agree`] there.
     ///
     /// ```no_run

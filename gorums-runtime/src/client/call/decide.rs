@@ -21,14 +21,15 @@ pub trait Decide<Q>: Method {
         true
     }
 
-    /// Returns whether `decide` would succeed, if its result can still include later replies. A grace period needs that.
+    /// Returns whether `decide` would succeed, if its result can still include later replies. A
+    /// grace period needs that.
     #[doc(hidden)]
     fn is_complete(_spec: &Q, _replies: &mut Replies<Self::Reply>) -> Option<bool> {
         None
     }
 
-    /// Returns whether `decide` takes only some replies. A reply can then make the call unreachable, and the replies that
-    /// remain belong to its rest.
+    /// Returns whether `decide` takes only some replies. A reply can then make the call
+    /// unreachable, and the replies that remain belong to its rest.
     #[doc(hidden)]
     fn selects_replies(_spec: &Q) -> bool {
         false

@@ -75,11 +75,11 @@ pub trait Each {
     }
 }
 
-/// A call that runs a future of yours for each node, and treats its result as that node's reply. Choose how to
-/// aggregate the results, then await the call.
+/// A call that runs a future of yours for each node, and treats its result as that node's reply.
+/// Choose how to aggregate the results, then await the call.
 ///
-/// Created by [`Each::each`] on a generated configuration. Use it when a node needs several steps, such as a repair
-/// before a second attempt, or a timeout per attempt:
+/// Created by [`Each::each`] on a generated configuration. Use it when a node needs several steps,
+/// such as a repair before a second attempt, or a timeout per attempt:
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -99,16 +99,18 @@ pub trait Each {
 /// # }
 /// ```
 ///
-/// The closure is cloned for each node, so capture large values in an `Arc`. Its error is a [`NodeError`], a `Status` or
-/// anything else that converts into one. A panic fails only that node.
+/// The closure is cloned for each node, so capture large values in an `Arc`. Its error is a
+/// [`NodeError`], a `Status` or anything else that converts into one. A panic fails only that node.
 ///
-/// The deadline, cancellation, stragglers and shutdown are those of a [`QuorumCall`](crate::QuorumCall). A straggler runs
-/// all its remaining steps in a background task, so bound its loops or give the call a timeout. Metrics and spans name the
-/// call `package.Service/each`.
+/// The deadline, cancellation, stragglers and shutdown are those of a
+/// [`QuorumCall`](crate::QuorumCall). A straggler runs all its remaining steps in a background
+/// task, so bound its loops or give the call a timeout. Metrics and spans name the call
+/// `package.Service/each`.
 ///
-/// The node's handle has the call's options and deadline, and does not keep the node connected. Interceptors, retries and
-/// admission control apply to the calls on that handle. As in any call to many nodes, they fail instead of waiting if the
-/// node's send queue is full. All nodes are contacted, even if the options are thrifty.
+/// The node's handle has the call's options and deadline, and does not keep the node connected.
+/// Interceptors, retries and admission control apply to the calls on that handle. As in any call to
+/// many nodes, they fail instead of waiting if the node's send queue is full. All nodes are
+/// contacted, even if the options are thrifty.
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct EachCall<T> {
     method: &'static MethodDescriptor,
@@ -144,7 +146,8 @@ impl<T: Send + Sync + 'static> EachCall<T> {
         self.decided_by(Threshold::of(nodes))
     }
 
-    /// Waits for results from a quorum of `system`. See [`AggregateCall::quorum_of`](crate::AggregateCall::quorum_of).
+    /// Waits for results from a quorum of `system`. See
+    /// [`AggregateCall::quorum_of`](crate::AggregateCall::quorum_of).
     pub fn quorum_of<S>(self, system: &S) -> EachQuorumCall<T>
     where
         S: QuorumSystem<Node = NodeId> + Clone + Send + 'static,
@@ -167,7 +170,8 @@ impl<T: Send + Sync + 'static> EachCall<T> {
         self.decided_by(matching)
     }
 
-    /// Uses `decide` as the quorum function. See [`AggregateCall::quorum`](crate::AggregateCall::quorum).
+    /// Uses `decide` as the quorum function. See
+    /// [`AggregateCall::quorum`](crate::AggregateCall::quorum).
     pub fn quorum<O: Send + 'static>(
         self,
         decide: impl Fn(&mut Replies<T>) -> Option<O> + Send + 'static,
@@ -192,7 +196,8 @@ debug_fields!([T] EachCall<T>, |it| {
     options: it.options,
 });
 
-/// Converts the error of the steps for `node`. The error of a call to that node keeps its status, with any details.
+/// Converts the error of the steps for `node`. The error of a call to that node keeps its status,
+/// with any details.
 fn failure<E: Into<Status> + 'static>(node: NodeId, error: E) -> Status {
     let own = (&error as &dyn Any).downcast_ref::<NodeError>();
     let status = match own.filter(|error| error.node_id() == node) {

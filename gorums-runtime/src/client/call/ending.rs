@@ -155,7 +155,8 @@ struct MatchingState<S, K, F> {
     groups: Matching<S, K>,
     /// The number of replies already added to `groups`.
     counted: usize,
-    /// The position of the node that completed the first quorum. Disjoint quorums may form during a grace period.
+    /// The position of the node that completed the first quorum. Disjoint quorums may form during a
+    /// grace period.
     winner: Option<usize>,
 }
 
@@ -205,7 +206,8 @@ where
         for (node, reply) in replies.iter().skip(state.counted) {
             let mut add = || state.groups.add(&node, (state.key)(reply)).is_some();
             if state.winner.is_some() {
-                // A panic during the grace period leaves out the reply, and does not undo the decision.
+                // A panic during the grace period leaves out the reply, and does not undo the
+                // decision.
                 let _ = catch_panic(add);
             } else if add() {
                 state.winner = self.system.universe().position(&node);

@@ -46,8 +46,8 @@ pub enum QuorumCallErrorKind {
     Closed,
     /// The call was made by a handler whose own call was cancelled.
     Cancelled,
-    /// The quorum function, the per-node function, or the function of `matching` or `grace` panicked. See
-    /// [`panic_message`](QuorumCallError::panic_message).
+    /// The quorum function, the per-node function, or the function of `matching` or `grace`
+    /// panicked. See [`panic_message`](QuorumCallError::panic_message).
     Panicked,
     /// The call was not sent, because it is [thrifty](crate::Thrifty) and its method is not
     /// declared idempotent.
@@ -205,14 +205,15 @@ impl QuorumCallError {
         &self.0.errors
     }
 
-    /// Returns the cause on which the errors of a quorum of `system` agree. `cause` extracts it from a node's error.
+    /// Returns the cause on which the errors of a quorum of `system` agree. `cause` extracts it
+    /// from a node's error.
     ///
     /// If some nodes may lie, use a system whose quorums contain an honest node, such as
-    /// [`one_correct`](crate::quorum::Quorums::one_correct). If several causes have a quorum, this returns the one with the
-    /// most nodes, and among those the earliest.
+    /// [`one_correct`](crate::quorum::Quorums::one_correct). If several causes have a quorum, this
+    /// returns the one with the most nodes, and among those the earliest.
     ///
-    /// A call fails as soon as it cannot succeed, which may be before enough errors have arrived. Give it a
-    /// [grace period](crate::QuorumCall::grace) to wait for more.
+    /// A call fails as soon as it cannot succeed, which may be before enough errors have arrived.
+    /// Give it a [grace period](crate::QuorumCall::grace) to wait for more.
     ///
     /// ```
     /// use gorums_runtime::errors::{NodeError, QuorumCallError};

@@ -50,7 +50,8 @@ pub struct Multicast {
     failed: Vec<NodeError>,
     /// Set if the per-node function panicked, in which case nothing was sent.
     panicked: Option<Panicked>,
-    /// Set for a step of `each`, which could otherwise retry a call that fails at once without ever yielding.
+    /// Set for a step of `each`, which could otherwise retry a call that fails at once without ever
+    /// yielding.
     must_yield: bool,
     scope: CallScope,
 }

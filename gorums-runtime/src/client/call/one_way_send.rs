@@ -250,7 +250,8 @@ impl PendingSend {
     }
 }
 
-/// A queued message without a caller. It reports its failure even if its task is aborted because the node closes.
+/// A queued message without a caller. It reports its failure even if its task is aborted because
+/// the node closes.
 struct Detached {
     sending: PendingSend,
     _drain: TaskTrackerToken,

@@ -10,8 +10,9 @@ use crate::rpc::NodeId;
 
 /// The nodes that were demoted when a call started.
 ///
-/// The outage is *critical* if one more failure could leave no quorum. Waiting until the quorum is lost would fail the calls
-/// in flight at that moment. They cannot be sent again, because later calls may have overtaken them.
+/// The outage is *critical* if one more failure could leave no quorum. Waiting until the quorum is
+/// lost would fail the calls in flight at that moment. They cannot be sent again, because later
+/// calls may have overtaken them.
 #[derive(Debug)]
 pub(super) struct Outage {
     nodes: Vec<NodeId>,

@@ -185,7 +185,8 @@ not_a_future!(WithNodeIds<M, Q>, M: Decide<Q>, Q);
 
 /// A handle to a started quorum call. Await it to get the result.
 ///
-/// The call runs on the runtime on which its manager was created, whether or not the handle is polled.
+/// The call runs on the runtime on which its manager was created, whether or not the handle is
+/// polled.
 ///
 /// # Cancel safety
 ///

@@ -128,7 +128,8 @@ impl<M: Method> Responses<M> {
         }
     }
 
-    /// Runs the interceptors and admission control. Returns an error for every node if they reject the call.
+    /// Runs the interceptors and admission control. Returns an error for every node if they reject
+    /// the call.
     fn open(&mut self, mut call: Box<CallArgs<M::Request>>) -> Result<(), Vec<NodeError>> {
         call.prepare(&M::DESCRIPTOR);
         let kind = CallKind::Responses(&call.configuration);

@@ -20,25 +20,28 @@ use crate::util::{debug_fields, delayable};
 /// A stream of the remaining responses to a decided quorum call. Created by
 /// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest).
 ///
-/// It yields the errors that occurred before the decision, the replies that `matching` has left out, and then the reply or error of each
-/// straggler as it arrives. Skipped nodes do not appear. Neither do those that a thrifty call did
-/// not contact, or whose probe was still unanswered at the decision.
+/// It yields the errors that occurred before the decision, the replies that `matching` has left
+/// out, and then the reply or error of each straggler as it arrives. Skipped nodes do not appear.
+/// Neither do those that a thrifty call did not contact, or whose probe was still unanswered at the
+/// decision.
 ///
-/// The stragglers keep the call's deadline, retries, verification and interceptors, but are no longer cancelled
-/// with a parent call. They run in a background task, which pauses only while streamed replies are
-/// unread. A node that has not replied within [`max_lag`](crate::ManagerBuilder::max_lag) of the
-/// decision is cancelled, and appears with that error. Set `max_lag` or a timeout, because the
-/// manager's limit on the number of stragglers applies only once the stream is dropped.
+/// The stragglers keep the call's deadline, retries, verification and interceptors, but are no
+/// longer cancelled with a parent call. They run in a background task, which pauses only while
+/// streamed replies are unread. A node that has not replied within
+/// [`max_lag`](crate::ManagerBuilder::max_lag) of the decision is cancelled, and appears with that
+/// error. Set `max_lag` or a timeout, because the manager's limit on the number of stragglers
+/// applies only once the stream is dropped.
 ///
 /// # Cancel safety
 ///
 /// Waiting for the next item is cancel safe. If the stream is dropped, the pending requests
 /// continue without further retries, unless the call has
-/// [`cancel_rest`](crate::QuorumCall::cancel_rest). Either takes effect when the background task next
-/// runs.
+/// [`cancel_rest`](crate::QuorumCall::cancel_rest). Either takes effect when the background task
+/// next runs.
 ///
-/// A handler that has blocked its stream for a second must [release](crate::Context::release) it before it
-/// polls the rest, even briefly. Its request to its own process would otherwise fail as a deadlock.
+/// A handler that has blocked its stream for a second must [release](crate::Context::release) it
+/// before it polls the rest, even briefly. Its request to its own process would otherwise fail as a
+/// deadlock.
 pub struct Rest<R: Send + 'static> {
     /// The responses that had arrived by the decision.
     ready: VecDeque<Response<R>>,

@@ -29,7 +29,8 @@ use crate::client::options::CallOptions;
 use crate::rpc::{CallOutcome, NodeId, Transport};
 use crate::util::catch_panic;
 
-/// The typed parts of a call: its requests and its decision. [`Decide`](super::Decide) describes the latter.
+/// The typed parts of a call: its requests and its decision. [`Decide`](super::Decide) describes
+/// the latter.
 pub(super) trait Plan {
     type Reply: Send + Sync + 'static;
     type Output;
@@ -72,7 +73,8 @@ pub(super) struct RunningCall<P: Plan> {
 type End<T> = Result<T, Undecided>;
 
 impl<P: Plan> RunningCall<P> {
-    /// Creates a call that has sent nothing. It is large, so move it to its place before you [`start`](Self::start) it.
+    /// Creates a call that has sent nothing. It is large, so move it to its place before you
+    /// [`start`](Self::start) it.
     #[inline(always)]
     pub(super) fn new(
         plan: P,
@@ -157,7 +159,8 @@ impl<P: Plan> RunningCall<P> {
         Poll::Ready(self.end(end))
     }
 
-    /// Polls for the decision. During a grace period, anything that would end the call ends only that period.
+    /// Polls for the decision. During a grace period, anything that would end the call ends only
+    /// that period.
     #[inline]
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End<P::Output>> {
         let end = self.poll_responses(cx);
@@ -282,7 +285,8 @@ impl<P: Plan> RunningCall<P> {
         decision.map_err(Undecided::from).transpose()
     }
 
-    /// Begins the grace period if the replies suffice. Returns `false` if the result could not include further replies.
+    /// Begins the grace period if the replies suffice. Returns `false` if the result could not
+    /// include further replies.
     #[cold]
     fn postpone_decision(&mut self) -> Result<bool, Undecided> {
         let Some(grace) = self.grace.as_mut().filter(|it| it.succeeds().is_none()) else {
@@ -316,7 +320,8 @@ impl<P: Plan> RunningCall<P> {
         self.fail_if_unreachable()
     }
 
-    /// Returns `Some` if the remaining nodes cannot decide the call, unless a grace period delays its end.
+    /// Returns `Some` if the remaining nodes cannot decide the call, unless a grace period delays
+    /// its end.
     fn fail_if_unreachable(&mut self) -> Option<End<P::Output>> {
         let cause = self.check_reachable().err()?;
         match &mut self.grace {

@@ -104,8 +104,8 @@ impl<M: Method> NodeCall<M> {
     ///
     /// Calls are ordered as with [`start`](Self::start), and cost less when many are in flight.
     /// However, the call makes progress only while the future is polled. This applies to its
-    /// deadline and interceptors and, over plain gRPC or while admission control delays the call, to
-    /// sending the request.
+    /// deadline and interceptors and, over plain gRPC or while admission control delays the call,
+    /// to sending the request.
     ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -154,7 +154,8 @@ impl<M: Method> NodeCall<M> {
             outcome
         };
         let outcome = outcome.await;
-        // A call can fail at once, so a step that retries it would otherwise block its own deadline.
+        // A call can fail at once, so a step that retries it would otherwise block its own
+        // deadline.
         if outcome.is_err() {
             tokio::task::yield_now().await;
         }
@@ -248,7 +249,8 @@ debug_fields!([M: Method] NodeCallFuture<M>, |_| (M::DESCRIPTOR.full_name()));
 
 /// A handle to a started call to one node. Await it to get the reply.
 ///
-/// The call runs on the runtime on which its manager was created, whether or not the handle is polled.
+/// The call runs on the runtime on which its manager was created, whether or not the handle is
+/// polled.
 ///
 /// # Panics
 ///

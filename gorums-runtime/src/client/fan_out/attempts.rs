@@ -1,4 +1,5 @@
-//! The resources of a call that sends requests after its start: retries, replacements, hedges, and calls that waited.
+//! The resources of a call that sends requests after its start: retries, replacements, hedges, and
+//! calls that waited.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};

@@ -1,4 +1,5 @@
-//! The user's futures that a call runs for its nodes: the steps of `each`, and the verification of replies.
+//! The user's futures that a call runs for its nodes: the steps of `each`, and the verification of
+//! replies.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -30,7 +31,8 @@ pub(super) struct LocalFutures<R> {
     pub(super) steps: Vec<Arc<Steps>>,
     /// Cancelled when the manager closes.
     closed: CancellationToken,
-    /// Indexed like the nodes of the call. They keep a shutdown waiting between a node's reply and its next future.
+    /// Indexed like the nodes of the call. They keep a shutdown waiting between a node's reply and
+    /// its next future.
     standby: Vec<Option<TaskTrackerToken>>,
 }
 
@@ -76,8 +78,8 @@ impl<R: Send + 'static> LocalFutures<R> {
         self.start(index, node, stage, verifier.0(node.id(), reply));
     }
 
-    /// Runs `future` until the manager closes. A shutdown counts it as a call to `node`. A panic fails only that node,
-    /// because a lying node may have provoked it.
+    /// Runs `future` until the manager closes. A shutdown counts it as a call to `node`. A panic
+    /// fails only that node, because a lying node may have provoked it.
     pub(super) fn start(&mut self, index: usize, node: &Node, stage: Stage, future: UserFuture<R>) {
         let drain = self.standby[index]
             .as_ref()
@@ -118,7 +120,8 @@ impl<R: Send + 'static> LocalFutures<R> {
         self.standby[index] = None;
     }
 
-    /// Cancels the futures of the nodes that have ended, and passes each one's index and stage to `cancelled`.
+    /// Cancels the futures of the nodes that have ended, and passes each one's index and stage to
+    /// `cancelled`.
     pub(super) fn cancel_ended(
         &mut self,
         has_ended: impl Fn(usize) -> bool,

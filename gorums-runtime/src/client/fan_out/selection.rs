@@ -13,10 +13,12 @@ use crate::client::node_state::{Attempt, Standing};
 use crate::client::thrifty::{Pick, Thrifty};
 use crate::rpc::{Deadline, MethodDescriptor, NodeId};
 
-/// A ranked node is probed until it has this many samples, so that one slow reply does not displace it.
+/// A ranked node is probed until it has this many samples, so that one slow reply does not displace
+/// it.
 const MIN_SAMPLES: usize = 2;
 
-/// The number of timeouts for which a finding that all nodes are slow holds back the last hedges of other calls.
+/// The number of timeouts for which a finding that all nodes are slow holds back the last hedges of
+/// other calls.
 const OUTAGE_TIMEOUTS: u32 = 20;
 
 /// No wait is shorter than this. For the wait for tokens, that also avoids a busy loop.
@@ -256,7 +258,8 @@ impl Selection {
     /// Returns the nodes outside `quorum` whose standing may be out of date.
     fn due_probes(&self, view: &View<'_>, preferred: &[usize], quorum: &[usize]) -> Vec<usize> {
         let budget = self.thrifty.budget();
-        // Spare nodes can wait while hedges already add load, unless the call relies on a node that may hang.
+        // Spare nodes can wait while hedges already add load, unless the call relies on a node that
+        // may hang.
         let probes_spares = budget.is_full() || quorum.iter().any(|&it| view.is_demoted(it));
         // If no node is healthy, repeated probes would bypass the hedging budget.
         let is_outage = self.thrifty.hedges() && quorum.iter().all(|&it| view.is_demoted(it));
@@ -313,8 +316,8 @@ impl Selection {
 
     /// Returns the remaining nodes after half of the timeout, unless all nodes seem to be slow.
     ///
-    /// One silent node among others that reply disproves that. Otherwise the call borrows the tokens,
-    /// so that only one call at a time finds out.
+    /// One silent node among others that reply disproves that. Otherwise the call borrows the
+    /// tokens, so that only one call at a time finds out.
     fn last_resorts(&self, view: &View<'_>, now: Instant) -> Vec<usize> {
         let Some(last_chance) = self.last_chance.as_ref().filter(|it| it.at <= now) else {
             return Vec::new();
@@ -429,8 +432,8 @@ impl View<'_> {
         self.is_demoted(index) || self.is_slow[index]
     }
 
-    /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns, in the order in
-    /// which their failed requests were sent.
+    /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns, in the
+    /// order in which their failed requests were sent.
     fn contact_cost(&self, index: usize, rank: u64) -> u64 {
         match self.standings[index].demoted_at {
             Some(at) => {

@@ -9,8 +9,9 @@
 //!                      └───────── BackingOff ──────────────┘
 //! ```
 //!
-//! A unary reply leads straight to `Answered`, or to `Local` while it is verified. The nodes of `each` start in `Local`,
-//! which ends in `Answered` or `Failed`. At the decision, an unanswered probe becomes `Detached`.
+//! A unary reply leads straight to `Answered`, or to `Local` while it is verified. The nodes of
+//! `each` start in `Local`, which ends in `Answered` or `Failed`. At the decision, an unanswered
+//! probe becomes `Detached`.
 
 use smallvec::SmallVec;
 use tokio::time::Instant;
@@ -78,7 +79,8 @@ impl NodeState {
 /// The state machine of one call. It does no I/O and sets no timers.
 ///
 /// Its owner reports events, performs each [`next_action`](Self::next_action), and asks again at
-/// [`wake_at`](Self::wake_at). Each contacted node ends exactly once, as `Answered`, `Failed` or `Detached`.
+/// [`wake_at`](Self::wake_at). Each contacted node ends exactly once, as `Answered`, `Failed` or
+/// `Detached`.
 #[derive(Debug)]
 pub(super) struct CallState {
     nodes: SmallVec<[NodeState; INLINE_NODES]>,
@@ -199,7 +201,8 @@ impl CallState {
         }
     }
 
-    /// Records that a user's future runs for the node, after its reply if it has a request in flight.
+    /// Records that a user's future runs for the node, after its reply if it has a request in
+    /// flight.
     pub(super) fn run_local(&mut self, index: usize, nodes: &[Node]) {
         if let Some(policy) = &self.policy {
             policy.first_reply(index, &self.nodes, nodes);
@@ -280,8 +283,8 @@ impl CallState {
         status
     }
 
-    /// Records the decision. Pending nodes become stragglers, and no other node is contacted. Returns
-    /// the pending probes with their last states, which the caller must detach.
+    /// Records the decision. Pending nodes become stragglers, and no other node is contacted.
+    /// Returns the pending probes with their last states, which the caller must detach.
     #[inline]
     pub(super) fn decide(&mut self) -> Vec<(usize, NodeState)> {
         let Some(selection) = self.policy.as_mut().and_then(|it| it.selection.take()) else {

@@ -69,13 +69,15 @@ impl Waiting {
         Poll::Ready(permit)
     }
 
-    /// Returns a guard under which a request can be sent to `node` in order, unless a later call has overtaken this one.
+    /// Returns a guard under which a request can be sent to `node` in order, unless a later call
+    /// has overtaken this one.
     pub(super) fn hold_order<'a>(&self, node: &'a Node) -> Result<impl Sized + use<'a>, Status> {
         let hold = || node.order().hold(self.place.ticket()).ok_or_else(shed);
         self.is_ordered.then(hold).transpose()
     }
 
-    /// Returns a standby token for the node at `index`, if the call started before that node's shutdown.
+    /// Returns a standby token for the node at `index`, if the call started before that node's
+    /// shutdown.
     pub(super) fn standby(&self, index: usize) -> Option<TaskTrackerToken> {
         let (standby, _) = self.drain[index].as_ref()?;
         Some(standby.clone())

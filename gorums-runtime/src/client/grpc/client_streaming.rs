@@ -21,8 +21,8 @@ use crate::rpc::{AnyMessage, Deadline, Envelope, SendNotifier};
 use crate::util::Mutex;
 use crate::wire::{CallId, Capacity, FAILURES, GrpcFrame, Queue, QueueBody, RpcStatus};
 
-/// The number of streams kept open between calls. It stays below the 100 concurrent streams that HTTP/2 recommends that
-/// servers allow, so that a new stream never waits for an idle one.
+/// The number of streams kept open between calls. It stays below the 100 concurrent streams that
+/// HTTP/2 recommends that servers allow, so that a new stream never waits for an idle one.
 const MAX_OPEN_STREAMS: usize = 64;
 
 /// The limit on all streams, including closed ones that the node has not answered yet.
@@ -62,8 +62,8 @@ impl MessageStreams {
         }
     }
 
-    /// Enqueues `frame` on the stream of the method and group in `head`. Opens the stream if necessary. Returns its queue, and
-    /// whether the queue had capacity.
+    /// Enqueues `frame` on the stream of the method and group in `head`. Opens the stream if
+    /// necessary. Returns its queue, and whether the queue had capacity.
     pub(super) fn send(
         &self,
         head: Arc<RequestHead>,
@@ -150,7 +150,8 @@ impl Drop for MessageStreams {
     }
 }
 
-/// The task that runs one stream. The stream ends with it, even if the manager closes or the node is removed.
+/// The task that runs one stream. The stream ends with it, even if the manager closes or the node
+/// is removed.
 struct StreamTask {
     stream: Arc<MessageStream>,
     info: Arc<NodeInfo>,
@@ -158,8 +159,8 @@ struct StreamTask {
 }
 
 impl StreamTask {
-    /// Sends the queued messages, and reports how the stream ends. To keep the messages in order, it first waits for the end of
-    /// the `previous` stream to the same handler.
+    /// Sends the queued messages, and reports how the stream ends. To keep the messages in order,
+    /// it first waits for the end of the `previous` stream to the same handler.
     async fn run(self, channels: Channels, previous: Option<CancellationToken>) {
         if let Some(previous) = previous {
             previous.cancelled().await;

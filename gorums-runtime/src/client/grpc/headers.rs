@@ -151,7 +151,8 @@ impl RequestHead {
 
     /// Returns a tonic client for `service`, with the manager's size limit and compression.
     pub(super) fn client<S>(&self, service: S) -> Grpc<S> {
-        // tonic resets an upload that exceeds its limit, so the method's limit is left to the server, which names it.
+        // tonic resets an upload that exceeds its limit, so the method's limit is left to the
+        // server, which names it.
         let mut client = Grpc::new(service)
             .max_decoding_message_size(self.max_message_size().max_frame_bytes())
             .max_encoding_message_size(self.options.max_message_size.max_bytes());

@@ -1,4 +1,5 @@
-//! The plain gRPC transport: each call to a node is an ordinary RPC, so a node can be any gRPC server.
+//! The plain gRPC transport: each call to a node is an ordinary RPC, so a node can be any gRPC
+//! server.
 
 mod client_streaming;
 mod encode;

@@ -147,15 +147,16 @@ impl ManagerBuilder {
 
     /// Cancels a straggler that is still unanswered `max_lag` after its call was decided.
     ///
-    /// Without this limit, a replica that is slower than the quorum builds up a backlog. When another
-    /// replica fails, calls need the slow one and wait for that whole backlog. With it, they wait for
-    /// at most `max_lag`, plus the time to send the data already in HTTP/2 and socket buffers.
+    /// Without this limit, a replica that is slower than the quorum builds up a backlog. When
+    /// another replica fails, calls need the slow one and wait for that whole backlog. With it,
+    /// they wait for at most `max_lag`, plus the time to send the data already in HTTP/2 and socket
+    /// buffers.
     ///
     /// The node may miss a cancelled write. Each cancellation appears in
     /// [`node_errors`](Manager::node_errors) as `DeadlineExceeded`, and in the call's
-    /// [`Rest`](crate::calls::Rest) if it has one. Undecided calls and one-way messages are not affected.
-    /// Choose a value well above the latency difference between your
-    /// nearest and farthest replica.
+    /// [`Rest`](crate::calls::Rest) if it has one. Undecided calls and one-way messages are not
+    /// affected. Choose a value well above the latency difference between your nearest and farthest
+    /// replica.
     pub fn max_lag(mut self, max_lag: Duration) -> Self {
         self.limits.stragglers.max_lag = Some(max_lag.min(MAX_TIMER));
         self
@@ -193,19 +194,20 @@ impl ManagerBuilder {
     /// Rejects a node that announces a different id than the configured one, as happens when its
     /// address is reassigned. Calls fail with `FailedPrecondition`, and the message names both ids.
     ///
-    /// Only members of a [`System`](crate::System) announce an id. With TLS, a certificate that has the
-    /// name `gorums://node/<id>` must have the node's id too, or the connection fails. Other servers pass the check.
-    /// Systems always enable it.
+    /// Only members of a [`System`](crate::System) announce an id. With TLS, a certificate that has
+    /// the name `gorums://node/<id>` must have the node's id too, or the connection fails. Other
+    /// servers pass the check. Systems always enable it.
     pub fn check_node_ids(mut self) -> Self {
         self.connection.check_node_ids = true;
         self
     }
 
-    /// Lets one server count as several nodes, for example a stand-in for a whole cluster in a test.
+    /// Lets one server count as several nodes, for example a stand-in for a whole cluster in a
+    /// test.
     ///
-    /// By default, a call counts each server once: if two nodes lead to the same server, the later reply fails with
-    /// `FailedPrecondition`. Several [`Server`](crate::Server)s in one process do not need this option, even if they serve clones
-    /// of one router.
+    /// By default, a call counts each server once: if two nodes lead to the same server, the later
+    /// reply fails with `FailedPrecondition`. Several [`Server`](crate::Server)s in one process do
+    /// not need this option, even if they serve clones of one router.
     pub fn allow_shared_servers(mut self) -> Self {
         self.allow_shared_servers = true;
         self
@@ -295,8 +297,8 @@ impl ManagerBuilder {
         Ok(Manager::new(nodes, dialer))
     }
 
-    /// Creates the manager without connecting: each node is connected when it is first called. While a node is down,
-    /// calls to it fail.
+    /// Creates the manager without connecting: each node is connected when it is first called.
+    /// While a node is down, calls to it fail.
     ///
     /// If a node has no explicit id and its name does not resolve, the id is derived from the name
     /// and a warning is logged. That id differs from the one in processes that can resolve the
@@ -425,7 +427,8 @@ impl ManagerBuilder {
         self
     }
 
-    /// Sets the time between failed attempts to connect to a node. The default is [`Backoff::default`].
+    /// Sets the time between failed attempts to connect to a node. The default is
+    /// [`Backoff::default`].
     ///
     /// A call made during an attempt waits for it, and fails with `Unavailable` if the attempt
     /// fails. When an established connection breaks, the next attempt starts without delay.
@@ -434,15 +437,16 @@ impl ManagerBuilder {
         self
     }
 
-    /// Sets the HTTP/2 flow control window for replies: the bytes that a node may send on one stream
-    /// before this client has read them. [`Server::window_size`](crate::Server::window_size) does the
-    /// same for requests.
+    /// Sets the HTTP/2 flow control window for replies: the bytes that a node may send on one
+    /// stream before this client has read them. [`Server::window_size`](crate::Server::window_size)
+    /// does the same for requests.
     ///
     /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is
     /// 20 MiB for a node stream, which all calls share, and 2 MiB for each plain gRPC call.
     ///
-    /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as large,
-    /// up to 2 GiB. The data in flight starts at 1 MiB, and grows with the bandwidth-delay product.
+    /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as
+    /// large, up to 2 GiB. The data in flight starts at 1 MiB, and grows with the bandwidth-delay
+    /// product.
     ///
     /// ```
     /// // 10 Gbit/s with a round trip of 30 ms.
@@ -466,12 +470,13 @@ impl ManagerBuilder {
     /// a deadline detects a vanished host: **a call without a deadline waits for as long as the
     /// operating system keeps the connection**. Set one of the following:
     ///
-    /// * a timeout for every call, with [`CallOptions::with_timeout`](crate::CallOptions::with_timeout). Nodes that hang need one
+    /// * a timeout for every call, with
+    ///   [`CallOptions::with_timeout`](crate::CallOptions::with_timeout). Nodes that hang need one
     ///   anyway, because their connections still answer pings;
-    /// * `keep_alive`, as often as the servers allow. Servers of this crate and of tonic allow any interval:
-    ///   `keep_alive(Duration::from_secs(10), Duration::from_secs(5))` detects a vanished node within 15 s. Other servers
-    ///   close the connections of clients that ping too often (`too_many_pings`). `docs/limits.md` in the repository
-    ///   lists settings for them.
+    /// * `keep_alive`, as often as the servers allow. Servers of this crate and of tonic allow any
+    ///   interval: `keep_alive(Duration::from_secs(10), Duration::from_secs(5))` detects a vanished
+    ///   node within 15 s. Other servers close the connections of clients that ping too often
+    ///   (`too_many_pings`). `docs/limits.md` in the repository lists settings for them.
     ///
     /// Pings are off by default because a plain gRPC client does not know what its servers allow.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
@@ -493,9 +498,11 @@ impl ManagerBuilder {
     /// After three silent intervals, the stream's calls fail with `Unavailable`, and the next call
     /// reconnects. This detects a vanished host without HTTP/2 pings, which some servers penalize.
     /// Go servers send no keepalive messages, and neither does a connection without a stream. After
-    /// two silent intervals, the client therefore asks for an HTTP/2 acknowledgement of another kind.
+    /// two silent intervals, the client therefore asks for an HTTP/2 acknowledgement of another
+    /// kind.
     ///
-    /// This option has no effect with [`Transport::Grpc`]; use [`keep_alive`](Self::keep_alive) there.
+    /// This option has no effect with [`Transport::Grpc`]; use [`keep_alive`](Self::keep_alive)
+    /// there.
     pub fn stream_keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
         let (shortest, longest) = (Duration::from_secs(1), Duration::from_secs(60 * 60));
         let interval = interval.into();
@@ -508,8 +515,9 @@ impl ManagerBuilder {
     /// crate accept both protocols, so a configuration can mix them with such Go servers.
     ///
     /// That protocol has no reverse calls, cancellation, compression or stream keepalives, and does
-    /// not mark the end of a reply stream. Go servers do not see deadlines, and calling a method that
-    /// they do not know fails all calls on the stream. This has no effect with [`Transport::Grpc`].
+    /// not mark the end of a reply stream. Go servers do not see deadlines, and calling a method
+    /// that they do not know fails all calls on the stream. This has no effect with
+    /// [`Transport::Grpc`].
     pub fn legacy_protocol(mut self) -> Self {
         self.messages.is_legacy = true;
         self
@@ -528,11 +536,11 @@ impl ManagerBuilder {
     /// the host in the node's address, or for the credentials'
     /// [`server_name`](crate::CredentialsBuilder::server_name). If the credentials include a
     /// certificate, the manager presents it as its client certificate. [`RotatingCredentials`] can
-    /// be replaced at run time. With [node keys](crate::CredentialsBuilder::node_keys), each node must instead prove
-    /// the key that is listed for its id.
+    /// be replaced at run time. With [node keys](crate::CredentialsBuilder::node_keys), each node
+    /// must instead prove the key that is listed for its id.
     ///
-    /// If TLS fails, calls on the node fail with `Unavailable` and a [`TlsError`](crate::errors::TlsError), and so does
-    /// [`connect`](Self::connect).
+    /// If TLS fails, calls on the node fail with `Unavailable` and a
+    /// [`TlsError`](crate::errors::TlsError), and so does [`connect`](Self::connect).
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -590,8 +598,8 @@ impl ManagerBuilder {
     /// The default of [`max_message_size`](Self::max_message_size): 4 MiB, as everywhere in gRPC.
     pub const DEFAULT_MAX_MESSAGE_SIZE: usize = MessageSize::DEFAULT_BYTES;
 
-    /// Sends `metadata` with every call. A call's own entries replace those with the same key. There is none by
-    /// default.
+    /// Sends `metadata` with every call. A call's own entries replace those with the same key.
+    /// There is none by default.
     pub fn metadata(mut self, metadata: MetadataMap) -> Self {
         self.messages.metadata = metadata.into_headers();
         self
@@ -599,8 +607,8 @@ impl ManagerBuilder {
 
     /// Sets the timeout of calls that have [none of their own](crate::CallOptions::with_timeout).
     ///
-    /// It applies to every kind of call, including uploads and reply streams. Exempt a long-lived call
-    /// with `with_timeout(Duration::MAX)`. By default, calls have no timeout.
+    /// It applies to every kind of call, including uploads and reply streams. Exempt a long-lived
+    /// call with `with_timeout(Duration::MAX)`. By default, calls have no timeout.
     pub fn default_timeout(mut self, timeout: Duration) -> Self {
         self.messages.default_timeout = Some(timeout);
         self
@@ -609,9 +617,10 @@ impl ManagerBuilder {
     /// Limits the load that [retries](crate::Retry) add during an outage, with a token bucket for
     /// each node. By default, retries are unlimited.
     ///
-    /// Each call that may retry a node adds `share` tokens to its bucket, up to `max_tokens`. A retry
-    /// takes one token, and without one the node's failure is final. With 0.1 and 10, a node that stays
-    /// down gets one retry per ten calls. This resembles gRPC's retry throttling (gRFC A6).
+    /// Each call that may retry a node adds `share` tokens to its bucket, up to `max_tokens`. A
+    /// retry takes one token, and without one the node's failure is final. With 0.1 and 10, a node
+    /// that stays down gets one retry per ten calls. This resembles gRPC's retry throttling (gRFC
+    /// A6).
     ///
     /// # Panics
     ///
@@ -636,24 +645,25 @@ impl ManagerBuilder {
 
     /// Sheds calls when the nodes are overloaded, so that the remaining calls still succeed.
     ///
-    /// Use it for servers that do not protect themselves, such as those of Gorums for Go. A gorums-rs
-    /// server [skips late requests](crate::server::Semaphore) instead, which works in more cases.
+    /// Use it for servers that do not protect themselves, such as those of Gorums for Go. A
+    /// gorums-rs server [skips late requests](crate::server::Semaphore) instead, which works in
+    /// more cases.
     ///
     /// There is no limit until answers get late and calls then keep timing out for longer than one
-    /// timeout. From then on, and until the queue has been gone for one timeout, the manager limits the
-    /// number of concurrent calls, so that they take about half of their timeout, or a little more than
-    /// their usual latency if that is higher. A call over the limit waits in order, for up to a third of
-    /// its timeout. After that it is *shed*: it fails
-    /// with `ResourceExhausted` (a quorum call with
-    /// [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its `may_be_handled()` is
-    /// `false`. Enable it on all clients of a cluster.
+    /// timeout. From then on, and until the queue has been gone for one timeout, the manager limits
+    /// the number of concurrent calls, so that they take about half of their timeout, or a little
+    /// more than their usual latency if that is higher. A call over the limit waits in order, for
+    /// up to a third of its timeout. After that it is *shed*: it fails with `ResourceExhausted` (a
+    /// quorum call with [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its
+    /// `may_be_handled()` is `false`. Enable it on all clients of a cluster.
     ///
-    /// A waiting call is also shed if a later call in its lane reaches one of its nodes first, because
-    /// sending it would break the lane's order. That does not apply to `concurrent` methods or plain gRPC.
+    /// A waiting call is also shed if a later call in its lane reaches one of its nodes first,
+    /// because sending it would break the lane's order. That does not apply to `concurrent` methods
+    /// or plain gRPC.
     ///
     /// Each method has a separate limit for each lane, group and destination (a configuration or a
-    /// single node). The limit is at least one call. One-way calls, streaming calls and calls without
-    /// a deadline never wait and are never shed. Exempt others with
+    /// single node). The limit is at least one call. One-way calls, streaming calls and calls
+    /// without a deadline never wait and are never shed. Exempt others with
     /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
     pub fn admission_control(mut self) -> Self {
         self.messages.admission = Some(Admission::default());
@@ -679,8 +689,9 @@ impl ManagerBuilder {
     /// metadata. The default is [`DEFAULT_MAX_MESSAGE_SIZE`](Self::DEFAULT_MAX_MESSAGE_SIZE), and
     /// gRPC's maximum is 4 GiB.
     ///
-    /// A larger request is not sent, and a larger reply is dropped: the call fails on that node with `OutOfRange`. The
-    /// servers have [a limit of their own](crate::Server::max_message_size), so raise both.
+    /// A larger request is not sent, and a larger reply is dropped: the call fails on that node
+    /// with `OutOfRange`. The servers have [a limit of their own](crate::Server::max_message_size),
+    /// so raise both.
     pub fn max_message_size(mut self, bytes: usize) -> Self {
         self.messages.max_message_size = MessageSize::new(bytes, Side::Client);
         self
@@ -700,12 +711,13 @@ impl ManagerBuilder {
         self
     }
 
-    /// Compresses requests with `encoding` if that makes them smaller. Requires the `gzip` or `zstd`
-    /// feature.
+    /// Compresses requests with `encoding` if that makes them smaller. Requires the `gzip` or
+    /// `zstd` feature.
     ///
-    /// On a node stream, requests of at least 1 KiB are compressed, separately for each node, once the
-    /// node has announced that it [accepts](crate::server::ReplicaServer::accept_compressed) the
-    /// encoding. That takes one round trip after the stream opens. Other nodes receive them uncompressed.
+    /// On a node stream, requests of at least 1 KiB are compressed, separately for each node, once
+    /// the node has announced that it [accepts](crate::server::ReplicaServer::accept_compressed)
+    /// the encoding. That takes one round trip after the stream opens. Other nodes receive them
+    /// uncompressed.
     ///
     /// Over plain gRPC, a request is compressed once per call. A node that does not accept the
     /// encoding answers `Unimplemented`.

@@ -137,7 +137,8 @@ impl Dialer {
         })
     }
 
-    /// Returns the destination of a node that may already be among `nodes`. Fails if the manager is closed.
+    /// Returns the destination of a node that may already be among `nodes`. Fails if the manager is
+    /// closed.
     pub(super) fn destination_in(
         &self,
         nodes: &Configuration,

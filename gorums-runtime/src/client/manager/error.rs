@@ -14,7 +14,8 @@ use crate::util::debug_is_text;
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum ManagerError {
-    /// An address is not of the form `host:port`, or an id cannot be derived from it because its name cannot be resolved.
+    /// An address is not of the form `host:port`, or an id cannot be derived from it because its
+    /// name cannot be resolved.
     #[error(
         "the address {address:?} of a node cannot be used: {source}; give host:port, or unix:PATH"
     )]

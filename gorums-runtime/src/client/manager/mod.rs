@@ -46,7 +46,8 @@ pub struct Manager {
 }
 
 impl Manager {
-    /// Connects to the nodes at `addresses` (`host:port`). Their ids are derived from their addresses.
+    /// Connects to the nodes at `addresses` (`host:port`). Their ids are derived from their
+    /// addresses.
     ///
     /// This is shorthand for [`Manager::builder`], [`addresses`](ManagerBuilder::addresses) and
     /// [`connect`](ManagerBuilder::connect).
@@ -78,8 +79,8 @@ impl Manager {
         }
     }
 
-    /// Adds a node at `address` (`host:port`) whose id is derived from the address that it resolves to, as
-    /// [`ManagerBuilder::address`] does; see [`add_node`](Self::add_node).
+    /// Adds a node at `address` (`host:port`) whose id is derived from the address that it resolves
+    /// to, as [`ManagerBuilder::address`] does; see [`add_node`](Self::add_node).
     ///
     /// # Errors
     ///
@@ -155,12 +156,14 @@ impl Manager {
         self.change_to(nodes, Addresses::Trusted).map(drop)
     }
 
-    /// Like [`set_nodes`](Self::set_nodes), for addresses that faulty nodes may have chosen, such as those of a committee.
+    /// Like [`set_nodes`](Self::set_nodes), for addresses that faulty nodes may have chosen, such
+    /// as those of a committee.
     ///
-    /// A node whose address is malformed, too long or a `unix:` path is never dialled, and its calls fail with `Unavailable`.
-    /// Nodes may share an address, because the manager cannot tell which of them has copied it. Let each node prove its id,
-    /// with `CredentialsBuilder::node_keys` or with TLS and [`check_node_ids`](ManagerBuilder::check_node_ids): the copier
-    /// is then down too.
+    /// A node whose address is malformed, too long or a `unix:` path is never dialled, and its
+    /// calls fail with `Unavailable`. Nodes may share an address, because the manager cannot tell
+    /// which of them has copied it. Let each node prove its id, with
+    /// `CredentialsBuilder::node_keys` or with TLS and
+    /// [`check_node_ids`](ManagerBuilder::check_node_ids): the copier is then down too.
     ///
     /// An address can still lead to any host that this process reaches. Filter those in a
     /// [connector](ManagerBuilder::connector).
@@ -328,7 +331,8 @@ impl Manager {
         self.dialer.shared.call_ids.ignored() + late.sum::<u64>()
     }
 
-    /// Closes the connections to all nodes. Calls in flight, and later ones, fail. Closing again does nothing.
+    /// Closes the connections to all nodes. Calls in flight, and later ones, fail. Closing again
+    /// does nothing.
     ///
     /// To let stragglers and one-way messages arrive first, use [`shutdown`](Self::shutdown).
     pub fn close(&self) {

@@ -66,7 +66,8 @@ impl Pool {
         nodes.clone()
     }
 
-    /// Adds a node. If several with the same id or address are added concurrently, one of them succeeds.
+    /// Adds a node. If several with the same id or address are added concurrently, one of them
+    /// succeeds.
     pub(super) fn add(&self, node: &Node) -> Result<(), ManagerError> {
         let mut nodes = self.nodes.write();
         check_addition(nodes.nodes(), &node.info().address())?;

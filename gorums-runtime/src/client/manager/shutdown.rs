@@ -12,20 +12,24 @@ use crate::rpc::NodeId;
 use crate::util::debug_is_text;
 
 impl Manager {
-    /// Waits up to `timeout` for the requests in flight, and then [closes](Self::close) the manager.
+    /// Waits up to `timeout` for the requests in flight, and then [closes](Self::close) the
+    /// manager.
     ///
-    /// Call this before the process exits. A quorum call returns while its stragglers are still on their way to the slower
-    /// nodes, and a one-way call returns before its message has arrived.
+    /// Call this before the process exits. A quorum call returns while its stragglers are still on
+    /// their way to the slower nodes, and a one-way call returns before its message has arrived.
     ///
-    /// It waits until each call with one reply has ended its last attempt, including retries, the replacements of a thrifty
-    /// call and calls that wait for admission, and until the nodes have confirmed all one-way messages. It does not wait
-    /// for streamed replies, or for calls that start later. New one-way calls fail, except in the steps of an earlier
-    /// [`each`](crate::Each::each). A call with such steps or with `verify` ends only if it is polled.
+    /// It waits until each call with one reply has ended its last attempt, including retries, the
+    /// replacements of a thrifty call and calls that wait for admission, and until the nodes have
+    /// confirmed all one-way messages. It does not wait for streamed replies, or for calls that
+    /// start later. New one-way calls fail, except in the steps of an earlier
+    /// [`each`](crate::Each::each). A call with such steps or with `verify` ends only if it is
+    /// polled.
     ///
-    /// A failed call is not an error here, because its caller or [`node_errors`](Self::node_errors) reports it.
+    /// A failed call is not an error here, because its caller or [`node_errors`](Self::node_errors)
+    /// reports it.
     ///
-    /// It also announces the exit to nodes that have received one-way messages, so that their handlers are not cancelled. That
-    /// can take up to a second if a node is silent.
+    /// It also announces the exit to nodes that have received one-way messages, so that their
+    /// handlers are not cancelled. That can take up to a second if a node is silent.
     ///
     /// ```no_run
     /// # async fn example(manager: gorums_runtime::Manager) {
@@ -37,9 +41,9 @@ impl Manager {
     ///
     /// # Errors
     ///
-    /// If calls were still unanswered at the timeout, or one-way messages were not confirmed. That includes the messages that
-    /// were [lost](crate::Node::lost_messages) before the shutdown, also by removed nodes.
-    /// The manager is closed either way.
+    /// If calls were still unanswered at the timeout, or one-way messages were not confirmed. That
+    /// includes the messages that were [lost](crate::Node::lost_messages) before the shutdown, also
+    /// by removed nodes. The manager is closed either way.
     ///
     /// # Cancel safety
     ///
@@ -108,7 +112,8 @@ impl Drop for CloseOnDrop<'_> {
     }
 }
 
-/// The requests that [`Manager::shutdown`] left unfinished. Their nodes may or may not have handled them.
+/// The requests that [`Manager::shutdown`] left unfinished. Their nodes may or may not have handled
+/// them.
 #[derive(Clone)]
 pub struct ShutdownError {
     nodes: Vec<Unfinished>,
@@ -141,7 +146,8 @@ impl ShutdownError {
         self.nodes.iter().map(|node| node.calls).sum()
     }
 
-    /// Returns the number of lost or unconfirmed one-way messages, summed over all nodes. It is an upper bound on the loss.
+    /// Returns the number of lost or unconfirmed one-way messages, summed over all nodes. It is an
+    /// upper bound on the loss.
     pub fn one_way(&self) -> usize {
         self.removed + self.nodes.iter().map(|node| node.one_way).sum::<usize>()
     }

@@ -61,7 +61,8 @@ pub(crate) fn is_nested() -> bool {
     CURRENT.try_with(|it| it.borrow().is_some()) == Ok(true)
 }
 
-/// Records a call by the handler that is being polled on this thread. Returns `false` if there is none.
+/// Records a call by the handler that is being polled on this thread. Returns `false` if there is
+/// none.
 #[inline]
 pub(crate) fn record_call() -> bool {
     CURRENT.try_with(|it| it.borrow().as_ref().map(|it| it.record_call()).is_some()) == Ok(true)

@@ -1,7 +1,8 @@
 //! Detection and repair of aliases: nodes of one manager that lead to the same server.
 //!
-//! Each call counts a server once by itself. This module reports the fault, and recovers from it if DNS was stale. The client
-//! cannot tell which node is the wrong one, so both stay connected until their names resolve to other addresses.
+//! Each call counts a server once by itself. This module reports the fault, and recovers from it if
+//! DNS was stale. The client cannot tell which node is the wrong one, so both stay connected until
+//! their names resolve to other addresses.
 //!
 //! It also reports the opposite fault: one node that leads to several servers.
 

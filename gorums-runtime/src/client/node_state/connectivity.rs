@@ -137,7 +137,8 @@ impl Connectivity {
         table.rows.get(&id).is_some_and(|row| row.is_connected)
     }
 
-    /// Waits until at least `nodes` nodes are connected at once. In a system, these include the process itself.
+    /// Waits until at least `nodes` nodes are connected at once. In a system, these include the
+    /// process itself.
     ///
     /// # Errors
     ///
@@ -182,7 +183,8 @@ impl Connectivity {
         }
     }
 
-    /// Returns the changes as a stream, which begins with an event for each node that is connected now.
+    /// Returns the changes as a stream, which begins with an event for each node that is connected
+    /// now.
     ///
     /// Each call returns an independent stream. A slow listener can miss intermediate changes, but
     /// always sees a node's latest state. If a node reconnected in the meantime, the listener sees
@@ -324,7 +326,8 @@ pub(super) struct Table {
     rows: BTreeMap<NodeId, Row>,
     /// A logical clock that ticks on every change.
     clock: u64,
-    /// Wakes listeners in a fixed order, which simulations rely on. `watch` alone wakes them in random order.
+    /// Wakes listeners in a fixed order, which simulations rely on. `watch` alone wakes them in
+    /// random order.
     listeners: Arc<Notify>,
 }
 

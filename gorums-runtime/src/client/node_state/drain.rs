@@ -10,11 +10,12 @@ use tonic::Code;
 use crate::client::options::{Retry, RetryCodes};
 use crate::util::Mutex;
 
-/// Tracker of one node's unfinished requests. Each request holds a token until it ends, however it ends.
+/// Tracker of one node's unfinished requests. Each request holds a token until it ends, however it
+/// ends.
 #[derive(Debug, Default)]
 pub(crate) struct Drain {
-    /// Calls with one reply. For a call with a single attempt, a node stream hands out the token only at shutdown, which
-    /// keeps the cost off the hot path.
+    /// Calls with one reply. For a call with a single attempt, a node stream hands out the token
+    /// only at shutdown, which keeps the cost off the hot path.
     calls: TaskTracker,
     /// Thrifty calls that may still contact the node.
     standby: TaskTracker,
@@ -41,8 +42,8 @@ impl DrainToken {
         Self { retried, ..self }
     }
 
-    /// Releases the token after an answer, unless that is an `error` which may be retried. A shutdown then need not wait
-    /// until the call is polled.
+    /// Releases the token after an answer, unless that is an `error` which may be retried. A
+    /// shutdown then need not wait until the call is polled.
     pub(crate) fn record_answer(&self, error: Option<Code>) {
         if !error.is_some_and(|code| self.retried.contains(code)) {
             self.release();
@@ -68,7 +69,8 @@ impl Drain {
         self.calls.is_closed()
     }
 
-    /// Returns whether a one-way call may start. During shutdown, only the steps of an earlier call may send one.
+    /// Returns whether a one-way call may start. During shutdown, only the steps of an earlier call
+    /// may send one.
     pub(crate) fn admits_one_way(&self, is_awaited_step: bool) -> bool {
         if self.has_begun() && is_awaited_step {
             self.has_late_one_way.store(true, Ordering::Relaxed);
@@ -80,7 +82,8 @@ impl Drain {
         self.has_late_one_way.load(Ordering::Relaxed)
     }
 
-    /// Returns the token of a new call, or `None` during shutdown: steady traffic must not prolong it.
+    /// Returns the token of a new call, or `None` during shutdown: steady traffic must not prolong
+    /// it.
     pub(crate) fn track_new_call(&self) -> Option<DrainToken> {
         (!self.has_begun()).then(|| self.track_call())
     }
@@ -93,7 +96,8 @@ impl Drain {
         }
     }
 
-    /// Returns the token of a new call that has not contacted the node yet, or `None` during shutdown.
+    /// Returns the token of a new call that has not contacted the node yet, or `None` during
+    /// shutdown.
     pub(crate) fn track_standby(&self) -> Option<TaskTrackerToken> {
         (!self.has_begun()).then(|| self.standby.token())
     }
@@ -103,7 +107,8 @@ impl Drain {
         self.calls.len()
     }
 
-    /// Waits until the shutdown has begun, and no earlier call can send another request to the node.
+    /// Waits until the shutdown has begun, and no earlier call can send another request to the
+    /// node.
     pub(crate) async fn wait_for_calls(&self) {
         // A call takes its token for `calls` before it leaves `standby`.
         self.standby.wait().await;

@@ -21,8 +21,8 @@ use crate::util::{Tasks, debug_fields, debug_is_text, escape, truncate};
 
 /// The error of a call at one node.
 ///
-/// Its text escapes line breaks and other control characters, so it is safe to log. [`status`](Self::status) has the
-/// node's original message.
+/// Its text escapes line breaks and other control characters, so it is safe to log.
+/// [`status`](Self::status) has the node's original message.
 #[derive(Clone)]
 pub struct NodeError {
     node: NodeId,
@@ -151,8 +151,8 @@ const MAX_LISTED_BYTES: usize = 512;
 /// The maximum number of addresses listed for one cause. Further nodes appear only by id.
 const MAX_LISTED_ADDRESSES: usize = 3;
 
-/// Formats node errors on one line, grouped by cause: `nodes 1 (a:80), 3 (c:80): Unavailable: connection refused; node 2
-/// (b:80): Aborted`.
+/// Formats node errors on one line, grouped by cause: `nodes 1 (a:80), 3 (c:80): Unavailable:
+/// connection refused; node 2 (b:80): Aborted`.
 pub(crate) struct Listed<'a>(pub(crate) &'a [NodeError]);
 
 impl Listed<'_> {

@@ -20,7 +20,8 @@ const LATENCY_SAMPLE_WEIGHT: f64 = 0.2;
 const RANKED_SAMPLES: usize = 4;
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(20);
 const MAX_PROBE_INTERVAL: Duration = Duration::from_secs(2);
-/// A node that is not demoted is probed once per round trip, or at least this often. Its queue may drain quickly.
+/// A node that is not demoted is probed once per round trip, or at least this often. Its queue may
+/// drain quickly.
 const MAX_MEASUREMENT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The value of a duration in nanoseconds before its first sample.
@@ -111,8 +112,8 @@ pub(crate) struct Attempt {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Latency {
     pub(crate) duration: Duration,
-    /// Whether it also updates the node's average and the time of its last reply. Of replies that arrive together, only the
-    /// first does.
+    /// Whether it also updates the node's average and the time of its last reply. Of replies that
+    /// arrive together, only the first does.
     pub(crate) is_sample: bool,
 }
 
@@ -253,7 +254,8 @@ impl Health {
 
     /// Demotes the node for the unanswered `attempt`, unless it has answered another request since.
     ///
-    /// Other methods are affected only if the node was outrun. A long poll times out on healthy nodes.
+    /// Other methods are affected only if the node was outrun. A long poll times out on healthy
+    /// nodes.
     pub(crate) fn record_silence(&self, attempt: Attempt) {
         let sent_at = attempt.sent_at;
         self.update(|details| {

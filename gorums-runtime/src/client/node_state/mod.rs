@@ -104,7 +104,8 @@ impl NodeInfo {
 
     /// Records and reports the failure of a two-way request. Returns the status for its caller.
     pub(crate) fn fail_attempt(&self, attempt: Attempt, status: Status) -> Status {
-        // The runtime chose to send the probe and to end it, so the application has nothing to learn.
+        // The runtime chose to send the probe and to end it, so the application has nothing to
+        // learn.
         if attempt.is_probe && status.code() == Code::DeadlineExceeded {
             self.health.record_expired_probe(attempt);
             return status;
@@ -119,7 +120,8 @@ impl NodeInfo {
         self.report(attempt.sent_at, status)
     }
 
-    /// Records and reports any other failure, of a message sent at `sent`. Returns the status for its caller.
+    /// Records and reports any other failure, of a message sent at `sent`. Returns the status for
+    /// its caller.
     pub(crate) fn fail(&self, sent: Instant, status: Status) -> Status {
         if status.code() == Code::Unavailable && status.source().is_some() {
             self.health.demote(None);
@@ -135,7 +137,8 @@ impl NodeInfo {
             .fetch_add(messages, Ordering::Relaxed);
     }
 
-    /// Reports that a stream ended with `cause` before the node confirmed this many one-way `messages`.
+    /// Reports that a stream ended with `cause` before the node confirmed this many one-way
+    /// `messages`.
     pub(crate) fn report_loss(&self, messages: usize, cause: &Status) {
         self.record_loss(messages);
         let cause = self.explain(cause.clone());

@@ -10,7 +10,8 @@ use tonic::Status;
 
 use crate::rpc::{Deadline, NodeId};
 
-/// The rarely used options of a call. They share one pointer, so that other calls do not pay for them.
+/// The rarely used options of a call. They share one pointer, so that other calls do not pay for
+/// them.
 #[derive(Clone, Default)]
 pub(crate) struct Extras {
     /// A [`Verifier`] of the call's reply type.
@@ -55,7 +56,8 @@ impl Extras {
     }
 }
 
-/// Boxes the check's future, because the compiler cannot otherwise prove that it is `Send` for every lifetime.
+/// Boxes the check's future, because the compiler cannot otherwise prove that it is `Send` for
+/// every lifetime.
 fn run<'a, R>(
     check: impl Verify<'a, R>,
     node: NodeId,
@@ -66,8 +68,8 @@ fn run<'a, R>(
 
 /// The bounds on an async closure that is passed to [`verify`](crate::QuorumCall::verify).
 ///
-/// The closure is cloned for each reply, and its future may move to another thread. It is implemented for all such
-/// closures and functions.
+/// The closure is cloned for each reply, and its future may move to another thread. It is
+/// implemented for all such closures and functions.
 pub trait Verify<'a, R: 'a>:
     FnOnce(NodeId, &'a R) -> Self::Future + Clone + Send + Sync + 'static
 {

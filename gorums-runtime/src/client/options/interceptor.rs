@@ -65,8 +65,9 @@ pub trait ClientInterceptor: Send + Sync + 'static {
 pub trait CallWatch: Send + Sync {
     /// Called for each reply or error from a node, including every streamed reply.
     ///
-    /// It is not called for nodes that answer after the call has ended, unless the caller reads them
-    /// from a [`Rest`](crate::calls::Rest). In that case, [`end`](Self::end) follows the last of them.
+    /// It is not called for nodes that answer after the call has ended, unless the caller reads
+    /// them from a [`Rest`](crate::calls::Rest). In that case, [`end`](Self::end) follows the last
+    /// of them.
     fn node(&mut self, _outcome: &mut NodeOutcome<'_>) {}
 
     /// Called when the call ends, with the time since its start.

@@ -10,14 +10,15 @@ use crate::net::dial::Backoff;
 /// interceptors see only the node's final outcome. A [thrifty](crate::Thrifty) call contacts a
 /// replacement after the first failure. Retries stop when the call ends, unless it uses
 /// [`with_rest`](crate::QuorumCall::with_rest), and when the next one would miss the deadline.
-/// [`retry_budget`](crate::ManagerBuilder::retry_budget) limits the load that they add in an outage.
+/// [`retry_budget`](crate::ManagerBuilder::retry_budget) limits the load that they add in an
+/// outage.
 ///
-/// Only methods with `option idempotency_level = IDEMPOTENT` or `NO_SIDE_EFFECTS` are retried. One-way
-/// calls, streaming calls and calls shed by admission control are never retried.
+/// Only methods with `option idempotency_level = IDEMPOTENT` or `NO_SIDE_EFFECTS` are retried.
+/// One-way calls, streaming calls and calls shed by admission control are never retried.
 ///
 /// **Retries reorder writes.** A node may handle a retried request more than once, and after the
-/// requests of calls that started later, even if all these calls succeed. Retry reads, or writes that
-/// carry a version which the replica compares.
+/// requests of calls that started later, even if all these calls succeed. Retry reads, or writes
+/// that carry a version which the replica compares.
 ///
 /// ```
 /// use gorums_runtime::tonic::Code;

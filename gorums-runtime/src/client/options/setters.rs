@@ -3,15 +3,18 @@
 /// Defines the option setters of a call builder. `$options` is the path of its `CallOptions` field.
 macro_rules! option_methods {
     (grace $($options:tt)+) => {
-        /// Collects further responses for a while after the call is decided, or after it can no longer succeed.
+        /// Collects further responses for a while after the call is decided, or after it can no
+        /// longer succeed.
         ///
-        /// `length` receives the call's duration so far, and returns the length of this grace period. The period ends early
-        /// when all nodes have responded, at the deadline, and when the parent call is cancelled or the manager closes. It
-        /// never changes whether the call succeeds.
+        /// `length` receives the call's duration so far, and returns the length of this grace
+        /// period. The period ends early when all nodes have responded, at the deadline, and when
+        /// the parent call is cancelled or the manager closes. It never changes whether the call
+        /// succeeds.
         ///
-        /// The result then includes the further replies, or for `matching`, those that agree. An error includes the further
-        /// [errors](crate::errors::QuorumCallError::agreed_cause) too. A thrifty call contacts no further nodes once it is
-        /// decided. With `first` or a quorum function, the call returns as soon as it is decided.
+        /// The result then includes the further replies, or for `matching`, those that agree. An
+        /// error includes the further [errors](crate::errors::QuorumCallError::agreed_cause) too. A
+        /// thrifty call contacts no further nodes once it is decided. With `first` or a quorum
+        /// function, the call returns as soon as it is decided.
         pub fn grace(
             mut self,
             length: impl Fn(std::time::Duration) -> std::time::Duration + Send + Sync + 'static,
@@ -35,20 +38,23 @@ macro_rules! option_methods {
             self
         }
 
-        /// Counts a reply only if the async closure `check` accepts it. Otherwise its node fails with the closure's error.
+        /// Counts a reply only if the async closure `check` accepts it. Otherwise its node fails
+        /// with the closure's error.
         ///
-        /// The closure is cloned and run once per reply, so capture large values in an `Arc`. The checks of different nodes
-        /// run concurrently in the call's task; use `spawn_blocking` for those that compute for long. The deadline applies
-        /// to them. A decided call drops the unfinished checks, and does not check later replies unless `with_rest` yields
-        /// them. A panic fails only that node.
+        /// The closure is cloned and run once per reply, so capture large values in an `Arc`. The
+        /// checks of different nodes run concurrently in the call's task; use `spawn_blocking` for
+        /// those that compute for long. The deadline applies to them. A decided call drops the
+        /// unfinished checks, and does not check later replies unless `with_rest` yields them. A
+        /// panic fails only that node.
         ///
         /// A rejected reply is not retried. It appears among the call's errors and the manager's
-        /// [`node_errors`](crate::Manager::node_errors), and a thrifty call replaces and demotes its node. Interceptors see
-        /// the outcome of the check, except on [`each`](crate::Each::each), where they see only the steps.
-        /// Several checks run in the order in which they were added.
+        /// [`node_errors`](crate::Manager::node_errors), and a thrifty call replaces and demotes
+        /// its node. Interceptors see the outcome of the check, except on
+        /// [`each`](crate::Each::each), where they see only the steps. Several checks run in the
+        /// order in which they were added.
         ///
-        /// This method does not compile if the nodes stream their replies. The [guide](crate::guide::certificates) has an
-        /// example.
+        /// This method does not compile if the nodes stream their replies. The
+        /// [guide](crate::guide::certificates) has an example.
         pub fn verify(
             mut self,
             check: impl AsyncFnOnce(crate::NodeId, &$reply) -> Result<(), tonic::Status>
@@ -70,7 +76,8 @@ macro_rules! option_methods {
         /// Contacts a single quorum first, and other nodes only on failure or delay; see
         /// [`Thrifty`](crate::Thrifty).
         ///
-        /// It compiles only for methods with `option idempotency_level = NO_SIDE_EFFECTS` or `IDEMPOTENT` in their proto.
+        /// It compiles only for methods with `option idempotency_level = NO_SIDE_EFFECTS` or
+        /// `IDEMPOTENT` in their proto.
         pub fn with_thrifty(self, thrifty: &crate::Thrifty) -> Self
         where
             M: crate::rpc::Idempotent,

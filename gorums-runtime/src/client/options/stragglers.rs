@@ -26,7 +26,8 @@ impl StragglerPolicy {
         }
     }
 
-    /// Returns the start time of a new straggler: `decided_at`, or else now. Skips reading the clock if nothing needs it.
+    /// Returns the start time of a new straggler: `decided_at`, or else now. Skips reading the
+    /// clock if nothing needs it.
     #[inline]
     pub(crate) fn since(&self, decided_at: Option<Instant>) -> Option<Instant> {
         decided_at.or_else(|| (self.reports_lag || self.max_lag.is_some()).then(Instant::now))

@@ -1,12 +1,14 @@
 //! Confirmation of one-way messages at shutdown.
 //!
-//! A server dispatches requests in order, so any reply confirms the messages before its request. The client therefore sends
-//! an empty request as a barrier. A half-close would wait for calls with streamed replies and for reverse calls, too.
+//! A server dispatches requests in order, so any reply confirms the messages before its request.
+//! The client therefore sends an empty request as a barrier. A half-close would wait for calls with
+//! streamed replies and for reverse calls, too.
 //!
-//! The barrier also announces an orderly exit, after which the server lets running one-way handlers finish.
+//! The barrier also announces an orderly exit, after which the server lets running one-way handlers
+//! finish.
 //!
-//! Gorums v0.7 to v0.11 cannot answer a barrier. There, the client does half-close the stream, and its clean end is the
-//! confirmation.
+//! Gorums v0.7 to v0.11 cannot answer a barrier. There, the client does half-close the stream, and
+//! its clean end is the confirmation.
 
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -10,8 +10,9 @@ const MAX_SLOTS: usize = 1024;
 
 /// A map from locally assigned call ids to values.
 ///
-/// The calls in flight have nearly consecutive ids, so the low bits of an id select a slot that is usually free. That takes a
-/// third of the instructions of a hash map, which holds the remaining values.
+/// The calls in flight have nearly consecutive ids, so the low bits of an id select a slot that is
+/// usually free. That takes a third of the instructions of a hash map, which holds the remaining
+/// values.
 #[derive(Debug)]
 pub(super) struct CallMap<T> {
     slots: Vec<Option<(CallId, T)>>,

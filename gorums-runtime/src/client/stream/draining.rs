@@ -5,7 +5,8 @@ use std::task::{Context, Poll, Waker};
 use super::unacked::Unacked;
 use crate::wire::{FOLLOWS, GrpcFrame, MessageHeader, QueueState};
 
-/// A stream that takes no new requests. It stays open until its calls have ended, so that they can be cancelled.
+/// A stream that takes no new requests. It stays open until its calls have ended, so that they can
+/// be cancelled.
 #[derive(Debug)]
 pub(super) struct DrainingStream {
     /// Holds control messages only.
@@ -18,7 +19,8 @@ pub(super) struct DrainingStream {
 }
 
 impl DrainingStream {
-    /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on it.
+    /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on
+    /// it.
     pub(super) fn new(mut queue: QueueState, unacked: Unacked, in_flight: usize) -> Self {
         if let Some(frame) = last_request_marker() {
             queue.push_control(&frame);

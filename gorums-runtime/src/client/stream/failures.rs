@@ -67,8 +67,9 @@ impl Failures {
 
     /// Shortens the back-off, unless a newer process uses this process's node id.
     ///
-    /// Only the first call in a streak skips it entirely. An attempt that reaches the wrong member makes that member retry
-    /// too, so members with stale addresses would otherwise trigger each other without pause.
+    /// Only the first call in a streak skips it entirely. An attempt that reaches the wrong member
+    /// makes that member retry too, so members with stale addresses would otherwise trigger each
+    /// other without pause.
     pub(super) fn retry_now(&self) {
         let streak = &mut *self.streak.lock();
         if !streak.is_superseded && streak.backoff.failures() > 0 {

@@ -1,6 +1,7 @@
 //! Rejects a node stream that ends without a gRPC status.
 //!
-//! A proxy that stops may end the response itself. Only the server's OK proves that it has handled the requests.
+//! A proxy that stops may end the response itself. Only the server's OK proves that it has handled
+//! the requests.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -142,8 +142,8 @@ impl Fallback {
         StreamEnd::new(status, BackoffAction::None)
     }
 
-    /// Waits until the server has dispatched the lane's messages on the default stream. The lane's own
-    /// stream opens only after that, which keeps its calls in order.
+    /// Waits until the server has dispatched the lane's messages on the default stream. The lane's
+    /// own stream opens only after that, which keeps its calls in order.
     async fn barrier(&self) -> Result<(), StreamEnd> {
         // Messages that ended with their stream need no barrier.
         if *self.last_used.lock() <= *self.default.emptied.lock() {
@@ -155,7 +155,8 @@ impl Fallback {
         Ok(())
     }
 
-    /// Returns to the default stream if `end` shows that the server was replaced by one without lanes.
+    /// Returns to the default stream if `end` shows that the server was replaced by one without
+    /// lanes.
     fn check_support(&self, end: StreamEnd) -> StreamEnd {
         if end.status.code() != Code::Unimplemented {
             return end;

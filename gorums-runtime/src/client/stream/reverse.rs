@@ -29,8 +29,8 @@ const MAX_QUIET_PERIODS: u32 = 60;
 
 /// Serves the calls that nodes make to this client.
 pub(crate) trait ReverseServer: fmt::Debug + Send + Sync {
-    /// Starts a session for the calls of `node`. `requests` uses the node stream encoding. One-way handlers can
-    /// outlive the session, until `closed` is cancelled.
+    /// Starts a session for the calls of `node`. `requests` uses the node stream encoding. One-way
+    /// handlers can outlive the session, until `closed` is cancelled.
     ///
     /// # Errors
     ///
@@ -84,7 +84,8 @@ impl ReverseService {
 pub(super) struct ReverseCalls {
     service: ReverseService,
     node: NodeId,
-    /// Cancels the one-way handlers: when the stream breaks, the node is removed or its manager is closed.
+    /// Cancels the one-way handlers: when the stream breaks, the node is removed or its manager is
+    /// closed.
     closed: CancellationToken,
     /// Whether the node ended the stream itself.
     has_departed: AtomicBool,
@@ -203,8 +204,8 @@ impl ReverseCalls {
         )))
     }
 
-    /// Passes on an encoded control message. It bypasses the limit on requests, since a cancelled handler may be the one
-    /// that holds them up. Returns `false` if no session is running.
+    /// Passes on an encoded control message. It bypasses the limit on requests, since a cancelled
+    /// handler may be the one that holds them up. Returns `false` if no session is running.
     pub(super) fn pass_control(&self, message: &[u8]) -> bool {
         let SessionState::Open { requests, .. } = &*self.state.lock() else {
             return false;

@@ -37,7 +37,8 @@ struct Sent {
 pub(super) enum RequestEnd {
     /// The node has started the handlers of all earlier messages.
     Dispatched,
-    /// The node has read all earlier messages. They may still be in its backlog, since a rejection can overtake them.
+    /// The node has read all earlier messages. They may still be in its backlog, since a rejection
+    /// can overtake them.
     Rejected,
     /// The request ended without a reply, so it acknowledges nothing.
     Forgotten,

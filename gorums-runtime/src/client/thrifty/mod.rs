@@ -95,9 +95,9 @@ impl Thrifty {
     /// A node is ranked by the fastest of its last four replies to the same method, so neither an
     /// outlier nor a slow call of another method displaces it.
     ///
-    /// Before its first such reply, a node is ranked by [`Node::latency`](crate::Node::latency), and an
-    /// unmeasured node is treated as fast. Nodes with fewer than two replies get probes. One call in
-    /// 64 picks a random quorum, so that previously slow nodes are measured again.
+    /// Before its first such reply, a node is ranked by [`Node::latency`](crate::Node::latency),
+    /// and an unmeasured node is treated as fast. Nodes with fewer than two replies get probes. One
+    /// call in 64 picks a random quorum, so that previously slow nodes are measured again.
     pub fn fastest(system: &Quorums<NodeId>) -> Self {
         Self::with(system, Strategy::Fastest)
     }
@@ -152,7 +152,8 @@ impl Thrifty {
     /// Contacts a replacement for any node that exceeds a percentile of its own recent latency.
     ///
     /// `share` is the percentile as a fraction, such as 0.95. It is computed over the node's
-    /// replies to this policy in the last 10 to 20 seconds. Until there are 100 samples, the delay is `fallback`.
+    /// replies to this policy in the last 10 to 20 seconds. Until there are 100 samples, the delay
+    /// is `fallback`.
     ///
     /// Choose `share` well below the fraction of replies that are fast. If 1 % of replies are slow,
     /// 0.99 yields the latency of a slow reply. The delay is never less than the timer resolution
@@ -186,14 +187,14 @@ impl Thrifty {
     /// failed node does not take a token, nor does replacing a demoted node with a healthy one. The
     /// bound is therefore not strict if latencies vary, or exceed half of the timeout.
     ///
-    /// After half of its timeout, a call also contacts the remaining nodes without tokens, if a node
-    /// has fallen silent while others reply. If no node replies, one call may borrow the tokens to
-    /// find out whether all are slow. The next can do so once the debt is paid, a node has replied
-    /// within the hedging delay, or twenty timeouts have passed.
+    /// After half of its timeout, a call also contacts the remaining nodes without tokens, if a
+    /// node has fallen silent while others reply. If no node replies, one call may borrow the
+    /// tokens to find out whether all are slow. The next can do so once the debt is paid, a node
+    /// has replied within the hedging delay, or twenty timeouts have passed.
     ///
-    /// A single hung node therefore fails no call, provided that a reply takes less than half of the
-    /// timeout. With a quorum of one, it must take less than a quarter, and a call can still fail
-    /// within twenty timeouts of an earlier loan, whether another node hung or all were slow.
+    /// A single hung node therefore fails no call, provided that a reply takes less than half of
+    /// the timeout. With a quorum of one, it must take less than a quarter, and a call can still
+    /// fail within twenty timeouts of an earlier loan, whether another node hung or all were slow.
     ///
     /// # Panics
     ///

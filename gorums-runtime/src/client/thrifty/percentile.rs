@@ -8,7 +8,8 @@ use tokio::time::Instant;
 use crate::rpc::NodeId;
 use crate::util::Mutex;
 
-/// A percentile of each node's latency. It describes the calls of one policy, so it is not part of the node's health.
+/// A percentile of each node's latency. It describes the calls of one policy, so it is not part of
+/// the node's health.
 #[derive(Debug)]
 pub(super) struct Percentile {
     share: f64,

@@ -1,7 +1,8 @@
 //! An HTTP/2 client that uses h2 directly, bypassing tonic's channel.
 //!
-//! With tonic 0.14, sending a call wakes three tasks (the channel's buffer, hyper's dispatcher and the connection), and
-//! a fourth waits for the response. Here the caller hands its request to h2, and the connection task wakes it.
+//! With tonic 0.14, sending a call wakes three tasks (the channel's buffer, hyper's dispatcher and
+//! the connection), and a fourth waits for the response. Here the caller hands its request to h2,
+//! and the connection task wakes it.
 
 use std::error::Error;
 use std::future::poll_fn;
@@ -27,10 +28,11 @@ use crate::rpc::status::{self, ConnectionClosed};
 use crate::rpc::{Deadline, SendNotifier};
 use crate::util::{Mutex, Tasks, debug_fields, delayable};
 
-/// The number of reset streams that a connection remembers, so that it can ignore their late replies.
+/// The number of reset streams that a connection remembers, so that it can ignore their late
+/// replies.
 ///
-/// h2 0.4 treats a reply on a forgotten stream as a protocol error. One burst of cancellations exceeds its default,
-/// which is 50 before h2 0.4.21.
+/// h2 0.4 treats a reply on a forgotten stream as a protocol error. One burst of cancellations
+/// exceeds its default, which is 50 before h2 0.4.21.
 pub(super) const MAX_RESET_STREAMS: usize = 16_384;
 
 /// The limit on concurrent streams until the server announces its own, as RFC 9113 recommends.
@@ -92,7 +94,8 @@ impl H2Client {
         )
     }
 
-    /// Returns the status for a call that timed out. It mentions the server's stream limit if that was reached.
+    /// Returns the status for a call that timed out. It mentions the server's stream limit if that
+    /// was reached.
     pub(crate) fn deadline_status(&self) -> Status {
         let exceeded = Deadline::exceeded();
         let max_streams = match &*self.0.state.lock() {
@@ -108,8 +111,9 @@ impl H2Client {
         ))
     }
 
-    /// Sends a request with the body `frame` and waits for the response headers. Completes `notifier` once h2 has
-    /// accepted the request. Retries transparently if the node did not process it.
+    /// Sends a request with the body `frame` and waits for the response headers. Completes
+    /// `notifier` once h2 has accepted the request. Retries transparently if the node did not
+    /// process it.
     pub(crate) async fn exchange(
         &self,
         request: impl Fn() -> http::Request<()>,
@@ -135,7 +139,8 @@ impl H2Client {
         if let Some(connection) = self.connected() {
             return self.send(connection, request, frame, notifier).await;
         }
-        // Spawn a task, so that the request is sent once connected even if the caller stops polling.
+        // Spawn a task, so that the request is sent once connected even if the caller stops
+        // polling.
         let client = self.clone();
         let mut sending = JoinSet::new();
         let send = async move {

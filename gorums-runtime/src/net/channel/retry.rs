@@ -1,6 +1,7 @@
 //! Transparent retries (gRFC A6) of requests that the node did not process.
 //!
-//! A request above a GOAWAY's last stream id reached no handler, so a retry preserves at-most-once delivery.
+//! A request above a GOAWAY's last stream id reached no handler, so a retry preserves at-most-once
+//! delivery.
 
 use std::error::Error;
 use std::pin::Pin;
@@ -59,7 +60,8 @@ pub(crate) async fn send(
     }
 }
 
-/// Records whether a request was delivered. `status` must be the failure of that request's last attempt, before any response.
+/// Records whether a request was delivered. `status` must be the failure of that request's last
+/// attempt, before any response.
 pub(super) fn with_delivery(status: Status) -> Status {
     if status::delivery(&status) == Delivery::Unknown && !status::could_not_connect(&status) {
         status

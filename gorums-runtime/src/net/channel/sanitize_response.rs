@@ -13,8 +13,8 @@ use tonic::body::Body;
 
 use crate::rpc::{Deadline, MessageTracker, status};
 
-/// The limit on a response's headers, and on its trailers. tonic 0.14 merges the two, and `HeaderMap` panics on
-/// overflow.
+/// The limit on a response's headers, and on its trailers. tonic 0.14 merges the two, and
+/// `HeaderMap` panics on overflow.
 const MAX_HEADERS: usize = 1024;
 
 /// The headers and trailers that gRPC itself needs.
@@ -25,7 +25,8 @@ const GRPC_HEADERS: [HeaderName; 4] = [
     HeaderName::from_static("grpc-status"),
 ];
 
-/// Sanitizes a response's headers and trailers, and normalises its errors. The body holds `guard` until it is dropped.
+/// Sanitizes a response's headers and trailers, and normalises its errors. The body holds `guard`
+/// until it is dropped.
 pub(crate) fn sanitize_response<K: Send + Unpin + 'static>(
     response: http::Response<Body>,
     deadline: Deadline,
@@ -71,7 +72,8 @@ impl<K: Unpin> http_body::Body for SanitizedBody<K> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        // tonic 0.14 loops while frames are ready, so endless empty frames would starve other tasks.
+        // tonic 0.14 loops while frames are ready, so endless empty frames would starve other
+        // tasks.
         let body = &mut self.body;
         let next = cooperative(poll_fn(|cx| Pin::new(&mut *body).poll_frame(cx)));
         let frame = ready!(pin!(next).poll(cx));

@@ -25,14 +25,15 @@ struct Seen {
 pub(crate) enum ServerChange {
     /// Another server answered last, as after a restart.
     Other,
-    /// A server answered a request that was sent after another server had replaced it. An instance id does not survive a
-    /// restart, so both are running.
+    /// A server answered a request that was sent after another server had replaced it. An instance
+    /// id does not survive a restart, so both are running.
     Returned,
 }
 
 impl Servers {
-    /// Records the answer of `id` to a request that was `sent` then. Only the order of requests counts, because a server
-    /// that shuts down still answers its calls after its successor has started.
+    /// Records the answer of `id` to a request that was `sent` then. Only the order of requests
+    /// counts, because a server that shuts down still answers its calls after its successor has
+    /// started.
     pub(super) fn record(&mut self, id: ServerId, sent: Instant) -> Option<ServerChange> {
         for other in self
             .0

@@ -1,8 +1,9 @@
 //! tonic's channel, with a workaround for requests that it would never complete.
 //!
-//! hyper 1 passes requests to a connection's dispatcher through a tokio channel. If the dispatcher ends while another
-//! thread is sending, the request stays in that channel until the sender is dropped. tonic 0.14 drops the sender only
-//! when it gets its next request, which for a node stream never comes.
+//! hyper 1 passes requests to a connection's dispatcher through a tokio channel. If the dispatcher
+//! ends while another thread is sending, the request stays in that channel until the sender is
+//! dropped. tonic 0.14 drops the sender only when it gets its next request, which for a node stream
+//! never comes.
 
 use std::future::{pending, poll_fn};
 use std::sync::Weak;
@@ -20,7 +21,8 @@ use tower::Service;
 #[derive(Clone, Debug)]
 pub(crate) struct Channel<S = tonic::transport::Channel> {
     inner: S,
-    /// The token of the latest connection attempt. It is cancelled at a GOAWAY, or when the connection closes.
+    /// The token of the latest connection attempt. It is cancelled at a GOAWAY, or when the
+    /// connection closes.
     retired: watch::Sender<CancellationToken>,
 }
 
@@ -37,7 +39,8 @@ impl<S: Service<Request<Body>, Response = Response<Body>, Error = Error> + Clone
         poll_fn(|cx| self.poll_ready(cx)).await
     }
 
-    /// Sends `request` on a ready channel. `queued` must be alive until its body is polled or dropped.
+    /// Sends `request` on a ready channel. `queued` must be alive until its body is polled or
+    /// dropped.
     pub(super) async fn call(
         &mut self,
         request: Request<Body>,
@@ -100,7 +103,8 @@ mod tests {
     #[tokio::test]
     async fn stranded_request_is_released_when_its_connection_retires() {
         for is_queued in [true, false] {
-            // Like tonic after the race, this completes the first request only when another one arrives.
+            // Like tonic after the race, this completes the first request only when another one
+            // arrives.
             let next_request = Arc::new(Notify::new());
             let stranding = service_fn(|request: Request<Body>| {
                 let next_request = Arc::clone(&next_request);

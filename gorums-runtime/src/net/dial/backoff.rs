@@ -8,14 +8,16 @@ use crate::util::MAX_TIMER;
 
 /// The exponential back-off between failed attempts to connect to a node.
 ///
-/// The delay starts at `initial` and doubles with each consecutive failure, up to `max`. Random jitter shortens each
-/// delay by up to half, so that clients do not all reconnect at once. During the delay, calls to the node fail
-/// immediately with `Unavailable` and the cause of the last failure. Only calls trigger attempts.
+/// The delay starts at `initial` and doubles with each consecutive failure, up to `max`. Random
+/// jitter shortens each delay by up to half, so that clients do not all reconnect at once. During
+/// the delay, calls to the node fail immediately with `Unavailable` and the cause of the last
+/// failure. Only calls trigger attempts.
 ///
-/// A long delay must not cost a quorum, as it would in a rolling restart. The delay therefore stays at `initial` while
-/// quorum calls depend on the node: either they fail, or one more failure could leave no quorum. That is judged by the
-/// quorum system if the call uses one, and otherwise by the number of replies that decided it. The same holds while calls
-/// retry the node. It does not hold after TLS errors, or for streams that the node rejects.
+/// A long delay must not cost a quorum, as it would in a rolling restart. The delay therefore stays
+/// at `initial` while quorum calls depend on the node: either they fail, or one more failure could
+/// leave no quorum. That is judged by the quorum system if the call uses one, and otherwise by the
+/// number of replies that decided it. The same holds while calls retry the node. It does not hold
+/// after TLS errors, or for streams that the node rejects.
 ///
 /// ```
 /// use std::time::Duration;
@@ -31,8 +33,8 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    /// Creates a back-off from `initial` to `max`. `initial` is raised to at least 1 ms, and `max` to at least
-    /// `initial`.
+    /// Creates a back-off from `initial` to `max`. `initial` is raised to at least 1 ms, and `max`
+    /// to at least `initial`.
     pub fn new(initial: Duration, max: Duration) -> Self {
         let initial = initial.max(Duration::from_millis(1));
         Self {

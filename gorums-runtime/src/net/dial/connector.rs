@@ -88,8 +88,8 @@ impl Connector {
 
 debug_fields!(Connector, |_| {});
 
-/// A connection that turns panics into I/O errors, and is `None` afterwards. h2 0.4 writes while holding a lock, which
-/// a panic would poison for all calls.
+/// A connection that turns panics into I/O errors, and is `None` afterwards. h2 0.4 writes while
+/// holding a lock, which a panic would poison for all calls.
 pub(crate) struct CatchPanicIo<C>(pub(crate) Option<C>);
 
 impl<C: Connection> Wrapper for CatchPanicIo<C> {

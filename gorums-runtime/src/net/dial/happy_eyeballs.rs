@@ -52,7 +52,8 @@ pub(super) struct Established {
 #[derive(Clone, Debug)]
 struct LastAddress {
     address: SocketAddr,
-    /// Set if the connection went silent or was aborted. The address is then tried last instead of first.
+    /// Set if the connection went silent or was aborted. The address is then tried last instead of
+    /// first.
     is_demoted: Arc<Flag>,
 }
 
@@ -126,7 +127,8 @@ impl Dial {
         }
     }
 
-    /// Resolves the node's name, and returns the first connection that completes the HTTP/2 preface.
+    /// Resolves the node's name, and returns the first connection that completes the HTTP/2
+    /// preface.
     pub(super) async fn connect(&self, opening: &[u8]) -> io::Result<Established> {
         let stage = Stage::default();
         let connecting = tokio::time::timeout(self.timeout, self.race(opening, &stage)).await;
@@ -189,7 +191,8 @@ impl Dial {
         established
     }
 
-    /// Interleaves IPv4 and IPv6 addresses. The most recently used address goes first, or last if it was demoted.
+    /// Interleaves IPv4 and IPv6 addresses. The most recently used address goes first, or last if
+    /// it was demoted.
     fn sort_addresses(&self, addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
         let is_first_ipv6 = addresses.first().is_some_and(SocketAddr::is_ipv6);
         let last = self.last_address.lock().clone();

@@ -12,16 +12,18 @@ use crate::net::io::{DIRECT_MARKER, HEADER_BYTES, PREFACE, frame_len};
 /// More than h2 writes before it hears from the server.
 const PIPE_BYTES: usize = 1024;
 
-/// The preface and SETTINGS frame of an HTTP/2 client, with [`DIRECT_MARKER`] as the first parameter.
+/// The preface and SETTINGS frame of an HTTP/2 client, with [`DIRECT_MARKER`] as the first
+/// parameter.
 ///
-/// A connection can have only one such frame in flight, because Go's net/http may answer two with one acknowledgement.
-/// tonic 0.14 does not expose an endpoint's settings, so they are recorded from a handshake in memory.
+/// A connection can have only one such frame in flight, because Go's net/http may answer two with
+/// one acknowledgement. tonic 0.14 does not expose an endpoint's settings, so they are recorded
+/// from a handshake in memory.
 #[derive(Clone)]
 pub(crate) struct Opening(Shared<BoxFuture<'static, Option<Bytes>>>);
 
 impl Opening {
-    /// Creates the opening of the client that `run` starts on a pipe. The future is polled on first use, and must keep the
-    /// client alive.
+    /// Creates the opening of the client that `run` starts on a pipe. The future is polled on first
+    /// use, and must keep the client alive.
     pub(crate) fn of<F>(run: impl FnOnce(DuplexStream) -> F + Send + 'static) -> Self
     where
         F: Future<Output: Send> + Send,

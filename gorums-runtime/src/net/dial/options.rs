@@ -59,7 +59,8 @@ impl ConnectionOptions {
         }
     }
 
-    /// Returns the options for a process's in-memory connection to itself, which needs neither TLS nor pings.
+    /// Returns the options for a process's in-memory connection to itself, which needs neither TLS
+    /// nor pings.
     pub(crate) fn in_process(&self, connector: Connector) -> Self {
         Self {
             connector,

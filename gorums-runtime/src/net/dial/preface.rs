@@ -16,7 +16,8 @@ use crate::net::io::{BulkTransfer, DIRECT_MARKER, Http2Io, frame_len};
 use crate::net::tls::TlsError;
 use crate::util::Flag;
 
-/// The first byte from an HTTP/2 server: the high byte of a frame length, which is 0 for the first frame.
+/// The first byte from an HTTP/2 server: the high byte of a frame length, which is 0 for the first
+/// frame.
 const SETTINGS_FIRST_BYTE: u8 = 0;
 
 /// The first byte of a TLS alert.
@@ -25,8 +26,9 @@ const TLS_ALERT: u8 = 0x15;
 /// More than the settings and pings that a server sends on an unused connection.
 const MAX_READ_AHEAD_BYTES: usize = 4096;
 
-/// A connection on which the server has responded to the HTTP/2 preface. h2 still performs its own handshake, so this
-/// type discards h2's preface and SETTINGS frame, and replays the server's first bytes.
+/// A connection on which the server has responded to the HTTP/2 preface. h2 still performs its own
+/// handshake, so this type discards h2's preface and SETTINGS frame, and replays the server's first
+/// bytes.
 pub(crate) struct PrefacedIo {
     connection: Http2Io,
     /// The bytes of h2's preface and SETTINGS frame that remain to be discarded.
@@ -43,11 +45,11 @@ pub(crate) struct PrefacedIo {
 }
 
 impl PrefacedIo {
-    /// Sends the client's `opening` and waits for the server's SETTINGS. Fails if the node closes the connection or uses another
-    /// protocol.
+    /// Sends the client's `opening` and waits for the server's SETTINGS. Fails if the node closes
+    /// the connection or uses another protocol.
     ///
-    /// h2 then learns the server's limit on concurrent streams before it opens one. A stream over that limit would be
-    /// refused, and could not be retried.
+    /// h2 then learns the server's limit on concurrent streams before it opens one. A stream over
+    /// that limit would be refused, and could not be retried.
     pub(super) async fn handshake(mut connection: Http2Io, opening: &[u8]) -> io::Result<Self> {
         let written = async {
             connection.write_all(opening).await?;
@@ -88,7 +90,8 @@ impl PrefacedIo {
         })
     }
 
-    /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY. Does not wait.
+    /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY. Does
+    /// not wait.
     pub(super) fn is_usable(&mut self) -> bool {
         while self.unread.len() < MAX_READ_AHEAD_BYTES {
             match unconstrained(self.connection.read_buf(&mut self.unread)).now_or_never() {
@@ -100,13 +103,14 @@ impl PrefacedIo {
         !self.abort.is_set() && !self.connection.has_received_goaway()
     }
 
-    /// Fails the connection, and sets `has_failed`, once the node has been silent for three intervals.
+    /// Fails the connection, and sets `has_failed`, once the node has been silent for three
+    /// intervals.
     pub(super) fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
         self.connection.detect_silence(interval, has_failed);
     }
 
-    /// Dedicates the connection to bulk transfers. It is probed only while `suspicion` is set, because on a slow link a
-    /// probe would queue behind the transfer.
+    /// Dedicates the connection to bulk transfers. It is probed only while `suspicion` is set,
+    /// because on a slow link a probe would queue behind the transfer.
     pub(crate) fn for_bulk(mut self, suspicion: Arc<Flag>) -> Self {
         self.bulk = Some(self.connection.budget().start_bulk());
         self.connection.tolerate_silence_until(suspicion);

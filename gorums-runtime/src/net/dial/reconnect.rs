@@ -24,8 +24,8 @@ const MAX_UNCHECKED_AGE: Duration = Duration::from_millis(50);
 
 /// The source of all connections to one node. It backs off after failures.
 ///
-/// An attempt succeeds only when the node responds in HTTP/2: a proxy may accept connections for a node that is down,
-/// and a node may reject the client's certificate after accepting.
+/// An attempt succeeds only when the node responds in HTTP/2: a proxy may accept connections for a
+/// node that is down, and a node may reject the client's certificate after accepting.
 #[derive(Clone, Debug)]
 pub(crate) struct Reconnector(Arc<Inner>);
 
@@ -40,7 +40,8 @@ struct Inner {
 #[derive(Debug, Default)]
 struct State {
     backoff: BackoffState<Arc<io::Error>>,
-    /// The time of the last failed attempt, if it may be repeated early. TLS failures are costly and rarely transient.
+    /// The time of the last failed attempt, if it may be repeated early. TLS failures are costly
+    /// and rarely transient.
     failed_at: Option<Instant>,
     /// The last time that a quorum depended on the node during the current outage.
     needed_at: Option<Instant>,
@@ -78,10 +79,12 @@ impl Reconnector {
     pub(crate) async fn connect(&self, opening: &Opening) -> io::Result<PrefacedIo> {
         loop {
             let allowed = self.0.state.lock().backoff.check();
-            // tonic polls an attempt only while a call waits for it, so this one may have failed long ago.
+            // tonic polls an attempt only while a call waits for it, so this one may have failed
+            // long ago.
             allowed.map_err(|cause| io::Error::new(cause.kind(), SharedError(cause)))?;
-            // For the same reason, a connection may have been unattended for long. A fresh one is not checked, because a
-            // node that closes each connection at once would then be redialled without a back-off.
+            // For the same reason, a connection may have been unattended for long. A fresh one is
+            // not checked, because a node that closes each connection at once would then be
+            // redialled without a back-off.
             if let Some((mut connection, established)) = self.attempt(opening.clone()).await?
                 && (established.elapsed() < MAX_UNCHECKED_AGE || connection.is_usable())
             {
@@ -90,8 +93,9 @@ impl Reconnector {
         }
     }
 
-    /// Dials in a separate task, so that the attempt finishes even if this future is no longer polled. Returns
-    /// the connection and the time at which it was established, or `None` if the attempt fails.
+    /// Dials in a separate task, so that the attempt finishes even if this future is no longer
+    /// polled. Returns the connection and the time at which it was established, or `None` if the
+    /// attempt fails.
     async fn attempt(&self, opening: Opening) -> io::Result<Option<(PrefacedIo, Instant)>> {
         let (sender, outcome) = oneshot::channel();
         let attempts = self.clone();
@@ -130,7 +134,8 @@ impl Reconnector {
         let mut state = self.0.state.lock();
         state.failed_at = (!TlsError::is_in(&cause)).then(Instant::now);
         state.backoff.fail(Arc::new(cause), self.0.backoff);
-        // The call behind this attempt may have been decided already, and will then not report its need again.
+        // The call behind this attempt may have been decided already, and will then not report its
+        // need again.
         if state
             .needed_at
             .is_some_and(|at| at.elapsed() < self.0.backoff.max())
@@ -148,7 +153,8 @@ impl Reconnector {
         }
     }
 
-    /// Aborts the connection with this signal. The next attempt prefers another of the node's IP addresses.
+    /// Aborts the connection with this signal. The next attempt prefers another of the node's IP
+    /// addresses.
     pub(crate) fn abort_one(&self, signal: &Flag) {
         let last = self.last_address();
         let is_last = |(address, abort): &(SocketAddr, Weak<Flag>)| {
@@ -160,7 +166,8 @@ impl Reconnector {
         signal.set();
     }
 
-    /// Returns the signal for a new bulk connection, which [`suspect_bulk`](Self::suspect_bulk) sets.
+    /// Returns the signal for a new bulk connection, which [`suspect_bulk`](Self::suspect_bulk)
+    /// sets.
     pub(crate) fn new_suspicion(&self) -> Arc<Flag> {
         let (suspicion, mut state) = (Arc::default(), self.0.state.lock());
         state.suspicions.retain(|it| it.strong_count() > 0);
@@ -177,8 +184,8 @@ impl Reconnector {
             .for_each(|it| it.set());
     }
 
-    /// Resolves the node's name, and aborts the connections to addresses that it no longer has. Returns `true` if that
-    /// leaves no connection.
+    /// Resolves the node's name, and aborts the connections to addresses that it no longer has.
+    /// Returns `true` if that leaves no connection.
     pub(crate) async fn abort_stale(&self) -> bool {
         let Ok(current) = self.0.dial.resolve().await else {
             return false;
@@ -222,8 +229,9 @@ impl Reconnector {
         state.backoff = BackoffState::default();
         (state.failed_at, state.needed_at) = (None, None);
         state.connected = Some(Instant::now());
-        // tonic 0.14 does not say which connection a response came from, so all responses are attributed to the latest
-        // identity. Connections to the previous server must end, or that server could count twice.
+        // tonic 0.14 does not say which connection a response came from, so all responses are
+        // attributed to the latest identity. Connections to the previous server must end, or that
+        // server could count twice.
         let is_new_identity = state.proved != proved;
         state.connections.retain(|(older, abort)| {
             let Some(abort) = abort.upgrade() else {

@@ -1,6 +1,7 @@
 //! Ties request bodies to their HTTP/2 streams.
 //!
-//! hyper 1 does not tell a service a request's stream id, so the filter adds it to the request as a header, the *tag*.
+//! hyper 1 does not tell a service a request's stream id, so the filter adds it to the request as a
+//! header, the *tag*.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -42,7 +43,8 @@ impl InboundStreams {
         }
     }
 
-    /// Returns the connection's accounts for unread data and for admitted messages. It is throttled while either is full.
+    /// Returns the connection's accounts for unread data and for admitted messages. It is throttled
+    /// while either is full.
     pub(crate) fn accounts(&self) -> (Arc<ByteBudget>, Arc<ByteBudget>) {
         let streams = self.streams.lock();
         (
@@ -51,8 +53,8 @@ impl InboundStreams {
         )
     }
 
-    /// Returns how long the readers of [expected](StreamWindow::expect) data have received none. Only calls of this method
-    /// measure the time, so it must be called regularly.
+    /// Returns how long the readers of [expected](StreamWindow::expect) data have received none.
+    /// Only calls of this method measure the time, so it must be called regularly.
     pub(crate) fn stalled_for(&self) -> Duration {
         self.streams.lock().stalled_for()
     }
@@ -77,8 +79,8 @@ impl InboundStreams {
         output.extend(digits.map(|digit| b"0123456789abcdef"[digit as usize]));
     }
 
-    /// Removes the tag of `request`, and makes its body report what is read. Returns `None` if the body has arrived whole, and
-    /// is too small to matter.
+    /// Removes the tag of `request`, and makes its body report what is read. Returns `None` if the
+    /// body has arrived whole, and is too small to matter.
     pub(crate) fn attach(&self, request: &mut Request<Body>) -> Option<StreamWindow> {
         const NAME: HeaderName = HeaderName::from_static(TAG_NAME);
         let http::header::Entry::Occupied(tags) = request.headers_mut().entry(NAME) else {
@@ -112,7 +114,8 @@ impl StreamWindow {
         self.streams.lock().is_ended(self.id)
     }
 
-    /// Lets the client send the body up to the offset `end` at once, even while the connection is throttled.
+    /// Lets the client send the body up to the offset `end` at once, even while the connection is
+    /// throttled.
     pub(crate) fn expect(&self, end: u64) {
         self.streams.lock().expect(self.id, end);
     }

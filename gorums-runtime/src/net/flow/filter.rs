@@ -22,7 +22,8 @@ const MIN_MAX_FRAME_BYTES: usize = 16 * 1024;
 /// The capacity that the buffer for changed input keeps.
 const MAX_RETAINED_BYTES: usize = 16 * 1024;
 
-/// A connection whose WINDOW_UPDATE frames are replaced. All other bytes pass through, and most are not copied.
+/// A connection whose WINDOW_UPDATE frames are replaced. All other bytes pass through, and most are
+/// not copied.
 pub(crate) struct FlowControl {
     connection: BoxedConnection,
     pacer: Pacer,
@@ -41,7 +42,8 @@ struct Input {
     preface: &'static [u8],
     /// The bytes before the next frame header.
     remaining: usize,
-    /// The start of a frame header. h2 gets it once it is complete, because it may have to be changed.
+    /// The start of a frame header. h2 gets it once it is complete, because it may have to be
+    /// changed.
     header: Vec<u8>,
     /// The new stream whose header block is being received.
     opening: Option<u32>,
@@ -58,7 +60,8 @@ struct Input {
 struct Output {
     /// The bytes before the next frame header.
     remaining: usize,
-    /// Whether any frame may come next. The first must be SETTINGS, and a header block must be contiguous.
+    /// Whether any frame may come next. The first must be SETTINGS, and a header block must be
+    /// contiguous.
     allows_any_frame: bool,
     /// The frames that precede h2's next output.
     inserted: Vec<u8>,
@@ -100,7 +103,8 @@ impl FlowControl {
         }
     }
 
-    /// Follows the frames in `bytes`, and returns how many bytes h2 may read from there. The rest has moved to `input.changed`.
+    /// Follows the frames in `bytes`, and returns how many bytes h2 may read from there. The rest
+    /// has moved to `input.changed`.
     fn filter_input(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
         let mut at = self.input.preface.len().min(bytes.len());
         self.is_foreign |= self.input.preface.split_off(..at) != Some(&bytes[..at]);
@@ -175,7 +179,8 @@ impl FlowControl {
             _ => {}
         }
         if let Some(id) = self.input.opening.take_if(|_| header.ends_header_block()) {
-            // A separate frame is the second choice, because h2 0.4 then takes a malformed request for a connection error.
+            // A separate frame is the second choice, because h2 0.4 then takes a malformed request
+            // for a connection error.
             if header.is_padded() || header.len + TAG_BYTES > MIN_MAX_FRAME_BYTES {
                 let continuation = header.continue_block(TAG_BYTES);
                 self.input.suffix.extend_from_slice(&continuation.encode());
@@ -279,8 +284,8 @@ impl FlowControl {
     }
 }
 
-/// Returns the offset and header of each frame that starts in `slices`, from the offset `first` on. h2 never splits a header
-/// between slices.
+/// Returns the offset and header of each frame that starts in `slices`, from the offset `first` on.
+/// h2 never splits a header between slices.
 fn frames<'a>(
     slices: &'a [IoSlice<'_>],
     first: usize,

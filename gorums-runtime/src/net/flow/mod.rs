@@ -1,10 +1,12 @@
 //! HTTP/2 flow control that adapts to the link and to a server's free memory.
 //!
-//! hyper 1 and tonic 0.14 offer only fixed windows. h2 therefore keeps those as upper bounds, and a filter beneath it replaces
-//! its WINDOW_UPDATE frames with smaller ones:
+//! hyper 1 and tonic 0.14 offer only fixed windows. h2 therefore keeps those as upper bounds, and a
+//! filter beneath it replaces its WINDOW_UPDATE frames with smaller ones:
 //!
-//! * The connection's window starts small and grows with the bandwidth-delay product; see [`pacer`].
-//! * A server also sets the windows of its streams, and closes the unread ones when it is short of memory; see [`streams`].
+//! * The connection's window starts small and grows with the bandwidth-delay product; see
+//!   [`pacer`].
+//! * A server also sets the windows of its streams, and closes the unread ones when it is short of
+//!   memory; see [`streams`].
 
 mod body;
 mod filter;
@@ -18,8 +20,8 @@ pub(crate) use sizer::WindowSizer;
 
 use super::io::Window;
 
-/// The memory that h2 0.4 uses for each unread DATA frame, apart from its data. That is about 270 bytes in a slab whose
-/// capacity doubles.
+/// The memory that h2 0.4 uses for each unread DATA frame, apart from its data. That is about 270
+/// bytes in a slab whose capacity doubles.
 const FRAME_BYTES: usize = 512;
 
 /// The settings that a server announces in place of h2's, which are higher.

@@ -1,7 +1,7 @@
 //! The receive window of a connection.
 //!
-//! On a slow link, a large window only lengthens the queue in front of the link. A ping in that queue is late, and a peer that
-//! does not allow for this closes the connection.
+//! On a slow link, a large window only lengthens the queue in front of the link. A ping in that
+//! queue is late, and a peer that does not allow for this closes the connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,11 +19,13 @@ const CLIENT_BASE_BYTES: usize = 1024 * 1024;
 /// The window that is left when memory is short and frames are tiny.
 const MIN_WINDOW_BYTES: usize = 32 * 1024;
 
-/// The bounds on the sizing period. The lower one covers scheduling delays, and the upper one a slow handshake.
+/// The bounds on the sizing period. The lower one covers scheduling delays, and the upper one a
+/// slow handshake.
 const MIN_PERIOD: Duration = Duration::from_millis(25);
 const MAX_PERIOD: Duration = Duration::from_secs(1);
 
-/// The time without traffic after which a window is no longer charged. It cannot be taken back, but the throttle limits its use.
+/// The time without traffic after which a window is no longer charged. It cannot be taken back, but
+/// the throttle limits its use.
 const IDLE_TIME: Duration = Duration::from_secs(2);
 
 /// The round trip from which a link counts as long.
@@ -104,7 +106,8 @@ impl Pacer {
         self.opened_at.get_or_insert_with(Instant::now);
     }
 
-    /// Records an acknowledgement of SETTINGS. Returns whether the link is long, if it is the first one.
+    /// Records an acknowledgement of SETTINGS. Returns whether the link is long, if it is the first
+    /// one.
     pub(super) fn record_ack(&mut self) -> Option<bool> {
         let opened_at = self.opened_at.filter(|_| self.round_trip.is_none())?;
         let round_trip = *self.round_trip.insert(opened_at.elapsed());
@@ -148,8 +151,9 @@ impl Pacer {
             return None;
         }
         let size = (self.size() as i64).min(self.ceiling);
-        // A client gives each increment to one request, so large ones would make a small call wait long for its turn. Small
-        // ones would interleave a server's replies so evenly that they all end late.
+        // A client gives each increment to one request, so large ones would make a small call wait
+        // long for its turn. Small ones would interleave a server's replies so evenly that they all
+        // end late.
         let min_increment = size / if self.memory.is_some() { 16 } else { 4 };
         let increment = Some(size - self.window).filter(|it| *it > min_increment);
         self.window += increment.unwrap_or(0);

@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The ratio of the window to the data of one period. A sender that fills its window thus triples it in each round trip.
+/// The ratio of the window to the data of one period. A sender that fills its window thus triples
+/// it in each round trip.
 const GAIN: usize = 3;
 
 /// An estimate of the window that keeps a link busy.
 #[derive(Debug)]
 pub(crate) struct WindowSizer {
-    /// At least one round trip. A longer period gives a larger window, and a longer queue on a slow link.
+    /// At least one round trip. A longer period gives a larger window, and a longer queue on a slow
+    /// link.
     pub(crate) period: Duration,
     min_bytes: usize,
     window: usize,
@@ -37,7 +39,8 @@ impl WindowSizer {
         self.window
     }
 
-    /// Records that `bytes` have just arrived. The window grows at once, and shrinks by an eighth per period with traffic.
+    /// Records that `bytes` have just arrived. The window grows at once, and shrinks by an eighth
+    /// per period with traffic.
     #[inline]
     pub(crate) fn record(&mut self, bytes: usize) {
         let now = Instant::now();

@@ -1,10 +1,12 @@
 //! The receive windows of a server's streams.
 //!
-//! h2's own are as large as possible, and the peer never learns of them. A stream's window follows its reader instead.
+//! h2's own are as large as possible, and the peer never learns of them. A stream's window follows
+//! its reader instead.
 //!
-//! While the connection holds its share of the memory budget, it is *throttled*: a SETTINGS frame shrinks all stream windows, and
-//! only a stream that is being read gets more. Holding back the connection's window instead would starve those streams too, and
-//! leave interleaved requests incomplete for ever.
+//! While the connection holds its share of the memory budget, it is *throttled*: a SETTINGS frame
+//! shrinks all stream windows, and only a stream that is being read gets more. Holding back the
+//! connection's window instead would starve those streams too, and leave interleaved requests
+//! incomplete for ever.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,24 +23,28 @@ use crate::net::io::{DEFAULT_WINDOW_BYTES, push_initial_window, push_window_upda
 use crate::observe::telemetry;
 use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
 
-/// The initial window of a throttled stream. Small requests fit into it, and so does the length of a larger one.
+/// The initial window of a throttled stream. Small requests fit into it, and so does the length of
+/// a larger one.
 const THROTTLED_WINDOW_BYTES: i64 = 1024;
 
-/// The smallest and the first window of a throttled stream that is being read, unless its reader announces its messages.
+/// The smallest and the first window of a throttled stream that is being read, unless its reader
+/// announces its messages.
 const MIN_STEP_BYTES: i64 = 16 * 1024;
 const FIRST_STEP_BYTES: i64 = 256 * 1024;
 
-/// The limit on a throttled window. The end of the throttle adds up to 1 GiB, and the sum must stay within h2's window.
+/// The limit on a throttled window. The end of the throttle adds up to 1 GiB, and the sum must stay
+/// within h2's window.
 const MAX_LEAD_BYTES: i64 = 256 * 1024 * 1024;
 
 /// A window is refilled once this fraction (1/n) of it is used.
 const REFILL_DIVISOR: i64 = 16;
 
-/// The number of unread frames at which a connection is throttled even if memory is plentiful, because h2 never returns their
-/// memory.
+/// The number of unread frames at which a connection is throttled even if memory is plentiful,
+/// because h2 never returns their memory.
 const MAX_UNREAD_FRAMES: usize = 32 * 1024;
 
-/// The limit on the overhead of a throttled connection's unread frames beyond their data, while the budget is exhausted.
+/// The limit on the overhead of a throttled connection's unread frames beyond their data, while the
+/// budget is exhausted.
 const MAX_FRAME_OVERHEAD_BYTES: usize = 4 * 1024 * 1024;
 
 /// The data that a peer may send beyond its windows before it loses its connection.
@@ -63,7 +69,8 @@ pub(super) struct Streams {
     changed_at: Option<Instant>,
     /// Whether that frame, or else h2's, is unacknowledged.
     awaits_ack: bool,
-    /// The size and the sizing period of the connection's window, which bound a throttled stream's too.
+    /// The size and the sizing period of the connection's window, which bound a throttled stream's
+    /// too.
     link: (i64, Duration),
     /// The streams that have an unsent update.
     due: Vec<u32>,
@@ -71,11 +78,13 @@ pub(super) struct Streams {
     writer: Option<Waker>,
     unread_bytes: usize,
     unread_frames: usize,
-    /// The most frames that were unread at once. h2 keeps the memory for those until the connection closes.
+    /// The most frames that were unread at once. h2 keeps the memory for those until the connection
+    /// closes.
     peak_frames: usize,
     /// The sum of the streams' promises.
     promised: i64,
-    /// Charge those, and the frame memory that is not in use. Neither is a reason to throttle this connection.
+    /// Charge those, and the frame memory that is not in use. Neither is a reason to throttle this
+    /// connection.
     grants: Reservation,
     spare: Reservation,
     /// The data received beyond the windows.
@@ -84,7 +93,8 @@ pub(super) struct Streams {
     stalled_since: Option<Instant>,
     /// Charges the unread data.
     pub(super) reservation: Reservation,
-    /// The account of the connection's plain gRPC messages, from their admission until their handlers are done with them.
+    /// The account of the connection's plain gRPC messages, from their admission until their
+    /// handlers are done with them.
     pub(super) messages: Arc<ByteBudget>,
     memory: Arc<MemoryBudget>,
     pub(super) is_long: Option<bool>,
@@ -107,7 +117,8 @@ struct Stream {
     is_announcing: bool,
     /// The size of the window during the current throttle, once the stream has been read.
     sizer: Option<Box<WindowSizer>>,
-    /// The grants that are neither used nor expected. Unlike the initial window, they cannot be taken back.
+    /// The grants that are neither used nor expected. Unlike the initial window, they cannot be
+    /// taken back.
     promised: i64,
     /// Whether the reader is waiting for data.
     is_starved: bool,
@@ -197,7 +208,8 @@ impl Streams {
         Ok(())
     }
 
-    /// Returns whether the unread frames cost far more than their data. Small windows split a few frames of each stream.
+    /// Returns whether the unread frames cost far more than their data. Small windows split a few
+    /// frames of each stream.
     fn has_tiny_frames(&self) -> bool {
         let frames = self.unread_frames.saturating_sub(2 * self.open.len());
         frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES + self.unread_bytes
@@ -221,7 +233,8 @@ impl Streams {
         }
     }
 
-    /// Records that a stream was reset, or that its response has ended. It may never have reached a reader.
+    /// Records that a stream was reset, or that its response has ended. It may never have reached a
+    /// reader.
     pub(super) fn close(&mut self, id: u32, is_reset: bool) {
         match self.open.get(&id) {
             Some(stream) if stream.is_attached => self.end_if(id, is_reset),
@@ -243,7 +256,8 @@ impl Streams {
         (self.window, self.initial) = (window.into(), window.into());
     }
 
-    /// Records an acknowledgement of SETTINGS. Returns whether it is for an inserted frame, so that h2 must not see it.
+    /// Records an acknowledgement of SETTINGS. Returns whether it is for an inserted frame, so that
+    /// h2 must not see it.
     pub(super) fn receive_ack(&mut self) -> bool {
         let was_awaited = std::mem::take(&mut self.awaits_ack);
         if was_awaited {
@@ -252,7 +266,8 @@ impl Streams {
         was_awaited && self.changed_at.is_some()
     }
 
-    /// Returns whether the peer has yet to apply the throttle. The connection's window must not be refilled meanwhile.
+    /// Returns whether the peer has yet to apply the throttle. The connection's window must not be
+    /// refilled meanwhile.
     pub(super) fn is_throttling(&self) -> bool {
         self.is_throttled && (self.awaits_ack || self.initial > THROTTLED_WINDOW_BYTES)
     }
@@ -275,7 +290,8 @@ impl Streams {
         }
     }
 
-    /// Returns whether the connection holds its share of the memory, or would if the peer used its `uncharged` window.
+    /// Returns whether the connection holds its share of the memory, or would if the peer used its
+    /// `uncharged` window.
     #[inline]
     fn is_full(&self, uncharged: usize) -> bool {
         self.unread_frames > MAX_UNREAD_FRAMES
@@ -327,7 +343,8 @@ impl Streams {
         }
     }
 
-    /// Hands a stream to its reader. Returns `false`, and forgets the stream, if it has arrived whole and is too small to matter.
+    /// Hands a stream to its reader. Returns `false`, and forgets the stream, if it has arrived
+    /// whole and is too small to matter.
     pub(super) fn attach(&mut self, id: u32) -> bool {
         let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_attached) else {
             return false;
@@ -364,8 +381,8 @@ impl Streams {
         }
     }
 
-    /// Records that the reader has taken a frame of `len` bytes, or found none. Returns the connection's task if it must send
-    /// an update.
+    /// Records that the reader has taken a frame of `len` bytes, or found none. Returns the
+    /// connection's task if it must send an update.
     #[inline]
     pub(super) fn read(&mut self, id: u32, len: Option<usize>) -> Option<Waker> {
         let stream = self.open.get_mut(&id)?;
@@ -392,7 +409,8 @@ impl Streams {
         self.refill(id, bytes);
     }
 
-    /// Extends the window of a stream whose reader has just taken `bytes`, if that is worth a frame.
+    /// Extends the window of a stream whose reader has just taken `bytes`, if that is worth a
+    /// frame.
     #[inline]
     fn refill(&mut self, id: u32, bytes: usize) {
         let is_shrunk = self.is_throttled && self.initial <= THROTTLED_WINDOW_BYTES;
@@ -451,9 +469,11 @@ impl Stream {
         promised - std::mem::replace(&mut self.promised, promised)
     }
 
-    /// Records that the reader has taken `bytes` during a throttle, and returns the window that keeps up with it, within `max`.
+    /// Records that the reader has taken `bytes` during a throttle, and returns the window that
+    /// keeps up with it, within `max`.
     fn throttled_window(&mut self, bytes: usize, period: Duration, max: i64) -> i64 {
-        // An announcing reader gets each message whole in any case, and may still turn down the first.
+        // An announcing reader gets each message whole in any case, and may still turn down the
+        // first.
         let (min, first) = match self.is_announcing {
             true => (THROTTLED_WINDOW_BYTES, THROTTLED_WINDOW_BYTES),
             false => (MIN_STEP_BYTES, FIRST_STEP_BYTES),

@@ -11,14 +11,15 @@ use tokio::task::coop::poll_proceed;
 /// The bytes that cost one unit of tokio's cooperative budget. A task has 128 units per poll.
 const BYTES_PER_UNIT: usize = 2048;
 
-/// The bytes per unit during a bulk transfer. Always using this value would cost 64 KiB calls an eighth of their
-/// throughput, and a lower one barely helps concurrent calls.
+/// The bytes per unit during a bulk transfer. Always using this value would cost 64 KiB calls an
+/// eighth of their throughput, and a lower one barely helps concurrent calls.
 const BULK_BYTES_PER_UNIT: usize = 512;
 
 /// The units that reads may use in one poll of the task.
 const MAX_READ_UNITS: usize = 64;
 
-/// A connection's I/O budget: its task yields after 256 KiB, or 64 KiB during a bulk transfer. Clones share the state.
+/// A connection's I/O budget: its task yields after 256 KiB, or 64 KiB during a bulk transfer.
+/// Clones share the state.
 ///
 /// tokio itself counts only reads and writes, regardless of their size.
 #[derive(Clone, Debug, Default)]
@@ -54,8 +55,8 @@ impl IoBudget {
 
 /// Limits consecutive reads to half of the task's budget.
 ///
-/// h2 0.4 reads until the socket returns `Pending`, and only then writes. If reads could exhaust the budget, no reply
-/// would leave while requests keep arriving.
+/// h2 0.4 reads until the socket returns `Pending`, and only then writes. If reads could exhaust
+/// the budget, no reply would leave while requests keep arriving.
 #[derive(Debug, Default)]
 pub(super) struct ReadShare {
     used_units: usize,
@@ -106,8 +107,8 @@ impl Drop for BulkTransfer {
     }
 }
 
-/// Marks a request as a bulk transfer until its `extensions` are dropped. Does nothing if its connection has no I/O
-/// budget.
+/// Marks a request as a bulk transfer until its `extensions` are dropped. Does nothing if its
+/// connection has no I/O budget.
 pub(crate) fn mark_bulk(extensions: &mut Extensions) {
     if let Some(budget) = extensions.get::<IoBudget>() {
         let transfer = Arc::new(budget.start_bulk());

@@ -3,8 +3,8 @@
 /// The bytes that a client sends before its first frame.
 pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// The first parameter in the SETTINGS of a gorums-rs client: the unassigned `0xf02a`. Every peer must ignore it (RFC 9113,
-/// section 6.5.2), and an HTTP/2 proxy does not forward it.
+/// The first parameter in the SETTINGS of a gorums-rs client: the unassigned `0xf02a`. Every peer
+/// must ignore it (RFC 9113, section 6.5.2), and an HTTP/2 proxy does not forward it.
 pub(crate) const DIRECT_MARKER: &[u8] = &[0xf0, 0x2a, 0, 0, 0, 1];
 
 pub(super) const SETTINGS_ACK: &[u8] = &[0, 0, 0, FrameKind::SETTINGS.0, ACK, 0, 0, 0, 0];
@@ -63,7 +63,8 @@ impl Setting {
         [0, self as u8]
     }
 
-    /// Returns the position of the value. Each parameter is an identifier (2 bytes) and a value (4 bytes).
+    /// Returns the position of the value. Each parameter is an identifier (2 bytes) and a value (4
+    /// bytes).
     fn offset(self, frame: &[u8]) -> Option<usize> {
         let parameters = frame.get(HEADER_BYTES..frame_len(frame)?)?;
         let index = (parameters.chunks_exact(6)).position(|it| it.starts_with(&self.id()))?;
@@ -127,7 +128,8 @@ impl FrameHeader {
         matches!(self.kind, FrameKind::HEADERS | FrameKind::CONTINUATION)
     }
 
-    /// Moves the end of a header block to a further frame of `len` bytes, and returns that frame's header.
+    /// Moves the end of a header block to a further frame of `len` bytes, and returns that frame's
+    /// header.
     pub(crate) fn continue_block(&mut self, len: usize) -> Self {
         self.flags &= !END_HEADERS;
         Self {
@@ -182,7 +184,8 @@ pub(super) struct FrameScanner {
     filled: usize,
     /// The bytes before the next frame header.
     remaining: usize,
-    /// Whether any frame may come next. The first must be SETTINGS, and a header block must be contiguous.
+    /// Whether any frame may come next. The first must be SETTINGS, and a header block must be
+    /// contiguous.
     allows_any_frame: bool,
     pub(super) pings: u64,
     pub(super) ping_acks: u64,

@@ -17,14 +17,16 @@ use super::{BoxedConnection, Connection};
 use crate::rpc::Side;
 use crate::util::Flag;
 
-/// A connection that charges its bytes to an I/O budget, detects GOAWAY frames and enforces the keepalive timeouts.
+/// A connection that charges its bytes to an I/O budget, detects GOAWAY frames and enforces the
+/// keepalive timeouts.
 pub(crate) struct Http2Io {
     connection: BoxedConnection,
     budget: IoBudget,
     read_share: ReadShare,
     input: FrameScanner,
     output: FrameScanner,
-    /// Whether the last write, and the last flush, found the socket's buffer full. They differ with TLS, which buffers.
+    /// Whether the last write, and the last flush, found the socket's buffer full. They differ with
+    /// TLS, which buffers.
     is_blocked: [bool; 2],
     watchdog: Option<Watchdog>,
     probe: Option<Probe>,
@@ -38,7 +40,8 @@ enum Output {
 }
 
 impl Http2Io {
-    /// Wraps a new connection. With `keep_alive`, hyper must send the pings, and its own timeout must be disabled.
+    /// Wraps a new connection. With `keep_alive`, hyper must send the pings, and its own timeout
+    /// must be disabled.
     pub(crate) fn new(
         connection: BoxedConnection,
         side: Side,
@@ -61,7 +64,8 @@ impl Http2Io {
         }
     }
 
-    /// Fails the connection, and sets `has_failed`, once the peer has been silent for three intervals.
+    /// Fails the connection, and sets `has_failed`, once the peer has been silent for three
+    /// intervals.
     pub(crate) fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
         self.probe = Some(Probe::new(interval, has_failed));
     }
@@ -95,7 +99,8 @@ impl Http2Io {
         }
     }
 
-    /// Fails if the peer has not responded in time. A blocked write counts as a ping, since no ping can get past it.
+    /// Fails if the peer has not responded in time. A blocked write counts as a ping, since no ping
+    /// can get past it.
     #[inline]
     fn check_alive(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         let is_waiting = self.is_blocked != [false; 2] || self.output.pings > self.input.ping_acks;

@@ -1,8 +1,9 @@
 //! Tells a slow connection from a dead one.
 //!
-//! hyper 1 closes a connection whose ping is not acknowledged in time, even if the ping is only queued behind data. So
-//! hyper still sends the pings, but a [`Watchdog`] enforces their timeout and extends it while the peer shows progress.
-//! A sender cannot see data drain from kernel or proxy buffers, so the receiver reports progress with a [`Heartbeat`].
+//! hyper 1 closes a connection whose ping is not acknowledged in time, even if the ping is only
+//! queued behind data. So hyper still sends the pings, but a [`Watchdog`] enforces their timeout
+//! and extends it while the peer shows progress. A sender cannot see data drain from kernel or
+//! proxy buffers, so the receiver reports progress with a [`Heartbeat`].
 
 use std::io;
 use std::task::{Context, Poll, ready};
@@ -51,8 +52,8 @@ impl Watchdog {
         self.waiting_since = None;
     }
 
-    /// Fails once the wait has lasted `timeout`, and the last progress is `interval + timeout` old. Call it only while
-    /// waiting for the peer.
+    /// Fails once the wait has lasted `timeout`, and the last progress is `interval + timeout` old.
+    /// Call it only while waiting for the peer.
     pub(super) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         let Some(last_progress) = self.last_progress else {
             return Ok(());
@@ -81,7 +82,8 @@ impl Watchdog {
 /// An empty frame that the peer ignores. A PING would count against the ping limit of gRPC servers.
 const HEARTBEAT_FRAME: &[u8] = &[0, 0, 0, FrameKind::UNASSIGNED.0, 0, 0, 0, 0, 0];
 
-/// A heartbeat is due when this much has arrived without any write, and data still arrives after [`HEARTBEAT_DELAY`].
+/// A heartbeat is due when this much has arrived without any write, and data still arrives after
+/// [`HEARTBEAT_DELAY`].
 const HEARTBEAT_AFTER_BYTES: usize = 4096;
 const HEARTBEAT_DELAY: Duration = Duration::from_millis(250);
 
@@ -112,7 +114,8 @@ impl Heartbeat {
         (self.received, self.since, self.is_due) = (0, None, false);
     }
 
-    /// Starts the frame that `other` returns, or else a heartbeat if one is due. The output must be at a frame boundary.
+    /// Starts the frame that `other` returns, or else a heartbeat if one is due. The output must be
+    /// at a frame boundary.
     #[inline]
     pub(super) fn start_if_due(&mut self, other: impl FnOnce() -> Option<&'static [u8]>) {
         if self.unsent.is_empty()

@@ -30,8 +30,8 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Connection for T {}
 
 pub(crate) type BoxedConnection = Pin<Box<dyn Connection>>;
 
-/// Keeps the messages for a slow peer in the send queue, where they can be cancelled, instead of in a socket buffer of
-/// several megabytes. This does not limit the bytes in flight.
+/// Keeps the messages for a slow peer in the send queue, where they can be cancelled, instead of in
+/// a socket buffer of several megabytes. This does not limit the bytes in flight.
 #[cfg(target_os = "linux")]
 pub(crate) fn limit_unsent_bytes(socket: &tokio::net::TcpStream) {
     const MAX_UNSENT_BYTES: u32 = 256 * 1024;
@@ -52,7 +52,8 @@ pub(crate) trait Wrapper: Send + Unpin + 'static {
         operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>>;
 
-    /// Returns whether the inner connection is established. Until then, flush and shutdown do nothing.
+    /// Returns whether the inner connection is established. Until then, flush and shutdown do
+    /// nothing.
     fn is_open(&self) -> bool {
         true
     }

@@ -1,7 +1,7 @@
 //! HTTP/2 frame and window sizes.
 
-/// The maximum HTTP/2 frame size that both ends announce. h2 0.4 writes each frame separately, so the default of 16 KiB
-/// costs a sixth of the throughput (1 KiB calls, 64 in flight).
+/// The maximum HTTP/2 frame size that both ends announce. h2 0.4 writes each frame separately, so
+/// the default of 16 KiB costs a sixth of the throughput (1 KiB calls, 64 in flight).
 pub(crate) const MAX_FRAME_BYTES: u32 = 128 * 1024;
 
 /// The HTTP/2 receive windows of a connection and of each of its streams.
@@ -9,14 +9,14 @@ pub(crate) const MAX_FRAME_BYTES: u32 = 128 * 1024;
 pub(crate) struct Window(u32);
 
 impl Window {
-    /// The default for node streams, where all calls share one HTTP/2 stream. It fills 1 Gbit/s at a round
-    /// trip of 100 ms.
+    /// The default for node streams, where all calls share one HTTP/2 stream. It fills 1 Gbit/s at
+    /// a round trip of 100 ms.
     pub(crate) const NODE_STREAM: Self = Self(20 << 20);
 
     /// The default for replies over plain gRPC, where each call has its own stream.
     ///
-    /// The application may read these slowly. h2 0.4 sends WINDOW_UPDATE only after a third of the window is consumed,
-    /// so a larger window would make a slow reader look stalled to the server.
+    /// The application may read these slowly. h2 0.4 sends WINDOW_UPDATE only after a third of the
+    /// window is consumed, so a larger window would make a slow reader look stalled to the server.
     pub(crate) const PER_CALL: Self = Self(2 << 20);
 
     pub(crate) const MAX: Self = Self(1 << 30);
@@ -32,9 +32,9 @@ impl Window {
 
     /// Returns a connection window that lets a stream fill its own window with small messages.
     ///
-    /// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and closes the connection
-    /// when the charges exceed half the connection window. The smallest node stream frame has 20 bytes, and is charged
-    /// 11.8 times its size.
+    /// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and
+    /// closes the connection when the charges exceed half the connection window. The smallest node
+    /// stream frame has 20 bytes, and is charged 11.8 times its size.
     pub(crate) fn connection(self) -> u32 {
         self.0.saturating_mul(24).min(i32::MAX as u32)
     }

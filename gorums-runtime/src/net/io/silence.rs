@@ -1,7 +1,8 @@
 //! Detects a silent server without pings.
 //!
-//! gRPC servers disconnect clients that send many pings. An empty SETTINGS frame changes nothing, but every HTTP/2
-//! server must acknowledge it (RFC 9113, section 6.5.3), however busy its handlers are.
+//! gRPC servers disconnect clients that send many pings. An empty SETTINGS frame changes nothing,
+//! but every HTTP/2 server must acknowledge it (RFC 9113, section 6.5.3), however busy its handlers
+//! are.
 
 use std::io;
 use std::pin::Pin;
@@ -67,13 +68,14 @@ impl SilenceTimer {
     }
 }
 
-/// A liveness check that sends an empty SETTINGS frame after two silent intervals, and fails the connection after
-/// the third.
+/// A liveness check that sends an empty SETTINGS frame after two silent intervals, and fails the
+/// connection after the third.
 pub(super) struct Probe {
     timer: SilenceTimer,
     last_progress: Instant,
     state: State,
-    /// The server's own empty SETTINGS frames that were hidden from h2, and are not yet acknowledged.
+    /// The server's own empty SETTINGS frames that were hidden from h2, and are not yet
+    /// acknowledged.
     owed_acks: usize,
     has_failed: Arc<Flag>,
     /// If present, the check runs only while this is set. Progress clears it.
@@ -84,7 +86,8 @@ pub(super) struct Probe {
 enum State {
     Idle,
     AwaitingAck,
-    /// An empty SETTINGS frame is being hidden. The next byte tells whether it is the acknowledgement.
+    /// An empty SETTINGS frame is being hidden. The next byte tells whether it is the
+    /// acknowledgement.
     AwaitingFlags,
 }
 
@@ -120,7 +123,8 @@ impl Probe {
         Err(io::Error::new(io::ErrorKind::TimedOut, message))
     }
 
-    /// Returns the frame that is due, if any. While h2 awaits an acknowledgement itself, that serves as the probe.
+    /// Returns the frame that is due, if any. While h2 awaits an acknowledgement itself, that
+    /// serves as the probe.
     #[inline]
     pub(super) fn next_frame(&mut self, is_h2_waiting: bool) -> Option<&'static [u8]> {
         if self.owed_acks > 0 {
@@ -134,8 +138,8 @@ impl Probe {
         })
     }
 
-    /// Passes received `bytes` to `input`, and gives the acknowledgement a frame type that h2 ignores. h2 0.4 treats
-    /// an acknowledgement that it does not expect as a protocol error.
+    /// Passes received `bytes` to `input`, and gives the acknowledgement a frame type that h2
+    /// ignores. h2 0.4 treats an acknowledgement that it does not expect as a protocol error.
     #[inline]
     pub(super) fn scan(&mut self, input: &mut FrameScanner, mut bytes: &mut [u8]) {
         while self.state != State::Idle

@@ -69,7 +69,8 @@ enum Trust {
 }
 
 impl CredentialsBuilder {
-    /// Sets the certificate and private key, both in PEM. Intermediate certificates may follow the leaf certificate.
+    /// Sets the certificate and private key, both in PEM. Intermediate certificates may follow the
+    /// leaf certificate.
     pub fn certificate(mut self, certificate: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Self {
         self.identity = Some(IdentityPem {
             certificate: certificate.as_ref().to_vec(),
@@ -86,16 +87,18 @@ impl CredentialsBuilder {
 
     /// Identifies peers by their public keys instead of by a CA. Each pair has a node id and a key.
     ///
-    /// A peer must then present a certificate, usually a self-signed one, with the URI `gorums://node/<id>` and a key that is
-    /// listed for that id. Its issuer, other names and dates are ignored. A manager requires each node's own id, and a server
-    /// accepts any listed one. Its handlers find the id in [`PeerCertificate::node_id`], and those of a system in
+    /// A peer must then present a certificate, usually a self-signed one, with the URI
+    /// `gorums://node/<id>` and a key that is listed for that id. Its issuer, other names and dates
+    /// are ignored. A manager requires each node's own id, and a server accepts any listed one. Its
+    /// handlers find the id in [`PeerCertificate::node_id`], and those of a system in
     /// [`Context::peer`](crate::Context::peer).
     ///
-    /// A key is a SubjectPublicKeyInfo in DER or PEM, or the 32 bytes of an Ed25519 key. An id may have several keys. The list
-    /// may come from a committee with faulty members, so a bad key does not fail the build. A node with a malformed key, or
-    /// that of another node, is merely down.
+    /// A key is a SubjectPublicKeyInfo in DER or PEM, or the 32 bytes of an Ed25519 key. An id may
+    /// have several keys. The list may come from a committee with faulty members, so a bad key does
+    /// not fail the build. A node with a malformed key, or that of another node, is merely down.
     ///
-    /// [Replacing](crate::RotatingCredentials::replace) the credentials closes the connections of the keys that have left.
+    /// [Replacing](crate::RotatingCredentials::replace) the credentials closes the connections of
+    /// the keys that have left.
     pub fn node_keys<K: AsRef<[u8]>>(
         mut self,
         keys: impl IntoIterator<Item = (NodeId, K)>,
@@ -107,24 +110,26 @@ impl CredentialsBuilder {
         self
     }
 
-    /// Also trusts the platform's root certificates (feature `tls-native-roots`) and Mozilla's (feature
-    /// `tls-webpki-roots`).
+    /// Also trusts the platform's root certificates (feature `tls-native-roots`) and Mozilla's
+    /// (feature `tls-webpki-roots`).
     #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
     pub fn public_authorities(mut self) -> Self {
         self.trusts_public = true;
         self
     }
 
-    /// Verifies every server's certificate against `name`, a DNS name or IP address, instead of the host in its
-    /// address. System members are verified by node id and ignore this.
+    /// Verifies every server's certificate against `name`, a DNS name or IP address, instead of the
+    /// host in its address. System members are verified by node id and ignore this.
     pub fn server_name(mut self, name: impl Into<String>) -> Self {
         self.server_name = Some(name.into());
         self
     }
 
-    /// Allows clients to connect without a certificate. A certificate that is presented must still be valid.
+    /// Allows clients to connect without a certificate. A certificate that is presented must still
+    /// be valid.
     ///
-    /// This has no effect on systems, or on a server without trusted CAs or node keys, which never requests client certificates.
+    /// This has no effect on systems, or on a server without trusted CAs or node keys, which never
+    /// requests client certificates.
     pub fn optional_client_certificates(mut self) -> Self {
         self.allow_anonymous = true;
         self
@@ -134,8 +139,9 @@ impl CredentialsBuilder {
     ///
     /// # Errors
     ///
-    /// Fails if a certificate or the key is malformed, the key does not match the certificate, the server name is
-    /// invalid, there are both CAs and node keys, or the certificate of a listed key names no node id.
+    /// Fails if a certificate or the key is malformed, the key does not match the certificate, the
+    /// server name is invalid, there are both CAs and node keys, or the certificate of a listed key
+    /// names no node id.
     pub fn build(self) -> Result<Credentials, CredentialsError> {
         let mut roots = RootCertStore::empty();
         for pem in &self.authorities {
@@ -354,8 +360,8 @@ fn add_public_roots(roots: &mut RootCertStore) -> Result<(), CredentialsError> {
     Ok(())
 }
 
-/// Returns the process's installed crypto provider, or our default. rustls 0.23 panics if both providers are compiled
-/// in and none is installed, which any dependency can cause.
+/// Returns the process's installed crypto provider, or our default. rustls 0.23 panics if both
+/// providers are compiled in and none is installed, which any dependency can cause.
 fn provider() -> Arc<CryptoProvider> {
     let installed = CryptoProvider::get_default().cloned();
     installed.unwrap_or_else(|| Arc::new(default_provider()))

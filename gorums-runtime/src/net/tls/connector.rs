@@ -39,9 +39,11 @@ pub(crate) enum Verify {
 }
 
 impl ClientTls {
-    /// Performs the handshake with `node`, and returns the encrypted connection and the proved identity.
+    /// Performs the handshake with `node`, and returns the encrypted connection and the proved
+    /// identity.
     ///
-    /// Fails with a [`TlsError`] if the handshake fails or the certificate proves the wrong identity.
+    /// Fails with a [`TlsError`] if the handshake fails or the certificate proves the wrong
+    /// identity.
     pub(crate) async fn handshake(
         &self,
         connection: BoxedConnection,
@@ -143,8 +145,8 @@ fn diagnose(error: io::Error, has_certificate: bool, in_handshake: bool) -> io::
     }
 }
 
-/// A TLS stream that keeps diagnosing errors after the handshake. In TLS 1.3, a server rejects a client certificate
-/// only after the client has finished its handshake.
+/// A TLS stream that keeps diagnosing errors after the handshake. In TLS 1.3, a server rejects a
+/// client certificate only after the client has finished its handshake.
 struct ClientTlsIo {
     stream: TlsStream<BoxedConnection>,
     has_certificate: bool,

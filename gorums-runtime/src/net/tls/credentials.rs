@@ -25,12 +25,13 @@ use crate::util::RwLock;
 ///
 /// A list of [node keys](CredentialsBuilder::node_keys) can take the place of the CAs.
 ///
-/// Credentials are immutable and cheap to clone. To replace them at run time, use [`RotatingCredentials`] for managers
-/// and servers, and [`System::replace_credentials`](crate::System::replace_credentials) for systems.
+/// Credentials are immutable and cheap to clone. To replace them at run time, use
+/// [`RotatingCredentials`] for managers and servers, and
+/// [`System::replace_credentials`](crate::System::replace_credentials) for systems.
 ///
 /// Requires the feature `tls-ring` or `tls-aws-lc`. Unless the process has installed a
-/// [`CryptoProvider`](https://docs.rs/rustls/0.23/rustls/crypto/struct.CryptoProvider.html), ring is used if `tls-ring`
-/// is enabled, and aws-lc-rs otherwise.
+/// [`CryptoProvider`](https://docs.rs/rustls/0.23/rustls/crypto/struct.CryptoProvider.html), ring
+/// is used if `tls-ring` is enabled, and aws-lc-rs otherwise.
 #[derive(Clone)]
 pub struct Credentials(Arc<CredentialsParts>);
 
@@ -59,11 +60,11 @@ pub(super) struct Client {
 }
 
 impl Credentials {
-    /// Parses a certificate, its private key and one or more CA certificates, all in PEM. Intermediate certificates may
-    /// follow the leaf certificate.
+    /// Parses a certificate, its private key and one or more CA certificates, all in PEM.
+    /// Intermediate certificates may follow the leaf certificate.
     ///
-    /// A system member is both client and server. If its certificate has an extended key usage, that must allow both
-    /// roles.
+    /// A system member is both client and server. If its certificate has an extended key usage,
+    /// that must allow both roles.
     ///
     /// ```no_run
     /// # fn example() -> Result<gorums_runtime::Credentials, Box<dyn std::error::Error>> {
@@ -161,11 +162,12 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// Credentials that can be replaced while in use. Clones share them, so one call updates all managers and servers of a
-/// process.
+/// Credentials that can be replaced while in use. Clones share them, so one call updates all
+/// managers and servers of a process.
 ///
-/// Only new connections use the new credentials. Existing connections stay open, so no call is lost. Only those of
-/// [node keys](CredentialsBuilder::node_keys) that are no longer listed are closed.
+/// Only new connections use the new credentials. Existing connections stay open, so no call is
+/// lost. Only those of [node keys](CredentialsBuilder::node_keys) that are no longer listed are
+/// closed.
 ///
 /// ```no_run
 /// # async fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {
@@ -209,7 +211,8 @@ impl RotatingCredentials {
         self.0.read().current.clone()
     }
 
-    /// Returns the signal that closes a connection to `peer`, if the credentials of its `handshake` have node keys.
+    /// Returns the signal that closes a connection to `peer`, if the credentials of its `handshake`
+    /// have node keys.
     pub(super) fn watch(
         &self,
         handshake: &Credentials,
@@ -223,12 +226,14 @@ impl RotatingCredentials {
         Some(connections.add(peer.clone(), current.keys()))
     }
 
-    /// Replaces the credentials of new connections, and closes the connections of node keys that have left.
+    /// Replaces the credentials of new connections, and closes the connections of node keys that
+    /// have left.
     ///
     /// # Errors
     ///
-    /// Fails, and keeps the current credentials, if the new certificate has expired or is not yet valid. It also fails
-    /// if the new credentials lack a certificate or trusted CAs while the current ones have them.
+    /// Fails, and keeps the current credentials, if the new certificate has expired or is not yet
+    /// valid. It also fails if the new credentials lack a certificate or trusted CAs while the
+    /// current ones have them.
     pub fn replace(&self, credentials: Credentials) -> Result<(), CredentialsError> {
         if let Some(certificate) = credentials.certificate() {
             certificate.check_validity()?;

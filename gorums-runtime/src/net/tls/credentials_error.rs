@@ -4,7 +4,8 @@ use crate::util::debug_is_text;
 
 pub(super) type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// An error from building [`Credentials`](crate::Credentials), or from using them in a role that they do not support.
+/// An error from building [`Credentials`](crate::Credentials), or from using them in a role that
+/// they do not support.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum CredentialsError {

@@ -54,7 +54,8 @@ pub(super) fn server_error(error: &io::Error) -> String {
     }
 }
 
-/// Diagnoses an alert from the server. Some servers report a missing client certificate as a bad one.
+/// Diagnoses an alert from the server. Some servers report a missing client certificate as a bad
+/// one.
 fn alert_error(alert: AlertDescription, has_certificate: bool) -> TlsError {
     match alert {
         AlertDescription::CertificateRequired | AlertDescription::NoCertificate => {

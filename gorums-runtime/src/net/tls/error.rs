@@ -4,10 +4,11 @@ use std::io;
 
 use crate::util::{debug_is_text, escape};
 
-/// A TLS failure while connecting to a node, including a plaintext connection to a node that requires TLS.
+/// A TLS failure while connecting to a node, including a plaintext connection to a node that
+/// requires TLS.
 ///
-/// Calls to the node fail with an `Unavailable` status that has this error as its message and innermost source. Use
-/// [`NodeError::tls`](crate::errors::NodeError::tls) to get it.
+/// Calls to the node fail with an `Unavailable` status that has this error as its message and
+/// innermost source. Use [`NodeError::tls`](crate::errors::NodeError::tls) to get it.
 ///
 /// ```no_run
 /// # async fn example() {
@@ -110,7 +111,8 @@ impl TlsError {
     }
 }
 
-/// The reason in [`TlsError::ClientCertificateRefused`] for the alert that a server with node keys sends.
+/// The reason in [`TlsError::ClientCertificateRefused`] for the alert that a server with node keys
+/// sends.
 pub(super) const ACCESS_DENIED: &str = "access is denied";
 
 fn remedy(why: &str) -> &'static str {

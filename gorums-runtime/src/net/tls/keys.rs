@@ -19,14 +19,16 @@ const ED25519_KEY_BYTES: usize = 32;
 /// The error for a certificate whose key is not listed for its id.
 pub(super) const UNLISTED: CertificateError = CertificateError::ApplicationVerificationFailure;
 
-/// The ids for which each public key is listed. There are several if one node has copied another's key.
+/// The ids for which each public key is listed. There are several if one node has copied another's
+/// key.
 ///
 /// A key is a SubjectPublicKeyInfo in DER.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeKeys(HashMap<Vec<u8>, Vec<NodeId>>);
 
 impl NodeKeys {
-    /// Adds a key in PEM, in DER, or as the bytes of an Ed25519 key. A malformed one matches no certificate.
+    /// Adds a key in PEM, in DER, or as the bytes of an Ed25519 key. A malformed one matches no
+    /// certificate.
     pub(super) fn add(&mut self, id: NodeId, key: &[u8]) {
         let key = match key.len() {
             ED25519_KEY_BYTES => public_key_to_spki(&alg_id::ED25519, key),
@@ -44,15 +46,16 @@ impl NodeKeys {
 
     /// Returns the id that `certificate` claims, if its key is listed for that id.
     ///
-    /// The list alone cannot tell a key's owner from a node that has copied it. Only the owner can present the claim.
+    /// The list alone cannot tell a key's owner from a node that has copied it. Only the owner can
+    /// present the claim.
     pub(super) fn proved_id(&self, certificate: &PeerCertificate) -> Option<NodeId> {
         let listed = self.0.get(certificate.public_key())?;
         certificate.node_id().filter(|id| listed.contains(id))
     }
 }
 
-/// A verifier that accepts certificates whose key is listed for their id, and ignores their issuers and dates. rustls
-/// then checks that the peer holds the private key.
+/// A verifier that accepts certificates whose key is listed for their id, and ignores their issuers
+/// and dates. rustls then checks that the peer holds the private key.
 #[derive(Debug)]
 pub(super) struct KeyVerifier {
     pub(super) keys: Arc<NodeKeys>,
@@ -69,7 +72,8 @@ impl KeyVerifier {
     }
 }
 
-/// Implements the signature checks of a verifier, which has a field `provider`, with rustls' functions.
+/// Implements the signature checks of a verifier, which has a field `provider`, with rustls'
+/// functions.
 macro_rules! verify_signatures {
     () => {
         fn verify_tls12_signature(

@@ -24,10 +24,11 @@ const MAX_CERTIFICATE_BYTES: usize = 64 * 1024;
 
 /// A peer's TLS certificate, with its names and validity period.
 ///
-/// The first certificate in [`Context::peer_certificates`](crate::Context::peer_certificates) is the caller's own, and
-/// can be trusted: the handshake verified that the peer holds its private key, that a trusted CA signed it, and that it
-/// was valid at that time. With [node keys](crate::CredentialsBuilder::node_keys), no CA vouches for a certificate's names,
-/// so only the URI of its node id is kept.
+/// The first certificate in [`Context::peer_certificates`](crate::Context::peer_certificates) is
+/// the caller's own, and can be trusted: the handshake verified that the peer holds its private
+/// key, that a trusted CA signed it, and that it was valid at that time. With
+/// [node keys](crate::CredentialsBuilder::node_keys), no CA vouches for a certificate's names, so
+/// only the URI of its node id is kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerCertificate {
     der: CertificateDer<'static>,
@@ -45,7 +46,8 @@ impl PeerCertificate {
     ///
     /// # Errors
     ///
-    /// Returns `InvalidData` if the certificate is malformed, is larger than 64 KiB, or has more than 1024 names.
+    /// Returns `InvalidData` if the certificate is malformed, is larger than 64 KiB, or has more
+    /// than 1024 names.
     pub fn parse(der: &[u8]) -> io::Result<Self> {
         let malformed = |error: &dyn fmt::Display| {
             let message = format!("the certificate is malformed: {error}");
@@ -90,7 +92,8 @@ impl PeerCertificate {
         chain.iter().map(|der| Self::parse(der)).collect()
     }
 
-    /// Removes the names that the owner has chosen freely. Only the node id remains, if `keys` lists the public key for it.
+    /// Removes the names that the owner has chosen freely. Only the node id remains, if `keys`
+    /// lists the public key for it.
     pub(super) fn vouched_by(self, keys: &NodeKeys) -> Self {
         let id = keys.proved_id(&self);
         Self {
@@ -186,7 +189,8 @@ impl PeerCertificate {
     }
 }
 
-/// Lists all names, with control characters escaped: `CN=replica, DNS:localhost, IP:127.0.0.1, URI:gorums://node/1`.
+/// Lists all names, with control characters escaped:
+/// `CN=replica, DNS:localhost, IP:127.0.0.1, URI:gorums://node/1`.
 impl fmt::Display for PeerCertificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = |kind| move |name: &String| format!("{kind}{}", name.escape_debug());

@@ -1,7 +1,7 @@
 //! A PEM parser that tolerates the damage done by editors, shells and environment variables.
 //!
-//! Any input may contain a private key, so errors quote nothing but a section's label. The errors of rustls quote whole
-//! lines and are never passed on.
+//! Any input may contain a private key, so errors quote nothing but a section's label. The errors
+//! of rustls quote whole lines and are never passed on.
 
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -58,7 +58,8 @@ fn normalize(pem: &[u8]) -> Result<String, BoxError> {
     Ok(text.replace(r"\r", "").replace(r"\n", ""))
 }
 
-/// Finds sections by their markers alone. rustls silently skips a section that does not start a line.
+/// Finds sections by their markers alone. rustls silently skips a section that does not start a
+/// line.
 fn sections(text: &str) -> impl Iterator<Item = Result<Section<'_>, BoxError>> {
     text.split(BEGIN)
         .skip(1)

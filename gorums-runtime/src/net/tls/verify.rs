@@ -15,8 +15,8 @@ use super::peer_certificate::PeerCertificate;
 use crate::rpc::NodeId;
 use crate::util::{catch_panic, truncate};
 
-/// A verifier that checks the certificate chain but not the host name. The caller checks the identity, because a member
-/// may prove its node id instead.
+/// A verifier that checks the certificate chain but not the host name. The caller checks the
+/// identity, because a member may prove its node id instead.
 #[derive(Debug)]
 pub(super) struct ChainVerifier {
     pub(super) roots: Arc<RootCertStore>,
@@ -83,7 +83,8 @@ impl IdentityRule {
         }
     }
 
-    /// Checks that `certificate` belongs to `member`. The error describes the identity that it proves instead.
+    /// Checks that `certificate` belongs to `member`. The error describes the identity that it
+    /// proves instead.
     pub(crate) fn check(
         &self,
         certificate: &PeerCertificate,

@@ -1,4 +1,5 @@
-//! The runtime's `tracing` events. Text that a peer can influence is escaped here, because not all subscribers do so.
+//! The runtime's `tracing` events. Text that a peer can influence is escaped here, because not all
+//! subscribers do so.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -205,7 +206,8 @@ pub(crate) fn connection_limit_reached(limit: usize, count: u64) {
     );
 }
 
-/// Warns that a server cancelled `count` one-way handlers, because too many have outlived their senders.
+/// Warns that a server cancelled `count` one-way handlers, because too many have outlived their
+/// senders.
 pub(crate) fn orphan_limit_reached(address: Option<IpAddr>, count: u64) {
     tracing::warn!(
         target: TARGET,
@@ -218,7 +220,8 @@ pub(crate) fn orphan_limit_reached(address: Option<IpAddr>, count: u64) {
     );
 }
 
-/// Warns that the client of a full `account` must wait for memory, unless its server has warned recently.
+/// Warns that the client of a full `account` must wait for memory, unless its server has warned
+/// recently.
 #[cold]
 pub(crate) fn memory_budget_reached(account: &ByteBudget) {
     if let Some(limit) = account.limit_to_report() {

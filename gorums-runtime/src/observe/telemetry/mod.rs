@@ -1,12 +1,14 @@
 //! A reference of the spans and events that the runtime emits to [tracing].
 //!
-//! Without a subscriber, tracing costs a call a few atomic loads. The target of all spans and events is
-//! `gorums_runtime`. Where OpenTelemetry's conventions for RPCs define a name, it is used.
+//! Without a subscriber, tracing costs a call a few atomic loads. The target of all spans and
+//! events is `gorums_runtime`. Where OpenTelemetry's conventions for RPCs define a name, it is
+//! used.
 //!
 //! # Spans
 //!
-//! Every call and every handler has a `DEBUG` span, from its start until it completes or is dropped. The span is
-//! entered while the call is polled, so it contains the per-node events and anything that a quorum function logs.
+//! Every call and every handler has a `DEBUG` span, from its start until it completes or is
+//! dropped. The span is entered while the call is polled, so it contains the per-node events and
+//! anything that a quorum function logs.
 //!
 //! | span | covers |
 //! |---|---|
@@ -47,8 +49,9 @@
 //!
 //! # Traces
 //!
-//! The `TraceContext` [interceptor](crate::interceptors) (feature `opentelemetry`) propagates the W3C trace context, so
-//! that a handler's span is a child of the caller's span in the other process.
+//! The `TraceContext` [interceptor](crate::interceptors) (feature `opentelemetry`) propagates the
+//! W3C trace context, so that a handler's span is a child of the caller's span in the other
+//! process.
 //!
 //! # Events
 //!
@@ -72,8 +75,9 @@
 //! | `memory_budget_reached` | `WARN` | a client must wait because it holds its share of the [`memory_budget`](crate::Server::memory_budget); at most once a minute |
 //! | `orphan_limit_reached` | `WARN` | a server cancels a [one-way handler](crate::Context#one-way-handlers), because too many have outlived their senders; at most once a minute |
 //!
-//! A handler that causes `handler_keeps_turn` should call [`release`](crate::Context::release). Otherwise it deadlocks if
-//! it waits for a peer whose handler waits for one of the blocked requests.
+//! A handler that causes `handler_keeps_turn` should call [`release`](crate::Context::release).
+//! Otherwise it deadlocks if it waits for a peer whose handler waits for one of the blocked
+//! requests.
 //!
 //! | field | value |
 //! |---|---|

@@ -29,24 +29,26 @@ use crate::wire::{LANE_PATH, PATH, legacy};
 /// First byte of a TLS handshake. The HTTP/2 preface starts with a letter instead.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// A connection that the server can force to close, by failing its I/O. tonic 0.14 would otherwise keep it open until
-/// its last call ends.
+/// A connection that the server can force to close, by failing its I/O. tonic 0.14 would otherwise
+/// keep it open until its last call ends.
 pub(crate) struct ServerConnection {
     connection: Http2Io,
     info: ConnectionInfo,
     policy: ClosePolicy,
     /// Completes when the server closes all connections.
     closed: PollOnWake<Cancelled>,
-    /// The handshake timer and the shutdown signal; either closes the connection. `None` once the TLS and HTTP/2
-    /// handshakes are complete.
+    /// The handshake timer and the shutdown signal; either closes the connection. `None` once the
+    /// TLS and HTTP/2 handshakes are complete.
     handshake: Option<(DeadlineTimer, Cancelled)>,
     /// Bytes of the HTTP/2 preface read so far.
     read: usize,
-    /// How many bytes match the opening of a gorums-rs client so far. `None` once the outcome is known.
+    /// How many bytes match the opening of a gorums-rs client so far. `None` once the outcome is
+    /// known.
     matched: Option<usize>,
     /// Expires when the grace period after the GOAWAY ends.
     drain_timer: Option<DeadlineTimer>,
-    /// Expires when a write has been blocked for the stall timeout. `None` while no write is blocked.
+    /// Expires when a write has been blocked for the stall timeout. `None` while no write is
+    /// blocked.
     stalled: Option<DeadlineTimer>,
     /// Bounds the lingering close. `None` until the write half is shut down.
     linger: Option<DeadlineTimer>,
@@ -61,7 +63,8 @@ type Cancelled = Pin<Box<WaitForCancellationFutureOwned>>;
 pub(crate) struct ClosePolicy {
     /// Cancelled when all connections have to close.
     pub(crate) close: CancellationToken,
-    /// Cancelled when the server shuts down, which closes connections whose handshakes are incomplete.
+    /// Cancelled when the server shuts down, which closes connections whose handshakes are
+    /// incomplete.
     pub(crate) stopping: CancellationToken,
     pub(crate) memory: Arc<MemoryBudget>,
     /// Max duration of the TLS and HTTP/2 handshakes.
@@ -139,8 +142,8 @@ impl ServerConnection {
         Ok(())
     }
 
-    /// Polls a write `operation`, and fails it after the stall timeout. h2 0.4 would wait forever, because it cannot
-    /// even write its GOAWAY.
+    /// Polls a write `operation`, and fails it after the stall timeout. h2 0.4 would wait forever,
+    /// because it cannot even write its GOAWAY.
     fn poll_write_with<T>(
         &mut self,
         cx: &mut Context<'_>,
@@ -166,8 +169,8 @@ impl ServerConnection {
 
     /// Discards input until the client closes its end, or the linger time is over.
     ///
-    /// TCP resets a closed socket that receives data, such as a WINDOW_UPDATE. The reset destroys replies that the client
-    /// has not read yet.
+    /// TCP resets a closed socket that receives data, such as a WINDOW_UPDATE. The reset destroys
+    /// replies that the client has not read yet.
     fn poll_linger(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let is_over = self
             .linger
@@ -180,7 +183,8 @@ impl ServerConnection {
         let mut discarded = ReadBuf::new(&mut discarded);
         match ready!(Pin::new(&mut self.connection).poll_read(cx, &mut discarded)) {
             Ok(()) if !discarded.filled().is_empty() => {
-                // One read per poll, so that a client that floods the connection cannot occupy the thread.
+                // One read per poll, so that a client that floods the connection cannot occupy the
+                // thread.
                 cx.waker().wake_by_ref();
                 Poll::Pending
             }
@@ -188,7 +192,8 @@ impl ServerConnection {
         }
     }
 
-    /// Looks for the marker of a gorums-rs client, which follows the preface and the first frame header.
+    /// Looks for the marker of a gorums-rs client, which follows the preface and the first frame
+    /// header.
     fn detect_direct(&mut self, bytes: &[u8]) {
         const OFFSET_BYTES: usize = PREFACE.len() + HEADER_BYTES;
         let Some(matched) = self.matched.take() else {
@@ -210,7 +215,8 @@ impl ServerConnection {
         }
     }
 
-    /// Tracks the progress of the handshake, and logs a client that attempts TLS on a plaintext server.
+    /// Tracks the progress of the handshake, and logs a client that attempts TLS on a plaintext
+    /// server.
     fn on_read(&mut self, bytes: &[u8]) {
         if self.handshake.is_none() {
             return;

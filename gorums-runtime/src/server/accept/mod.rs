@@ -48,7 +48,8 @@ pub(crate) struct AcceptedConnection {
 /// Adds a connection's address and certificates to the extensions of a request.
 type Origin = Arc<dyn Fn(&mut Extensions) + Send + Sync>;
 
-// A boxed connection has no address. The impl covers every lifetime because rustc erases lifetimes inside futures.
+// A boxed connection has no address. The impl covers every lifetime because rustc erases lifetimes
+// inside futures.
 impl Connected for Pin<Box<dyn Connection + '_>> {
     type ConnectInfo = ();
 

@@ -11,11 +11,12 @@ use super::{AcceptedConnection, ClosePolicy, ServerConnection};
 use crate::net::flow::Announced;
 use crate::net::io::{PREFACE, Setting, Window, frame_len};
 
-/// The lowest limit on concurrent streams that RFC 9113 recommends, which clients assume until they learn the real one.
+/// The lowest limit on concurrent streams that RFC 9113 recommends, which clients assume until they
+/// learn the real one.
 ///
-/// HAProxy assigns that many streams to a new connection. It passes a refusal on, and the client cannot tell that from a broken
-/// connection. The surplus streams must not wait either: the streams ahead of them may never end, and their unread data could
-/// fill the connection's window.
+/// HAProxy assigns that many streams to a new connection. It passes a refusal on, and the client
+/// cannot tell that from a broken connection. The surplus streams must not wait either: the streams
+/// ahead of them may never end, and their unread data could fill the connection's window.
 const MIN_ENFORCED_STREAMS: u32 = 100;
 
 /// More than a server writes before its first response.
@@ -24,14 +25,15 @@ const PIPE_BYTES: usize = 1024;
 /// The largest window that HTTP/2 allows.
 const MAX_WINDOW_BYTES: u32 = u32::MAX >> 1;
 
-/// Raises the limits of `transport`, and stores the former ones in `policy` for connections to announce. `window` is that of
-/// `transport`, or `None` if the user may have changed its settings.
+/// Raises the limits of `transport`, and stores the former ones in `policy` for connections to
+/// announce. `window` is that of `transport`, or `None` if the user may have changed its settings.
 pub(crate) async fn raise_limits(
     transport: Server,
     window: Option<Window>,
     policy: &mut ClosePolicy,
 ) -> Server {
-    // The filter sizes all windows. A connection window of h2's would fill up with the requests that wait for memory.
+    // The filter sizes all windows. A connection window of h2's would fill up with the requests
+    // that wait for memory.
     let mut transport = transport
         .initial_connection_window_size(MAX_WINDOW_BYTES)
         .http2_adaptive_window(None);
@@ -58,7 +60,8 @@ pub(crate) async fn raise_limits(
     transport.initial_stream_window_size(MAX_WINDOW_BYTES)
 }
 
-/// Returns the SETTINGS frame of `transport`. tonic 0.14 does not expose its settings, so they are read from a handshake in memory.
+/// Returns the SETTINGS frame of `transport`. tonic 0.14 does not expose its settings, so they are
+/// read from a handshake in memory.
 async fn first_frame(mut transport: Server, policy: &ClosePolicy) -> Option<Vec<u8>> {
     let (mut near, far) = duplex(PIPE_BYTES);
     near.write_all(PREFACE).await.ok()?;

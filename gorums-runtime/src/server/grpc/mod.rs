@@ -38,7 +38,8 @@ pub(crate) type WithReply<I> =
 type WithReplies<I> =
     Arc<dyn Fn(Context, I, Option<&Interceptors>, ResponseSink) -> HandlerFuture<()> + Send + Sync>;
 
-/// Handler of a stream of one-way messages. It reports failed messages to the sink, if there is one.
+/// Handler of a stream of one-way messages. It reports failed messages to the sink, if there is
+/// one.
 type WithFailures = Arc<
     dyn Fn(
             Context,
@@ -186,7 +187,8 @@ struct PlainCall {
 }
 
 impl PlainCall {
-    /// Splits `request` into a context and a message. `requests` is the request stream of a client-streaming call.
+    /// Splits `request` into a context and a message. `requests` is the request stream of a
+    /// client-streaming call.
     fn context<T>(&self, mut request: Request<T>, requests: Option<RequestStream>) -> (Context, T) {
         if self.memory.is_some() {
             // A clone of the context may outlive the handler.

@@ -18,7 +18,8 @@ use crate::util::Reservation;
 
 /// Charges `response` to the client's reply budget, and aborts it if the client stalls.
 ///
-/// The response to a stream of one-way messages only reports failures, so an exhausted budget does not end it.
+/// The response to a stream of one-way messages only reports failures, so an exhausted budget does
+/// not end it.
 pub(crate) fn limit_response(
     shared: &ServerShared,
     peer: Option<SocketAddr>,
@@ -108,7 +109,8 @@ struct GrpcResponse {
 }
 
 impl ResponseSource for GrpcResponse {
-    /// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB for a connection whose window is closed.
+    /// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB for a connection whose window is
+    /// closed.
     const MAX_CHUNK_BYTES: usize = 32 * 1024;
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {

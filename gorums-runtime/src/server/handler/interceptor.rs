@@ -18,21 +18,26 @@ use crate::rpc::{AnyMessage, Method, MethodDescriptor};
 use crate::server::request::{decode_catching_panic, panicked_before_handler};
 use crate::util::{catch_panic, catch_panic_async, debug_fields};
 
-/// Middleware that wraps each call on a server. It can act before the handler, after it, or instead of it.
+/// Middleware that wraps each call on a server. It can act before the handler, after it, or instead
+/// of it.
 ///
-/// [`Router::intercept`](crate::server::Router::intercept) and [`Server::intercept`](crate::Server::intercept) add one. The
-/// first one is outermost: it sees a call first and its outcome last.
+/// [`Router::intercept`](crate::server::Router::intercept) and
+/// [`Server::intercept`](crate::Server::intercept) add one. The first one is outermost: it sees a
+/// call first and its outcome last.
 ///
-/// An interceptor may reject or delay a call, modify its request and metadata, and inspect or replace its reply. It
-/// runs for every method and caller on both transports, including a system's calls to itself and a node's calls to its
-/// client. It also runs for unknown methods and for undecodable or [refused](Self::admit) requests, for which `next` returns the error. Requests over
-/// a size limit are rejected before any interceptor runs.
+/// An interceptor may reject or delay a call, modify its request and metadata, and inspect or
+/// replace its reply. It runs for every method and caller on both transports, including a system's
+/// calls to itself and a node's calls to its client. It also runs for unknown methods and for
+/// undecodable or [refused](Self::admit) requests, for which `next` returns the error. Requests
+/// over a size limit are rejected before any interceptor runs.
 ///
-/// tower layers and tonic interceptors see HTTP requests instead, and a whole node stream is a single HTTP request.
-/// Per-call checks, such as authorization, therefore belong in a `ServerInterceptor`.
+/// tower layers and tonic interceptors see HTTP requests instead, and a whole node stream is a
+/// single HTTP request. Per-call checks, such as authorization, therefore belong in a
+/// `ServerInterceptor`.
 ///
-/// On a node stream, the client's next request waits for the interceptor as it does for the handler, unless either
-/// calls [`release`](Context::release). A panic fails the call with `Internal`.
+/// On a node stream, the client's next request waits for the interceptor as it does for the
+/// handler, unless either calls [`release`](Context::release). A panic fails the call with
+/// `Internal`.
 ///
 /// ```
 /// use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
@@ -57,13 +62,15 @@ use crate::util::{catch_panic, catch_panic_async, debug_fields};
 ///
 /// # Replies
 ///
-/// For a method with one reply, the returned message must have the method's reply type, or the call fails. For one-way
-/// and server-streaming methods, it is `()`. An interceptor sees only the final status of a reply stream.
+/// For a method with one reply, the returned message must have the method's reply type, or the call
+/// fails. For one-way and server-streaming methods, it is `()`. An interceptor sees only the final
+/// status of a reply stream.
 pub trait ServerInterceptor: Send + Sync + 'static {
     /// Decides whether a call of `method` may be decoded. The default admits every call.
     ///
-    /// A decoded request can take many times the memory of its bytes, so refuse unauthorized callers here. All interceptors
-    /// are asked before any of them intercepts the call. A refused call still passes through them, without a request.
+    /// A decoded request can take many times the memory of its bytes, so refuse unauthorized
+    /// callers here. All interceptors are asked before any of them intercepts the call. A refused
+    /// call still passes through them, without a request.
     ///
     /// # Errors
     ///
@@ -76,8 +83,8 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// The status is sent to the caller instead of a reply. For a one-way method, it becomes the node's error on a node
-    /// stream, and the caller does not see it over plain gRPC.
+    /// The status is sent to the caller instead of a reply. For a one-way method, it becomes the
+    /// node's error on a node stream, and the caller does not see it over plain gRPC.
     fn intercept(
         &self,
         call: ServerCall,
@@ -117,8 +124,8 @@ impl<I: ServerInterceptor> DynInterceptor for I {
 
 type Handler = Box<dyn FnOnce(ServerCall) -> BoxFuture<'static, Result<AnyMessage, Status>> + Send>;
 
-/// The handler at the end of the chain, boxed so that the chain is compiled once per reply type. The request is `None`
-/// for client-streaming methods.
+/// The handler at the end of the chain, boxed so that the chain is compiled once per reply type.
+/// The request is `None` for client-streaming methods.
 type Innermost<R> =
     Box<dyn FnOnce(Context, Option<AnyMessage>) -> BoxFuture<'static, Result<R, Status>> + Send>;
 
@@ -133,7 +140,8 @@ impl Next<'_> {
     ///
     /// # Errors
     ///
-    /// If a later interceptor or the handler fails, the method is unknown, or the request cannot be decoded.
+    /// If a later interceptor or the handler fails, the method is unknown, or the request cannot be
+    /// decoded.
     pub async fn run(self, call: ServerCall) -> Result<AnyMessage, Status> {
         match self.rest.split_first() {
             Some((interceptor, rest)) => {
@@ -209,8 +217,8 @@ impl Interceptors {
         reply.map_err(|_| wrong_type("reply", context.method()))
     }
 
-    /// Runs a call to the unknown method `name` through the chain. Returns `rejection`, unless an interceptor returns a
-    /// different error.
+    /// Runs a call to the unknown method `name` through the chain. Returns `rejection`, unless an
+    /// interceptor returns a different error.
     pub(crate) async fn refuse(
         interceptors: Option<Self>,
         context: Context,
@@ -240,8 +248,8 @@ impl Interceptors {
     }
 }
 
-/// Runs `handler` inside the interceptor chain, if there is one. `request` is decoded only once the chain has admitted the
-/// call, and its identity may run another handler.
+/// Runs `handler` inside the interceptor chain, if there is one. `request` is decoded only once the
+/// chain has admitted the call, and its identity may run another handler.
 pub(crate) fn intercepted<M, R, F>(
     interceptors: Option<&Interceptors>,
     context: Context,
@@ -361,7 +369,8 @@ pub struct ServerCall {
     /// The full method name, such as `register.Register/Read`.
     name: Cow<'static, str>,
     method: Option<&'static MethodDescriptor>,
-    /// `None` for a request stream. An error if the method is unknown, or the request is refused or cannot be decoded.
+    /// `None` for a request stream. An error if the method is unknown, or the request is refused or
+    /// cannot be decoded.
     request: Result<Option<AnyMessage>, Status>,
 }
 
@@ -411,7 +420,8 @@ impl ServerCall {
         self.context.set_parent(parent);
     }
 
-    /// Returns the request, or `None` if it was refused or cannot be decoded, or if the method is unknown or client-streaming.
+    /// Returns the request, or `None` if it was refused or cannot be decoded, or if the method is
+    /// unknown or client-streaming.
     pub fn request(&self) -> Option<&AnyMessage> {
         self.request.as_ref().ok()?.as_ref()
     }
@@ -421,7 +431,8 @@ impl ServerCall {
         self.request()?.downcast_ref()
     }
 
-    /// Returns the request for modification, if its type is `T`. The handler receives the modified request.
+    /// Returns the request for modification, if its type is `T`. The handler receives the modified
+    /// request.
     pub fn request_as_mut<T: Message + 'static>(&mut self) -> Option<&mut T> {
         self.request.as_mut().ok()?.as_mut()?.downcast_mut()
     }

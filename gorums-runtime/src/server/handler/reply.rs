@@ -23,15 +23,16 @@ use crate::wire::{CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, Repl
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
-/// The stream ends once the handler has returned and the sink is dropped. The sink applies backpressure. Over plain
-/// gRPC, it buffers up to [`CAPACITY`](Self::CAPACITY) replies. On a node stream, all calls of a client share the
+/// The stream ends once the handler has returned and the sink is dropped. The sink applies
+/// backpressure. Over plain gRPC, it buffers up to [`CAPACITY`](Self::CAPACITY) replies. On a node
+/// stream, all calls of a client share the
 /// [stream's reply queue](crate::server::StreamLimits::replies).
 pub struct ReplySink<T>(SinkTarget<T>);
 
 enum SinkTarget<T> {
     Response(ResponseSink, fn(T) -> AnyMessage),
-    /// A node stream. Dropping `done` ends the reply stream, and sending a status on it fails the call. Its receiver is
-    /// dropped when the call ends.
+    /// A node stream. Dropping `done` ends the reply stream, and sending a status on it fails the
+    /// call. Its receiver is dropped when the call ends.
     Stream {
         queue: Arc<Queue>,
         encoder: ReplyEncoder,
@@ -57,7 +58,8 @@ impl<T> ReplySink<T> {
     /// The number of replies that a plain gRPC call buffers before [`send`](Self::send) waits.
     pub const CAPACITY: usize = 16;
 
-    /// Returns a sink on a node stream, and a future that ends when the sink is dropped or fails to send a reply.
+    /// Returns a sink on a node stream, and a future that ends when the sink is dropped or fails to
+    /// send a reply.
     pub(crate) fn on_stream(
         context: Context,
         encoder: ReplyEncoder,
@@ -84,8 +86,9 @@ impl<T: Message> ReplySink<T> {
     ///
     /// `Cancelled` if the call was cancelled; the handler can return it with `?`.
     ///
-    /// `OutOfRange` if the reply is larger than [`max_message_size`](crate::Server::max_message_size). The call ends
-    /// with this error, whatever the handler returns.
+    /// `OutOfRange` if the reply is larger than
+    /// [`max_message_size`](crate::Server::max_message_size). The call ends with this error,
+    /// whatever the handler returns.
     ///
     /// # Cancel safety
     ///
@@ -103,7 +106,8 @@ impl<T: Message> ReplySink<T> {
                 if has_ended || context.is_cancelled() {
                     return Err(cancelled());
                 }
-                // This may run in a spawned task, so a panic while encoding must be reported to the call explicitly.
+                // This may run in a spawned task, so a panic while encoding must be reported to the
+                // call explicitly.
                 let mut frame = GrpcFrame::default();
                 catch_panic(|| encoder.reply(&reply, &mut frame))
                     .unwrap_or_else(|it| Err(panicked(encoder.method, &it)))
@@ -125,8 +129,8 @@ impl<T: Message> ReplySink<T> {
 debug_fields!([T] ReplySink<T>, |_| {});
 
 impl ResponseSink {
-    /// Converts this into a sink for the failures of one-way messages. It has a small budget of its own, because waiting for
-    /// the client's would hold up the next message.
+    /// Converts this into a sink for the failures of one-way messages. It has a small budget of its
+    /// own, because waiting for the client's would hold up the next message.
     pub(crate) fn for_failures(self) -> Self {
         const MAX_UNREAD_BYTES: usize = 8 * 1024;
         Self {

@@ -21,7 +21,8 @@ use crate::util::{self, Panicked, catch_panic, delayable};
 
 /// A handler future with an optional timeout, which is spawned if it is dropped unfinished.
 ///
-/// Dropping it disconnects the context, but does not stop the handler, which could otherwise leave an update half done.
+/// Dropping it disconnects the context, but does not stop the handler, which could otherwise leave
+/// an update half done.
 pub(crate) struct RunToCompletion {
     context: Context,
     /// `None` once the handler has finished.

@@ -17,7 +17,8 @@ use crate::server::peer::Members;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ServerShared {
     pub(crate) quotas: AddressQuotas,
-    /// Tracks running handlers, including those whose caller has left, so that shutdown can wait for them.
+    /// Tracks running handlers, including those whose caller has left, so that shutdown can wait
+    /// for them.
     pub(crate) handlers: TaskTracker,
     pub(crate) orphans: Orphans,
     pub(crate) limits: StreamLimits,
@@ -30,7 +31,8 @@ pub(crate) struct ServerShared {
 }
 
 impl ServerShared {
-    /// Wraps a plain gRPC `handler` so that, once its call is cancelled, it counts against the client's address.
+    /// Wraps a plain gRPC `handler` so that, once its call is cancelled, it counts against the
+    /// client's address.
     pub(crate) fn count_if_cancelled<T: Send + 'static>(
         self: &Arc<Self>,
         context: &Context,

@@ -25,8 +25,8 @@ fn report(method: &MethodDescriptor, time: Duration) {
 
 /// Detector of slow polls among handlers that one task polls in sequence.
 ///
-/// Many handlers take under a microsecond, so timing each poll is too expensive. The detector times whole batches, and
-/// switches to single polls after a slow batch that involved several methods.
+/// Many handlers take under a microsecond, so timing each poll is too expensive. The detector times
+/// whole batches, and switches to single polls after a slow batch that involved several methods.
 #[derive(Debug, Default)]
 pub(crate) struct SlowPollDetector {
     since: Option<Instant>,

@@ -19,22 +19,25 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 ///
 /// # Memory
 ///
-/// The [memory budget](crate::server::Router::memory_budget) bounds all clients together, and these limits apply in
-/// addition. Clients without an IP address, such as those on Unix sockets, are not subject to the limits per peer.
+/// The [memory budget](crate::server::Router::memory_budget) bounds all clients together, and these
+/// limits apply in addition. Clients without an IP address, such as those on Unix sockets, are not
+/// subject to the limits per peer.
 ///
 /// The server buffers replies until the client reads them:
 ///
-/// * While a stream's [reply queue](Self::replies) is full, no new handler starts, and server-streaming handlers wait.
-///   Running handlers, at most [`handlers`](Self::handlers), can still reply.
-/// * A peer's unread replies, on both transports, are limited to [`peer_reply_bytes`](Self::peer_reply_bytes). Each
-///   stream may hold one more reply of up to `peer_reply_bytes` divided by
-///   [`streams_per_address`](Self::streams_per_address) (1 MiB by default). A reply beyond that fails its call with
-///   `ResourceExhausted`.
-/// * Node stream replies of up to 4 KiB are exempt from the byte limit; `replies` plus `handlers` bounds their number.
-///   Plain gRPC replies of up to 16 KiB are exempt too; the limit on concurrent calls per connection bounds their
-///   number. HTTP/2 may buffer another 32 KiB per plain gRPC call.
-/// * If a client reads nothing for the [`stall_timeout`](Self::stall_timeout), the server closes its stream and drops
-///   its replies.
+/// * While a stream's [reply queue](Self::replies) is full, no new handler starts, and
+///   server-streaming handlers wait. Running handlers, at most [`handlers`](Self::handlers), can
+///   still reply.
+/// * A peer's unread replies, on both transports, are limited to
+///   [`peer_reply_bytes`](Self::peer_reply_bytes). Each stream may hold one more reply of up to
+///   `peer_reply_bytes` divided by [`streams_per_address`](Self::streams_per_address) (1 MiB by
+///   default). A reply beyond that fails its call with `ResourceExhausted`.
+/// * Node stream replies of up to 4 KiB are exempt from the byte limit; `replies` plus `handlers`
+///   bounds their number. Plain gRPC replies of up to 16 KiB are exempt too; the limit on
+///   concurrent calls per connection bounds their number. HTTP/2 may buffer another 32 KiB per
+///   plain gRPC call.
+/// * If a client reads nothing for the [`stall_timeout`](Self::stall_timeout), the server closes
+///   its stream and drops its replies.
 ///
 /// ```
 /// use gorums_runtime::server::{Router, StreamLimits};
@@ -58,16 +61,17 @@ pub struct StreamLimits {
 }
 
 impl StreamLimits {
-    /// The maximum number of metadata entries in a request. A request with more fails with `ResourceExhausted`.
+    /// The maximum number of metadata entries in a request. A request with more fails with
+    /// `ResourceExhausted`.
     pub const METADATA_ENTRIES: usize = MAX_METADATA_ENTRIES;
 
-    /// The maximum encoded size of a request's metadata. Encoding adds a few bytes to each key and value. A request
-    /// with more fails with `ResourceExhausted`.
+    /// The maximum encoded size of a request's metadata. Encoding adds a few bytes to each key and
+    /// value. A request with more fails with `ResourceExhausted`.
     pub const METADATA_BYTES: usize = MAX_METADATA_BYTES;
 
-    /// Returns the defaults: 1024 handlers; a backlog of 16,384 requests and 64 MiB; 16,384 unread replies and 64 MiB;
-    /// 64 streams per client; 256 streams, and 256 MiB each of waiting requests and unread replies, per address; and a
-    /// stall timeout of 30 s.
+    /// Returns the defaults: 1024 handlers; a backlog of 16,384 requests and 64 MiB; 16,384 unread
+    /// replies and 64 MiB; 64 streams per client; 256 streams, and 256 MiB each of waiting requests
+    /// and unread replies, per address; and a stall timeout of 30 s.
     pub fn new() -> Self {
         Self {
             handlers: 1024,
@@ -83,81 +87,91 @@ impl StreamLimits {
         }
     }
 
-    /// Limits the concurrent handlers of one stream, including those that called [`release`](crate::Context::release).
-    /// At the limit, the next request waits until a handler finishes. The minimum is 1.
+    /// Limits the concurrent handlers of one stream, including those that called
+    /// [`release`](crate::Context::release). At the limit, the next request waits until a handler
+    /// finishes. The minimum is 1.
     ///
-    /// While a nested call (one made by a handler at the client) is waiting, the limit is 16 times higher. If the stream
-    /// stalls at that limit too, it rises by the number of handlers that have made calls themselves. Otherwise the handlers
-    /// of two peers could deadlock waiting for each other. This applies only to clients that serve calls, such as members
-    /// of a system.
+    /// While a nested call (one made by a handler at the client) is waiting, the limit is 16 times
+    /// higher. If the stream stalls at that limit too, it rises by the number of handlers that have
+    /// made calls themselves. Otherwise the handlers of two peers could deadlock waiting for each
+    /// other. This applies only to clients that serve calls, such as members of a system.
     ///
-    /// Each lane of a client is a stream of its own. With TLS, `Server::max_handlers_per_identity` limits them together.
+    /// Each lane of a client is a stream of its own. With TLS, `Server::max_handlers_per_identity`
+    /// limits them together.
     pub fn handlers(mut self, handlers: usize) -> Self {
         self.handlers = handlers.max(1);
         self
     }
 
-    /// Limits the number and total size of the requests queued on one stream. At the limit, the client may send
-    /// one more [window](crate::Server::window_size), and then waits. Its cancellations and replies wait too if it is
-    /// written in Go, uses the legacy protocol, or is a release up to 856d98c. The minimum for each is 1.
+    /// Limits the number and total size of the requests queued on one stream. At the limit, the
+    /// client may send one more [window](crate::Server::window_size), and then waits. Its
+    /// cancellations and replies wait too if it is written in Go, uses the legacy protocol, or is a
+    /// release up to 856d98c. The minimum for each is 1.
     ///
-    /// `bytes` also limits the small requests that a client-streaming plain gRPC handler may leave unread. Beyond that,
-    /// its request stream yields `ResourceExhausted`.
+    /// `bytes` also limits the small requests that a client-streaming plain gRPC handler may leave
+    /// unread. Beyond that, its request stream yields `ResourceExhausted`.
     pub fn backlog(mut self, requests: usize, bytes: usize) -> Self {
         self.backlog = requests.max(1);
         self.backlog_bytes = bytes.max(1);
         self
     }
 
-    /// Limits the total size of the requests queued on all streams of a peer (an IP address). At the limit, each
-    /// of the peer's streams that has a queued request counts as having a full [backlog](Self::backlog). The minimum is 1.
+    /// Limits the total size of the requests queued on all streams of a peer (an IP address). At
+    /// the limit, each of the peer's streams that has a queued request counts as having a full
+    /// [backlog](Self::backlog). The minimum is 1.
     pub fn peer_backlog_bytes(mut self, bytes: usize) -> Self {
         self.peer_backlog_bytes = bytes.max(1);
         self
     }
 
-    /// Limits the number and total size of the replies queued on one stream. At the limit, no new handler starts, and
-    /// server-streaming handlers wait. Running handlers can still send a reply of any size. The minimum for each is 1.
+    /// Limits the number and total size of the replies queued on one stream. At the limit, no new
+    /// handler starts, and server-streaming handlers wait. Running handlers can still send a reply
+    /// of any size. The minimum for each is 1.
     ///
-    /// The server keeps reading requests into the [backlog](Self::backlog) meanwhile, so that it sees cancellations. It drops
-    /// the queued replies of cancelled and expired calls.
+    /// The server keeps reading requests into the [backlog](Self::backlog) meanwhile, so that it
+    /// sees cancellations. It drops the queued replies of cancelled and expired calls.
     pub fn replies(mut self, replies: usize, bytes: usize) -> Self {
         self.replies = replies.max(1);
         self.reply_bytes = bytes.max(1);
         self
     }
 
-    /// Limits the total size of the unread replies of a peer (an IP address), on both transports. A reply over the
-    /// limit fails its call with `ResourceExhausted`, unless the peer has no other unread reply. A stream with an empty
-    /// reply queue is never blocked by the peer's other streams. The minimum is 1.
+    /// Limits the total size of the unread replies of a peer (an IP address), on both transports. A
+    /// reply over the limit fails its call with `ResourceExhausted`, unless the peer has no other
+    /// unread reply. A stream with an empty reply queue is never blocked by the peer's other
+    /// streams. The minimum is 1.
     pub fn peer_reply_bytes(mut self, bytes: usize) -> Self {
         self.peer_reply_bytes = bytes.max(1);
         self
     }
 
-    /// Sets how long a client may go without reading any of its pending replies. The server then drops the replies, and
-    /// ends the node stream or plain gRPC call with `ResourceExhausted`. It checks four times per `timeout`, so this
-    /// may take a quarter longer. Zero selects the default.
+    /// Sets how long a client may go without reading any of its pending replies. The server then
+    /// drops the replies, and ends the node stream or plain gRPC call with `ResourceExhausted`. It
+    /// checks four times per `timeout`, so this may take a quarter longer. Zero selects the
+    /// default.
     ///
-    /// If this cuts off a plain gRPC reply, other clients than this crate's may report `Internal` instead.
+    /// If this cuts off a plain gRPC reply, other clients than this crate's may report `Internal`
+    /// instead.
     ///
-    /// Progress is measured by the client's HTTP/2 flow-control window. A [`Server`](crate::Server) also closes a
-    /// connection whose socket accepts no data for `timeout`.
+    /// Progress is measured by the client's HTTP/2 flow-control window. A [`Server`](crate::Server)
+    /// also closes a connection whose socket accepts no data for `timeout`.
     pub fn stall_timeout(mut self, timeout: Duration) -> Self {
         self.stall_timeout = timer_or(timeout, Self::new().stall_timeout);
         self
     }
 
-    /// Limits the open streams of one client; further streams are rejected. A manager of this crate identifies itself
-    /// with a header. Other clients, such as Go's, are identified by their connection. A stream counts until the client
-    /// has read it to the end or cancelled it. The minimum is 1.
+    /// Limits the open streams of one client; further streams are rejected. A manager of this crate
+    /// identifies itself with a header. Other clients, such as Go's, are identified by their
+    /// connection. A stream counts until the client has read it to the end or cancelled it. The
+    /// minimum is 1.
     pub fn streams_per_peer(mut self, streams: usize) -> Self {
         self.streams_per_peer = streams.max(1);
         self
     }
 
-    /// Limits the open streams from one IP address; further streams are rejected. This bounds a client that uses many
-    /// identities. Clients behind one proxy share the limit. The minimum is 1.
+    /// Limits the open streams from one IP address; further streams are rejected. This bounds a
+    /// client that uses many identities. Clients behind one proxy share the limit. The minimum
+    /// is 1.
     pub fn streams_per_address(mut self, streams: usize) -> Self {
         self.streams_per_address = streams.max(1);
         self

@@ -15,7 +15,8 @@ use crate::util::{Mutex, WarningLimit};
 /// Max orphans per IP address. Clients without an address share one such limit.
 const MAX_ORPHANS_PER_ADDRESS: usize = 16_384;
 
-/// Max orphans in total. They outlive their connections, so the connection limit does not bound them.
+/// Max orphans in total. They outlive their connections, so the connection limit does not bound
+/// them.
 const MAX_ORPHANS: usize = 4 * MAX_ORPHANS_PER_ADDRESS;
 
 /// The orphans of a server. Clones share the counts.
@@ -43,7 +44,8 @@ pub(crate) struct OrphanPermit {
 }
 
 impl Orphans {
-    /// Admits an orphan of the client at `address`. Calls `cancel` if the server ends before the permit is dropped.
+    /// Admits an orphan of the client at `address`. Calls `cancel` if the server ends before the
+    /// permit is dropped.
     ///
     /// Returns `None` at a limit, or if the server has ended.
     pub(crate) fn admit(

@@ -9,7 +9,8 @@ use tonic::Status;
 use super::StreamLimits;
 use crate::util::{ByteBudget, MemoryBudget, Mutex, Purpose};
 
-/// Max running handlers of cancelled plain gRPC calls per address. HTTP/2's stream limit no longer covers them.
+/// Max running handlers of cancelled plain gRPC calls per address. HTTP/2's stream limit no longer
+/// covers them.
 const MAX_CANCELLED_HANDLERS: usize = 16_384;
 
 /// The resource usage of all active IP addresses. Clones share the table.
@@ -60,8 +61,8 @@ enum Client {
 }
 
 impl AddressQuotas {
-    /// Admits a stream, or fails if the client or its address is at its stream limit. Clients without an IP address are
-    /// not limited.
+    /// Admits a stream, or fails if the client or its address is at its stream limit. Clients
+    /// without an IP address are not limited.
     pub(crate) fn admit(
         &self,
         address: Option<SocketAddr>,

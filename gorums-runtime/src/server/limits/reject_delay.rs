@@ -12,8 +12,8 @@ const MIN_DELAY: Duration = Duration::from_millis(20);
 
 const MAX_DELAY: Duration = Duration::from_secs(2);
 
-/// The rejection back-off of one connection. Some clients retry without back-off, such as a Go client whose id was
-/// taken by a newer process.
+/// The rejection back-off of one connection. Some clients retry without back-off, such as a Go
+/// client whose id was taken by a newer process.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RejectDelay(Arc<Mutex<Option<Rejection>>>);
 
@@ -25,8 +25,8 @@ struct Rejection {
 }
 
 impl RejectDelay {
-    /// Records a rejection and returns when to send it. The delay grows until the client pauses for as long as the
-    /// previous delay.
+    /// Records a rejection and returns when to send it. The delay grows until the client pauses for
+    /// as long as the previous delay.
     pub(crate) fn record(&self) -> Instant {
         let now = Instant::now();
         let mut last = self.0.lock();

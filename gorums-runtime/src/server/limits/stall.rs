@@ -24,33 +24,38 @@ pub(crate) type PolledFrame = Poll<Option<Result<Frame<Bytes>, Status>>>;
 
 /// The content of a [`ChunkedBody`].
 pub(crate) trait ResponseSource: Send + 'static {
-    /// Max size of a chunk. h2 0.4 holds a chunk until the client's window opens, even if the body is dropped.
+    /// Max size of a chunk. h2 0.4 holds a chunk until the client's window opens, even if the body
+    /// is dropped.
     const MAX_CHUNK_BYTES: usize;
 
-    /// Returns the next data, or the trailers. Called only after all earlier data has been sent, so chunks of different
-    /// messages never interleave.
+    /// Returns the next data, or the trailers. Called only after all earlier data has been sent, so
+    /// chunks of different messages never interleave.
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame;
 
-    /// Returns whether the source follows large data with a small message, when idle and before the trailers. That message
-    /// reveals a stall just as a separate last byte would, so the client can receive the data in one piece.
+    /// Returns whether the source follows large data with a small message, when idle and before the
+    /// trailers. That message reveals a stall just as a separate last byte would, so the client can
+    /// receive the data in one piece.
     fn probes_client(&self) -> bool {
         false
     }
 
-    /// Returns whether the client has reported progress since the last call. A proxy's buffers hide that from HTTP/2.
+    /// Returns whether the client has reported progress since the last call. A proxy's buffers hide
+    /// that from HTTP/2.
     fn take_progress(&mut self) -> bool {
         false
     }
 
-    /// Drops all unsent data. The next frame must be the trailers, because a message may have been cut off.
+    /// Drops all unsent data. The next frame must be the trailers, because a message may have been
+    /// cut off.
     fn abort(&mut self, status: Status);
 }
 
 /// A response body that passes large data to HTTP/2 in chunks, and aborts if the client stalls.
 ///
-/// Data inside HTTP/2 can be neither counted nor freed, so the unsent part stays here. hyper 1 polls a body again as
-/// soon as the window has capacity for the first byte of the previous chunk. The last chunk is therefore a single byte:
-/// a poll after it proves that the client has accepted everything.
+/// Data inside HTTP/2 can be neither counted nor freed, so the unsent part stays here. hyper 1
+/// polls a body again as soon as the window has capacity for the first byte of the previous chunk.
+/// The last chunk is therefore a single byte: a poll after it proves that the client has accepted
+/// everything.
 pub(crate) struct ChunkedBody<S> {
     state: Arc<Mutex<State<S>>>,
     _watchdog: AbortOnDropHandle<()>,
@@ -133,7 +138,8 @@ impl<S: ResponseSource> State<S> {
     }
 }
 
-/// Aborts the response once the client has accepted nothing for `timeout`, or up to a quarter longer.
+/// Aborts the response once the client has accepted nothing for `timeout`, or up to a quarter
+/// longer.
 async fn abort_on_stall<S: ResponseSource>(state: Weak<Mutex<State<S>>>, timeout: Duration) {
     let interval = (timeout / STALL_CHECKS).max(Duration::from_millis(1));
     loop {
@@ -195,7 +201,8 @@ mod tests {
         }
     }
 
-    /// Returns a body of `len` bytes, its buffer, and a budget that is full while any byte is charged to it.
+    /// Returns a body of `len` bytes, its buffer, and a budget that is full while any byte is
+    /// charged to it.
     fn body(len: usize) -> (ChunkedBody<OneFrame>, Bytes, Arc<ByteBudget>) {
         let (data, budget) = (Bytes::from(vec![7; len]), Arc::new(ByteBudget::new(1, 1)));
         let source = OneFrame(Some(Frame::data(data.clone())));

@@ -1,4 +1,5 @@
-//! Skips requests that have queued for too long, so that an overloaded replica's work is not wasted.
+//! Skips requests that have queued for too long, so that an overloaded replica's work is not
+//! wasted.
 
 mod rule;
 mod semaphore;

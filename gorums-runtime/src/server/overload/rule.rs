@@ -1,9 +1,10 @@
 //! The overload rule of one FIFO queue, as a state machine without locks, timers or I/O.
 //!
-//! Under overload, a queue grows until each request starts just before its deadline, so that every reply is late. A stall
-//! or a burst looks the same for a while, but passes by itself. The queue therefore counts as overloaded only after it has
-//! made requests late for several timeouts, without draining. From then on, an expiry makes it skip the requests that have
-//! used half of their timeout. Skips never lead to more skips: only another expiry does.
+//! Under overload, a queue grows until each request starts just before its deadline, so that every
+//! reply is late. A stall or a burst looks the same for a while, but passes by itself. The queue
+//! therefore counts as overloaded only after it has made requests late for several timeouts,
+//! without draining. From then on, an expiry makes it skip the requests that have used half of
+//! their timeout. Skips never lead to more skips: only another expiry does.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,13 +18,15 @@ const ONSET_PERIODS: u32 = 3;
 const EXPIRED_DIVISOR: u64 = 5;
 /// A queue that gets shorter by this fraction of the timeout (1/n) per period is draining.
 const DRAIN_DIVISOR: u32 = 32;
-/// A queue is to blame for a request only if it has held the request for this fraction of its timeout (1/n).
+/// A queue is to blame for a request only if it has held the request for this fraction of its
+/// timeout (1/n).
 const BLAME_DIVISOR: u32 = 10;
 /// Timeouts that differ by this fraction (1/n) or less count as equal.
 const SIMILAR_DIVISOR: u32 = 16;
 /// The number of timeouts for which an overloaded queue skips requests after an expiry.
 const SKIP_TIMEOUTS: u32 = 2;
-/// The number of timeouts after which an overload has to be detected again. A closed loop never empties the queue.
+/// The number of timeouts after which an overload has to be detected again. A closed loop never
+/// empties the queue.
 const MAX_OVERLOAD_TIMEOUTS: u32 = 64;
 
 /// A queued request that has a deadline and expects a reply. No other request is ever skipped.
@@ -40,7 +43,8 @@ pub(crate) struct Waiter {
 pub(crate) struct Turn {
     waiter: Waiter,
     started_at: Instant,
-    /// Whether the reply was sent before the turn ended. Such a turn is no expiry, however long it lasts.
+    /// Whether the reply was sent before the turn ended. Such a turn is no expiry, however long it
+    /// lasts.
     pub(super) is_answered: bool,
 }
 
@@ -48,7 +52,8 @@ pub(crate) struct Turn {
 pub(crate) struct OverloadRule {
     /// The time at which the latest request left the head of the queue.
     advanced_at: Option<Instant>,
-    /// The state of each [class](Waiter::class) in which requests expire. A queue can be too long for one class only.
+    /// The state of each [class](Waiter::class) in which requests expire. A queue can be too long
+    /// for one class only.
     classes: BTreeMap<u32, State>,
 }
 
@@ -70,8 +75,8 @@ struct Period {
     bad_before: u32,
     requests: u64,
     expired: u64,
-    /// The longest time by which a request was past its deadline at its start. Without cancellations, this shows whether
-    /// the queue is draining.
+    /// The longest time by which a request was past its deadline at its start. Without
+    /// cancellations, this shows whether the queue is draining.
     overdue: Duration,
     overdue_before: Duration,
 }
@@ -123,7 +128,8 @@ impl Period {
 }
 
 impl OverloadRule {
-    /// Starts the turn of the request at the head of the queue, or returns the error with which it is skipped.
+    /// Starts the turn of the request at the head of the queue, or returns the error with which it
+    /// is skipped.
     pub(crate) fn admit(&mut self, waiter: Waiter, now: Instant) -> Result<Turn, Status> {
         // If this request arrived after its predecessor had left, the queue was empty in between.
         if self.advanced_at.replace(now) < Some(waiter.queued_at) {
@@ -225,7 +231,8 @@ mod tests {
             queue
         }
 
-        /// Serves requests that have waited for these times, and returns their number before the first skip.
+        /// Serves requests that have waited for these times, and returns their number before the
+        /// first skip.
         fn serve(&mut self, waited_ms: impl IntoIterator<Item = u32>) -> usize {
             let served = waited_ms.into_iter().map_while(|waited_ms| {
                 let queued_at = self.now - waited_ms * MS;

@@ -10,11 +10,12 @@ use super::rule::{OverloadRule, Turn, Waiter};
 use crate::server::handler::Context;
 use crate::util::{Mutex, debug_fields};
 
-/// A fair semaphore for a resource that handlers share, such as a disk, which stays useful under overload.
+/// A fair semaphore for a resource that handlers share, such as a disk, which stays useful under
+/// overload.
 ///
-/// With an ordinary semaphore or mutex, the queue grows under overload until every call times out, although the resource
-/// is busy all the time. This one skips the requests that would be late, so that the others succeed. It needs no tuning,
-/// and works on both transports.
+/// With an ordinary semaphore or mutex, the queue grows under overload until every call times out,
+/// although the resource is busy all the time. This one skips the requests that would be late, so
+/// that the others succeed. It needs no tuning, and works on both transports.
 ///
 /// ```
 /// use gorums_runtime::Context;
@@ -28,10 +29,11 @@ use crate::util::{Mutex, debug_fields};
 /// }
 /// ```
 ///
-/// Nothing is skipped until a fifth or more of the requests have missed their deadline by waiting, for three timeouts in a
-/// row, and the queue has not drained meanwhile. From then on, each missed deadline starts two timeouts in which a request
-/// with a similar timeout is skipped if half of that timeout is over. This ends when the queue is empty. One-way messages
-/// and requests without a deadline are never skipped.
+/// Nothing is skipped until a fifth or more of the requests have missed their deadline by waiting,
+/// for three timeouts in a row, and the queue has not drained meanwhile. From then on, each missed
+/// deadline starts two timeouts in which a request with a similar timeout is skipped if half of
+/// that timeout is over. This ends when the queue is empty. One-way messages and requests without a
+/// deadline are never skipped.
 ///
 /// Clones share the permits.
 #[derive(Clone)]
@@ -46,8 +48,8 @@ debug_fields!(Semaphore, |it| {
 
 /// A permit of a [`Semaphore`]. Dropping it admits the next request.
 ///
-/// It borrows nothing, so it can move into a blocking task. It may outlive the handler, and the time after the reply
-/// does not count as a missed deadline.
+/// It borrows nothing, so it can move into a blocking task. It may outlive the handler, and the
+/// time after the reply does not count as a missed deadline.
 #[must_use = "the permit is released when it is dropped"]
 pub struct SemaphorePermit {
     rule: Arc<Mutex<OverloadRule>>,
@@ -61,7 +63,8 @@ debug_fields!(SemaphorePermit, |it| (it
     .map(|(turn, _)| turn)));
 
 impl Semaphore {
-    /// Creates a semaphore that lets `permits` handlers use the resource at a time. A value of 0 counts as 1.
+    /// Creates a semaphore that lets `permits` handlers use the resource at a time. A value of 0
+    /// counts as 1.
     pub fn new(permits: usize) -> Self {
         let permits = permits.clamp(1, tokio::sync::Semaphore::MAX_PERMITS);
         Self {
@@ -70,15 +73,16 @@ impl Semaphore {
         }
     }
 
-    /// Waits for a permit on behalf of the call that `context` describes. Permits are granted in the order of the requests
-    /// for them.
+    /// Waits for a permit on behalf of the call that `context` describes. Permits are granted in
+    /// the order of the requests for them.
     ///
     /// Acquire the permit before the handler changes anything, and return the error to the caller.
     ///
     /// # Errors
     ///
-    /// Fails with `ResourceExhausted` if the request is skipped. Fails with `DeadlineExceeded` or `Cancelled` if the call
-    /// [is cancelled](Context::is_cancelled) while it waits. It never fails for a one-way message.
+    /// Fails with `ResourceExhausted` if the request is skipped. Fails with `DeadlineExceeded` or
+    /// `Cancelled` if the call [is cancelled](Context::is_cancelled) while it waits. It never fails
+    /// for a one-way message.
     ///
     /// # Cancel safety
     ///

@@ -39,7 +39,8 @@ struct SystemMembers {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Member(pub(crate) NodeId);
 
-/// Request extension with the id of a caller that is not a member. With TLS, the id has been authenticated.
+/// Request extension with the id of a caller that is not a member. With TLS, the id has been
+/// authenticated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NonMember(pub(crate) NodeId);
 
@@ -68,7 +69,8 @@ impl Members {
         })))
     }
 
-    /// Closes the streams that node `id` opened before it was added or removed, so that it reconnects in its new role.
+    /// Closes the streams that node `id` opened before it was added or removed, so that it
+    /// reconnects in its new role.
     pub(crate) fn close_stale_streams(&self, id: NodeId) {
         if let Some(system) = &self.0 {
             let is_member = || system.membership.now().contains(id);
@@ -76,12 +78,13 @@ impl Members {
         }
     }
 
-    /// Identifies the caller from `headers`. Adds its id, if any, and the membership to `extensions`.
+    /// Identifies the caller from `headers`. Adds its id, if any, and the membership to
+    /// `extensions`.
     ///
     /// # Errors
     ///
-    /// If the client belongs to another cluster, its id is malformed, or it claims to be a member and its certificate does
-    /// not prove it.
+    /// If the client belongs to another cluster, its id is malformed, or it claims to be a member
+    /// and its certificate does not prove it.
     pub(crate) fn identify(
         &self,
         headers: &HeaderMap,
@@ -110,10 +113,11 @@ impl Members {
         Ok(Identity::Member(claimed))
     }
 
-    /// Registers a stream under its client's id, if it has one. The registry closes the stream by cancelling `end`.
+    /// Registers a stream under its client's id, if it has one. The registry closes the stream by
+    /// cancelling `end`.
     ///
-    /// A member's stream replaces the stream of an older process with the same id. A non-member's stream is closed when
-    /// the node becomes a member.
+    /// A member's stream replaces the stream of an older process with the same id. A non-member's
+    /// stream is closed when the node becomes a member.
     ///
     /// # Errors
     ///
@@ -174,8 +178,8 @@ impl SystemMembers {
 
 #[cfg(feature = "_tls-any")]
 impl SystemMembers {
-    /// Checks that the client's certificate proves the id of `member`, if the system uses TLS. In-process connections
-    /// are exempt.
+    /// Checks that the client's certificate proves the id of `member`, if the system uses TLS.
+    /// In-process connections are exempt.
     fn verify(&self, member: &NodeAddress, extensions: &Extensions) -> Result<(), Status> {
         let Some(proof) = &self.proof else {
             return Ok(());

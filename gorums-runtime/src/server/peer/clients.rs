@@ -17,9 +17,9 @@ use crate::wire::StreamMessage;
 
 /// The connected clients that a server can call, as nodes.
 ///
-/// A client accepts calls if its manager [serves](ManagerBuilder::serve) a service. The calls use the node stream that
-/// the client opened, so the client does not need to listen and may be behind a firewall. For example, a multicast to
-/// all clients notifies subscribers:
+/// A client accepts calls if its manager [serves](ManagerBuilder::serve) a service. The calls use
+/// the node stream that the client opened, so the client does not need to listen and may be behind
+/// a firewall. For example, a multicast to all clients notifies subscribers:
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -38,9 +38,9 @@ use crate::wire::StreamMessage;
 /// # }
 /// ```
 ///
-/// Each client connection becomes a node with a new id, which is never reused. Ids start at 2²⁰, or above the ids of a
-/// system's members. [`ManagerBuilder::queue_limit`] applies as for any node: calls to a slow client fail, and do not
-/// delay other clients.
+/// Each client connection becomes a node with a new id, which is never reused. Ids start at 2²⁰, or
+/// above the ids of a system's members. [`ManagerBuilder::queue_limit`] applies as for any node:
+/// calls to a slow client fail, and do not delay other clients.
 ///
 /// Cloning is cheap, and clones share the same set of clients.
 #[derive(Clone)]
@@ -81,7 +81,8 @@ impl Clients {
     }
 
     /// Like [`new`](Self::new), with options for calls to the clients, such as
-    /// [`queue_limit`](ManagerBuilder::queue_limit). Connection options and added nodes are ignored.
+    /// [`queue_limit`](ManagerBuilder::queue_limit). Connection options and added nodes are
+    /// ignored.
     ///
     /// # Panics
     ///
@@ -126,7 +127,8 @@ impl Clients {
         }))
     }
 
-    /// Returns a snapshot of the connected clients. Calls to a client that disconnects later fail with `Unavailable`.
+    /// Returns a snapshot of the connected clients. Calls to a client that disconnects later fail
+    /// with `Unavailable`.
     ///
     /// The configuration is empty if no client is connected.
     pub fn configuration(&self) -> Configuration {
@@ -146,7 +148,8 @@ impl Clients {
         Connectivity::new(&self.0.shared.connections, self.0.tasks.closed().clone())
     }
 
-    /// Adds a client, replacing any older entry with the same `name`. Returns `None` if the ids are exhausted.
+    /// Adds a client, replacing any older entry with the same `name`. Returns `None` if the ids are
+    /// exhausted.
     pub(crate) fn admit(
         &self,
         name: Option<u128>,

@@ -13,7 +13,8 @@ use crate::util::Flag;
 pub(crate) struct Hop {
     /// When the server accepted the connection.
     pub(crate) accepted: Option<Instant>,
-    /// Set if the connection's first SETTINGS frame came from a gorums-rs client, so that no HTTP/2 proxy is between.
+    /// Set if the connection's first SETTINGS frame came from a gorums-rs client, so that no HTTP/2
+    /// proxy is between.
     pub(crate) is_direct: Arc<Flag>,
     /// Cancelled when the server has sent GOAWAY.
     pub(crate) goaway: CancellationToken,

@@ -37,7 +37,8 @@ struct State {
 #[derive(Clone, Debug)]
 struct Holder {
     process: Process,
-    /// Older processes with this id. They are rejected, or two processes would keep evicting each other.
+    /// Older processes with this id. They are rejected, or two processes would keep evicting each
+    /// other.
     superseded: Vec<Process>,
     /// The process's open streams: one per lane, and those that are draining.
     streams: Vec<CloseHandle>,
@@ -76,8 +77,9 @@ pub(crate) struct Registration {
 }
 
 impl IdRegistry {
-    /// Registers a stream of `member` and closes its previous ones. The exception is streams of the same named
-    /// process, which `NamedClients` handles. The registry closes the new stream by cancelling `end`.
+    /// Registers a stream of `member` and closes its previous ones. The exception is streams of the
+    /// same named process, which `NamedClients` handles. The registry closes the new stream by
+    /// cancelling `end`.
     ///
     /// # Errors
     ///
@@ -95,7 +97,8 @@ impl IdRegistry {
             .as_ref()
             .map_or_else(Vec::new, |it| it.superseded.clone());
         let rival = current.as_ref().filter(|it| !it.process.is(process));
-        // The last stream of a process that has exited can arrive after the first one of its successor.
+        // The last stream of a process that has exited can arrive after the first one of its
+        // successor.
         let is_known = superseded.iter().any(|older| older.is(process));
         let is_older = is_known || rival.is_some_and(|it| process.connected_before(it.process));
         let is_reported = rival.is_some() && state.is_due(member);
@@ -111,7 +114,8 @@ impl IdRegistry {
             let same = current.as_ref().filter(|_| is_same);
             let kept = same.iter().flat_map(|it| &it.streams);
             let streams = kept.chain([&end]).cloned().collect();
-            // The first connection counts, or an older process would become the newer one by reconnecting.
+            // The first connection counts, or an older process would become the newer one by
+            // reconnecting.
             let process = Process {
                 connected: same.map_or(process.connected, |it| it.process.connected),
                 ..process
@@ -176,9 +180,11 @@ impl IdRegistry {
         }
     }
 
-    /// Closes the streams of `node` that were opened in a role (member or non-member) that it no longer has.
+    /// Closes the streams of `node` that were opened in a role (member or non-member) that it no
+    /// longer has.
     ///
-    /// Calls `is_member` under the lock, so that the last of several concurrent calls sees the latest membership.
+    /// Calls `is_member` under the lock, so that the last of several concurrent calls sees the
+    /// latest membership.
     pub(super) fn close_stale_streams(&self, node: NodeId, is_member: impl FnOnce() -> bool) {
         let mut state = self.0.lock();
         if is_member() {

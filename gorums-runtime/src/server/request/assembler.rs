@@ -1,7 +1,8 @@
 //! Reads the messages of a plain gRPC request within the memory budget.
 //!
-//! tonic 0.14 allocates a message's buffer as soon as it knows the length, and keeps it until the call ends. So the messages are
-//! assembled here. tonic sees an empty message in place of each, and the decoder takes the real one from the [`CallMemory`].
+//! tonic 0.14 allocates a message's buffer as soon as it knows the length, and keeps it until the
+//! call ends. So the messages are assembled here. tonic sees an empty message in place of each, and
+//! the decoder takes the real one from the [`CallMemory`].
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -21,7 +22,8 @@ use crate::server::limits::PolledFrame;
 
 const EMPTY_MESSAGE: &[u8] = &[0; PREFIX_BYTES];
 
-/// The charge of a compressed message between its admission and its decompression, unless the size limit is lower.
+/// The charge of a compressed message between its admission and its decompression, unless the size
+/// limit is lower.
 const PROVISIONAL_BYTES: usize = 4 * 1024 * 1024;
 
 /// A reader that takes each message from a request body once its call has memory for it.
@@ -71,7 +73,8 @@ impl Assembler {
         self.memory.clone()
     }
 
-    /// Reads the `body` of a call with one request, which stays charged until the [`CallMemory`] is dropped.
+    /// Reads the `body` of a call with one request, which stays charged until the [`CallMemory`] is
+    /// dropped.
     pub(crate) fn single(self, body: Body) -> Body {
         Body::new(SingleRequest(self, body))
     }

@@ -12,10 +12,12 @@ use tonic::Status;
 use crate::net::flow::{InboundStreams, StreamWindow};
 use crate::util::{ByteBudget, Flag, Mutex, Reservation, delayable};
 
-/// The size up to which a message takes less memory than its call, so that the limit on concurrent calls bounds it.
+/// The size up to which a message takes less memory than its call, so that the limit on concurrent
+/// calls bounds it.
 const MAX_UNCHARGED_BYTES: usize = 1024;
 
-/// The time without data for admitted messages after which the waiting ones are rejected, and the interval of that check.
+/// The time without data for admitted messages after which the waiting ones are rejected, and the
+/// interval of that check.
 const MAX_STALL: Duration = Duration::from_secs(5);
 const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -27,8 +29,8 @@ pub(crate) struct MemoryQueues {
     inbound: InboundStreams,
     /// Set if the peer is a gorums-rs client.
     is_direct: Arc<Flag>,
-    /// The queue for the first message of each call, and that for later ones. The handlers of new uploads may be waiting for
-    /// an upload that has begun.
+    /// The queue for the first message of each call, and that for later ones. The handlers of new
+    /// uploads may be waiting for an upload that has begun.
     queues: [Queue; 2],
 }
 
@@ -36,7 +38,8 @@ pub(crate) struct MemoryQueues {
 struct Queue {
     /// Held by the first message in the queue.
     head: Semaphore,
-    /// Held by the one message that may exceed the account's limit, so that the queue always makes progress.
+    /// Held by the one message that may exceed the account's limit, so that the queue always makes
+    /// progress.
     overdraft: Arc<Semaphore>,
 }
 
@@ -55,8 +58,9 @@ impl MemoryQueues {
         }
     }
 
-    /// Waits until the admitted messages have stopped arriving. HAProxy stops reading all streams of a client when it cannot
-    /// forward one of them, so the messages that wait would block the admitted ones for ever.
+    /// Waits until the admitted messages have stopped arriving. HAProxy stops reading all streams
+    /// of a client when it cannot forward one of them, so the messages that wait would block the
+    /// admitted ones for ever.
     async fn until_stalled(&self) {
         while self.is_direct.is_set() || self.inbound.stalled_for() < MAX_STALL {
             sleep(STALL_CHECK_INTERVAL).await;
@@ -64,7 +68,8 @@ impl MemoryQueues {
     }
 }
 
-/// A wait for memory. It has its own task, because a reader that stops polling must not hold up the queue.
+/// A wait for memory. It has its own task, because a reader that stops polling must not hold up the
+/// queue.
 pub(super) type Admission = AbortOnDropHandle<Result<(), Status>>;
 
 /// The memory of one call's current message. It is also a request extension.
@@ -155,7 +160,8 @@ impl CallMemory {
         Ok(())
     }
 
-    /// Records that the handler is done with its message, and that the call keeps only `bytes` of input.
+    /// Records that the handler is done with its message, and that the call keeps only `bytes` of
+    /// input.
     pub(super) fn release(&self, bytes: usize) {
         self.0.state.lock().overdraft = None;
         self.charge(bytes);
@@ -165,7 +171,8 @@ impl CallMemory {
         self.0.state.lock().message = Some(message);
     }
 
-    /// Returns the message for which the [`Assembler`](super::Assembler) has just passed an empty one to tonic.
+    /// Returns the message for which the [`Assembler`](super::Assembler) has just passed an empty
+    /// one to tonic.
     pub(crate) fn take_message(&self) -> Option<Bytes> {
         self.0.state.lock().message.take()
     }

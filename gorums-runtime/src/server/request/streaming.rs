@@ -27,8 +27,8 @@ use crate::util::{ByteBudget, Mutex, Reservation, debug_fields};
 
 /// The request body of a client-streaming call. Clones share the body.
 ///
-/// tonic 0.14 ends a request stream normally when the client cancels, so a partial upload would look complete. This
-/// type yields an error instead.
+/// tonic 0.14 ends a request stream normally when the client cancels, so a partial upload would
+/// look complete. This type yields an error instead.
 #[derive(Clone)]
 pub(crate) struct RequestStream {
     body: Arc<Mutex<RequestBody>>,
@@ -96,8 +96,8 @@ impl RequestStream {
         )
     }
 
-    /// Runs `handler` while buffering the requests that it has not read yet. h2 0.4 closes a connection that has too
-    /// many small unread frames.
+    /// Runs `handler` while buffering the requests that it has not read yet. h2 0.4 closes a
+    /// connection that has too many small unread frames.
     pub(crate) async fn read_ahead_of<F: Future>(self, handler: F) -> F::Output {
         let mut handler = pin!(handler);
         poll_fn(|cx| {
@@ -226,12 +226,12 @@ impl http_body::Body for RequestStream {
 
 debug_fields!(RequestStream, |_| {});
 
-/// h2 0.4 charges `256 - len` bytes for each unread DATA frame shorter than this, and closes the whole connection when
-/// the total is too high.
+/// h2 0.4 charges `256 - len` bytes for each unread DATA frame shorter than this, and closes the
+/// whole connection when the total is too high.
 const SMALL_FRAME_BYTES: usize = 256;
 
-/// Bytes of large frames to read ahead in one step, to reach any small frames behind them. Beyond that, HTTP/2 flow
-/// control applies backpressure.
+/// Bytes of large frames to read ahead in one step, to reach any small frames behind them. Beyond
+/// that, HTTP/2 flow control applies backpressure.
 const READ_AHEAD_STEP_BYTES: usize = 1024 * 1024;
 
 /// Time that the handler must be idle before the next read-ahead step.
@@ -291,7 +291,8 @@ impl ReadAhead {
     /// Buffers the available frames of `body`, and returns whether there were any.
     pub(crate) fn read(&mut self, body: &mut Body, cx: &mut Context<'_>) -> Result<bool, Overflow> {
         for read in 0..MAX_FRAMES_PER_POLL {
-            // Read small frames even if that overflows this stream. Left in h2, they would close the whole connection.
+            // Read small frames even if that overflows this stream. Left in h2, they would close
+            // the whole connection.
             let has_only_small = !self.bytes.is_empty() && self.large == 0;
             // A throttled connection brings no further frames.
             let may_read =

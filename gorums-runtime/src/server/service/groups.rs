@@ -8,14 +8,15 @@ use tonic::Status;
 use crate::server::handler::Context;
 use crate::util::{RwLock, debug_fields};
 
-/// Several replicas of one service in one process, keyed by group id, such as the shards of a store. They share the
-/// server and its connections.
+/// Several replicas of one service in one process, keyed by group id, such as the shards of a
+/// store. They share the server and its connections.
 ///
-/// A call selects its group with [`CallOptions::group`](crate::CallOptions::group). It fails with `InvalidArgument` if
-/// it selects none, and with `NotFound` if the server does not have the group.
+/// A call selects its group with [`CallOptions::group`](crate::CallOptions::group). It fails with
+/// `InvalidArgument` if it selects none, and with `NotFound` if the server does not have the group.
 ///
-/// Cloning is cheap, and clones share the replicas. Groups can be added and removed while the server runs. A client's
-/// requests are handled in order across all groups, so a handler that waits should call [`release`](Context::release).
+/// Cloning is cheap, and clones share the replicas. Groups can be added and removed while the
+/// server runs. A client's requests are handled in order across all groups, so a handler that waits
+/// should call [`release`](Context::release).
 ///
 /// ```
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }

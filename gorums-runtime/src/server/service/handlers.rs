@@ -26,7 +26,8 @@ pub(crate) type PlainHandlers = HashMap<&'static str, (&'static MethodDescriptor
 /// The handlers of calls on node streams.
 pub(crate) type StreamHandlers = Vec<(&'static MethodDescriptor, Arc<MakeHandler>)>;
 
-/// The table that maps a service's methods to functions of the replica `T`. Generated code fills it.
+/// The table that maps a service's methods to functions of the replica `T`. Generated code fills
+/// it.
 pub struct Handlers<T> {
     replicas: Replicas<T>,
     plain: PlainHandlers,
@@ -84,7 +85,8 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             .plain::<M>(PlainHandler::OneWay(plain))
     }
 
-    /// Handles a client-streaming one-way method. Each request is a separate call, and the calls run in order.
+    /// Handles a client-streaming one-way method. Each request is a separate call, and the calls
+    /// run in order.
     pub fn one_way_stream<M, F>(&mut self, _: M, function: F) -> &mut Self
     where
         M: Method,
@@ -212,7 +214,8 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     }
 }
 
-/// Returns the plain gRPC handler of a method with one request. `reply` converts the handler's output to the reply.
+/// Returns the plain gRPC handler of a method with one request. `reply` converts the handler's
+/// output to the reply.
 fn one_request<M, R, Fut>(
     handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
     reply: fn(R) -> M::Reply,
@@ -262,8 +265,8 @@ fn log_failure<R>(outcome: Result<R, Status>) -> Result<R, Status> {
 
 debug_fields!([T] Handlers<T>, |it| (it.plain.keys()));
 
-/// An async method of a replica trait. It takes the context and `Arguments`, which is `(request,)` or `(request,
-/// sink)`.
+/// An async method of a replica trait. It takes the context and `Arguments`, which is `(request,)`
+/// or `(request, sink)`.
 ///
 /// The blanket impls let generated code pass a method as `T::read`.
 pub trait Function<'a, T: 'a, Arguments>: Copy + Send + Sync + 'static {

@@ -25,10 +25,12 @@ const LIST_PATH: &str = "/grpc.health.v1.Health/List";
 /// Max size of a request. It bounds the service name, which errors echo and `Watch` retains.
 const MAX_REQUEST_BYTES: usize = 2 * 1024;
 
-/// The readiness of a server and its services, as reported by the gRPC health service. Clones share the state.
+/// The readiness of a server and its services, as reported by the gRPC health service. Clones share
+/// the state.
 ///
-/// All services are ready until [`set_ready`](Self::set_ready) changes that, or the server shuts down. Readiness only
-/// informs health checkers, such as load balancers and Kubernetes. A server that is not ready still handles calls.
+/// All services are ready until [`set_ready`](Self::set_ready) changes that, or the server shuts
+/// down. Readiness only informs health checkers, such as load balancers and Kubernetes. A server
+/// that is not ready still handles calls.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -145,8 +147,8 @@ impl health_server::Health for Checks {
 
     type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;
 
-    /// Streams status changes until the server stops. An unknown service is not an error, as it may be registered
-    /// later.
+    /// Streams status changes until the server stops. An unknown service is not an error, as it may
+    /// be registered later.
     async fn watch(
         &self,
         request: Request<HealthCheckRequest>,

@@ -29,15 +29,15 @@ pub trait ServiceName: 'static {
     const NAME: &'static str;
 }
 
-/// Binds a service's methods to a replica `T`. Generated code implements it for every `T` that implements the service's
-/// replica trait.
+/// Binds a service's methods to a replica `T`. Generated code implements it for every `T` that
+/// implements the service's replica trait.
 pub trait Serve<T>: ServiceName {
     /// Adds the functions of the replica trait to `handlers`.
     fn add_handlers(handlers: &mut Handlers<T>);
 }
 
-/// A replica as a gRPC service. A [`Router`](crate::server::Router) serves it over both transports; a tonic server of
-/// your own serves it over plain gRPC only.
+/// A replica as a gRPC service. A [`Router`](crate::server::Router) serves it over both transports;
+/// a tonic server of your own serves it over plain gRPC only.
 ///
 /// Generated code defines an alias of it for each service, such as `RegisterReplicaServer`.
 ///
@@ -115,9 +115,9 @@ impl<S> ReplicaServer<S> {
         }
     }
 
-    /// Sets a handler timeout for both transports; there is none by default. When it expires, the call fails with
-    /// `DeadlineExceeded` and the handler's [`Context`] is cancelled. The handler still runs to completion, and on a
-    /// node stream the client's next request still waits for it.
+    /// Sets a handler timeout for both transports; there is none by default. When it expires, the
+    /// call fails with `DeadlineExceeded` and the handler's [`Context`] is cancelled. The handler
+    /// still runs to completion, and on a node stream the client's next request still waits for it.
     ///
     /// ```
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -134,18 +134,19 @@ impl<S> ReplicaServer<S> {
         self
     }
 
-    /// Accepts requests compressed with `encoding`. Call this once per encoding. Requires the `gzip` or `zstd` feature.
+    /// Accepts requests compressed with `encoding`. Call this once per encoding. Requires the
+    /// `gzip` or `zstd` feature.
     ///
-    /// Over plain gRPC, a request with any other encoding fails with `Unimplemented`. A node stream is shared by all
-    /// services of a server, and accepts the encodings of any of them.
+    /// Over plain gRPC, a request with any other encoding fails with `Unimplemented`. A node stream
+    /// is shared by all services of a server, and accepts the encodings of any of them.
     #[cfg(any(feature = "gzip", feature = "zstd"))]
     pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
         self.inner.options.accept_compressed.enable(encoding);
         self
     }
 
-    /// Compresses replies with `encoding` for clients that accept it. By default, replies are not compressed. Requires
-    /// the `gzip` or `zstd` feature.
+    /// Compresses replies with `encoding` for clients that accept it. By default, replies are not
+    /// compressed. Requires the `gzip` or `zstd` feature.
     ///
     /// On node streams, this applies to replies of at least 1 KiB that get smaller.
     #[cfg(any(feature = "gzip", feature = "zstd"))]

@@ -82,33 +82,36 @@ impl Router {
         self
     }
 
-    /// Limits the size of requests and replies on both transports. The size excludes metadata and is measured before
-    /// compression. The default is 4 MiB, as usual in gRPC, and the protocol's maximum is 4 GiB.
+    /// Limits the size of requests and replies on both transports. The size excludes metadata and
+    /// is measured before compression. The default is 4 MiB, as usual in gRPC, and the protocol's
+    /// maximum is 4 GiB.
     ///
-    /// A call with a larger request or reply fails with `OutOfRange`. The clients have [a limit of their
-    /// own](crate::ManagerBuilder::max_message_size), so raise both.
+    /// A call with a larger request or reply fails with `OutOfRange`. The clients have
+    /// [a limit of their own](crate::ManagerBuilder::max_message_size), so raise both.
     pub fn max_message_size(mut self, bytes: usize) -> Self {
         self.streams.shared.max_message_size = MessageSize::new(bytes, Side::Server);
         self
     }
 
-    /// Sets the resource limits for each client's node streams; the default is [`StreamLimits::new`]. The limits on
-    /// unread replies also apply to plain gRPC calls.
+    /// Sets the resource limits for each client's node streams; the default is
+    /// [`StreamLimits::new`]. The limits on unread replies also apply to plain gRPC calls.
     pub fn stream_limits(mut self, limits: StreamLimits) -> Self {
         self.streams.shared.limits = limits;
         self
     }
 
-    /// Limits the memory that the server uses for the requests and replies of all its clients together. The default is 1 GiB,
-    /// and the minimum 1 MiB.
+    /// Limits the memory that the server uses for the requests and replies of all its clients
+    /// together. The default is 1 GiB, and the minimum 1 MiB.
     ///
-    /// The budget covers flow control windows, unread and queued requests, the requests of running handlers, and unread
-    /// replies. Messages count with their encoded size. One stream or connection may fill about 60 % of the budget, and less as
-    /// others fill it too. Its client then waits, except that each may hold one more message, so that it always makes progress.
-    /// A reply cannot wait, so one from a concurrent handler fails with `ResourceExhausted` if its client's unread replies
-    /// take twice the free memory.
+    /// The budget covers flow control windows, unread and queued requests, the requests of running
+    /// handlers, and unread replies. Messages count with their encoded size. One stream or
+    /// connection may fill about 60 % of the budget, and less as others fill it too. Its client
+    /// then waits, except that each may hold one more message, so that it always makes progress. A
+    /// reply cannot wait, so one from a concurrent handler fails with `ResourceExhausted` if its
+    /// client's unread replies take twice the free memory.
     ///
-    /// If handlers wait for later requests of their own client, the budget must have room for all of those requests.
+    /// If handlers wait for later requests of their own client, the budget must have room for all
+    /// of those requests.
     ///
     /// In a tonic server of your own, the budget covers neither windows nor plain gRPC requests.
     pub fn memory_budget(mut self, bytes: usize) -> Self {
@@ -139,8 +142,9 @@ impl Router {
         self
     }
 
-    /// Adds an interceptor for the calls of all replicas, but not for other [services](Self::add_service). Interceptors
-    /// run in the order they were added; see [`ServerInterceptor`].
+    /// Adds an interceptor for the calls of all replicas, but not for other
+    /// [services](Self::add_service). Interceptors run in the order they were added; see
+    /// [`ServerInterceptor`].
     pub fn intercept(mut self, interceptor: impl ServerInterceptor) -> Self {
         Interceptors::push(&mut self.streams.shared.interceptors, interceptor);
         self
@@ -157,14 +161,16 @@ impl Router {
         self
     }
 
-    /// Records [`metrics`](crate::metrics) for the calls of all replicas. Requires the `metrics` feature.
+    /// Records [`metrics`](crate::metrics) for the calls of all replicas. Requires the `metrics`
+    /// feature.
     #[cfg(feature = "metrics")]
     pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
         self.streams.measure(metrics);
         self
     }
 
-    /// Gives the router its own shutdown state, so that stopping its server does not stop its clones.
+    /// Gives the router its own shutdown state, so that stopping its server does not stop its
+    /// clones.
     pub(crate) fn for_one_server(mut self) -> Self {
         self.streams.stop = self.streams.stop.child_token();
         self.streams.shared.handlers = TaskTracker::new();
@@ -178,8 +184,8 @@ impl Router {
         self
     }
 
-    /// Adds the clients that [accept calls](crate::ManagerBuilder::serve) to `clients` while they are connected, so that
-    /// this process can call them.
+    /// Adds the clients that [accept calls](crate::ManagerBuilder::serve) to `clients` while they
+    /// are connected, so that this process can call them.
     pub fn clients(mut self, clients: Clients) -> Self {
         self.streams.clients = Some(clients);
         self
@@ -209,11 +215,11 @@ impl Router {
     }
 
     /// Returns the services in the form that a tonic server takes. Create that server with
-    /// [`recommended_server`](crate::server::recommended_server): with tonic's defaults, clients that cancel calls can
-    /// make the calls of others fail.
+    /// [`recommended_server`](crate::server::recommended_server): with tonic's defaults, clients
+    /// that cancel calls can make the calls of others fail.
     ///
-    /// A node stream lasts until its client ends it, and a tonic server that shuts down waits for that:
-    /// [`stream_shutdown`](Self::stream_shutdown) ends the streams.
+    /// A node stream lasts until its client ends it, and a tonic server that shuts down waits for
+    /// that: [`stream_shutdown`](Self::stream_shutdown) ends the streams.
     pub fn into_routes(mut self) -> Routes {
         // Clones of a router are different servers.
         self.streams.shared.instance = InstanceId::random();
@@ -261,7 +267,8 @@ impl Router {
         &self.streams.shared.handlers
     }
 
-    /// Returns the token that drains the node streams: they finish their running handlers and reject other requests.
+    /// Returns the token that drains the node streams: they finish their running handlers and
+    /// reject other requests.
     pub(crate) fn stop(&self) -> &CancellationToken {
         &self.streams.stop
     }
@@ -290,7 +297,8 @@ pub trait Servable<S> {
     fn into_service(self) -> S;
 }
 
-// Without this attribute, the compiler would report the missing `Into` instead of the message above.
+// Without this attribute, the compiler would report the missing `Into` instead of the message
+// above.
 #[diagnostic::do_not_recommend]
 impl<S, T: Into<S>> Servable<S> for T {
     fn into_service(self) -> S {

@@ -2,11 +2,12 @@
 
 use tokio_util::sync::CancellationToken;
 
-/// A handle that closes the node streams of a [`Router`](crate::server::Router), so that your own tonic server can shut
-/// down.
+/// A handle that closes the node streams of a [`Router`](crate::server::Router), so that your own
+/// tonic server can shut down.
 ///
-/// A node stream stays open until its client closes it, and tonic's graceful shutdown waits for all streams. Call
-/// [`begin`](Self::begin) when the server starts shutting down. A [`Server`](crate::Server) does this automatically.
+/// A node stream stays open until its client closes it, and tonic's graceful shutdown waits for all
+/// streams. Call [`begin`](Self::begin) when the server starts shutting down. A
+/// [`Server`](crate::Server) does this automatically.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
@@ -34,8 +35,8 @@ impl StreamShutdown {
         Self(stop)
     }
 
-    /// Drains and closes all node streams, including any opened later. Running handlers finish, and calls that have not
-    /// started fail with `Unavailable`.
+    /// Drains and closes all node streams, including any opened later. Running handlers finish, and
+    /// calls that have not started fail with `Unavailable`.
     pub fn begin(&self) {
         self.0.cancel();
     }

@@ -1,6 +1,7 @@
 //! Ends a stream whose client stays on its connection after the grace period of a GOAWAY.
 //!
-//! Such a stream rejects new requests. An endless reply stream would keep it open, and all later calls would fail.
+//! Such a stream rejects new requests. An endless reply stream would keep it open, and all later
+//! calls would fail.
 
 use std::time::Duration;
 
@@ -61,8 +62,9 @@ impl Ageing {
         }
     }
 
-    /// Decides the stream's fate. `is_busy` tells whether it has requests other than running reply streams, which may be
-    /// endless. The stream has accepted those requests, so it must handle and answer them.
+    /// Decides the stream's fate. `is_busy` tells whether it has requests other than running reply
+    /// streams, which may be endless. The stream has accepted those requests, so it must handle and
+    /// answer them.
     pub(super) fn check(&self, departure: Departure, is_busy: bool) -> Verdict {
         self.is_checked.set();
         match departure {

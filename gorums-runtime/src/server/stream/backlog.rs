@@ -10,7 +10,8 @@ use crate::server::limits::StreamLimits;
 use crate::util::Reservation;
 use crate::wire::{Payload, RawMetadata};
 
-/// The size of a request on the wire apart from its payload and metadata, if its method has a short name.
+/// The size of a request on the wire apart from its payload and metadata, if its method has a short
+/// name.
 const HEADER_BYTES: usize = 32;
 
 /// Capacity that an empty backlog retains.
@@ -51,8 +52,9 @@ pub(super) struct Backlog {
     nested: usize,
     /// The number of requests popped since the last purge.
     taken: usize,
-    /// Maps a cancelled call id to the tail position at the time of cancellation. `pop` skips earlier requests with
-    /// that id. An eager search would let a client burn CPU cheaply by cancelling unknown ids.
+    /// Maps a cancelled call id to the tail position at the time of cancellation. `pop` skips
+    /// earlier requests with that id. An eager search would let a client burn CPU cheaply by
+    /// cancelling unknown ids.
     cancelled: HashMap<u64, usize>,
 }
 
@@ -125,7 +127,8 @@ impl Backlog {
         self.full_at.map_or(0, |at| bytes - at)
     }
 
-    /// Purges the cancelled requests if they are likely to be many, because a purge visits all requests.
+    /// Purges the cancelled requests if they are likely to be many, because a purge visits all
+    /// requests.
     pub(super) fn reclaim(&mut self) {
         if !self.cancelled.is_empty() && 2 * self.cancelled.len() >= self.queued.len() {
             self.purge();
@@ -133,8 +136,9 @@ impl Backlog {
     }
 
     fn has_room(&self) -> bool {
-        // An empty backlog always accepts a request, so the address's other streams cannot starve it. A blocked stream
-        // needs no wake-up from the budget, because it checks again when it starts its next request.
+        // An empty backlog always accepts a request, so the address's other streams cannot starve
+        // it. A blocked stream needs no wake-up from the budget, because it checks again when it
+        // starts its next request.
         self.queued.len() < self.limits.backlog
             && self.reservation.bytes() < self.limits.backlog_bytes
             && (self.queued.is_empty() || !self.reservation.is_full())

@@ -14,7 +14,8 @@ use crate::wire::{
     Waiting,
 };
 
-/// A bound on the round trip. The client may be behind a proxy, so that of the connection says little.
+/// A bound on the round trip. The client may be behind a proxy, so that of the connection says
+/// little.
 const SIZING_PERIOD: Duration = Duration::from_secs(1);
 
 /// The smallest increase of the limit that is worth a message.
@@ -77,7 +78,8 @@ impl Grantor {
     /// Records a request. Its `cost` must not exceed the one that the client counts.
     #[inline]
     pub(super) fn record_request(&mut self, cost: usize) {
-        // A client may start a batch with its last byte of credit. Only one of small requests costs much more than its size.
+        // A client may start a batch with its last byte of credit. Only one of small requests costs
+        // much more than its size.
         let batches = if cost < 16 * REQUEST_COST_BYTES {
             12
         } else {
@@ -101,7 +103,8 @@ impl Grantor {
             .is_some()
     }
 
-    /// Raises the limit if that is worth a message. The backlog holds `overflow` bytes beyond its own limits.
+    /// Raises the limit if that is worth a message. The backlog holds `overflow` bytes beyond its
+    /// own limits.
     pub(super) fn grant(&mut self, overflow: usize) -> Option<Grant> {
         let affordable = self.sizer.min_bytes() + self.reservation.budget().max_bytes();
         let room = match overflow {
@@ -147,7 +150,8 @@ impl Grantor {
         None
     }
 
-    /// Returns the credit that every stream may have. The client may have used one step more than it has reported.
+    /// Returns the credit that every stream may have. The client may have used one step more than
+    /// it has reported.
     fn uncharged(&self) -> u64 {
         self.sizer.min_bytes() as u64 + REPORT_STEP_BYTES
     }

@@ -1,7 +1,7 @@
 //! The limit on a stream's concurrent handlers.
 
-/// Factor by which the limit rises while a nested call is waiting. The running handlers may depend on that call, and
-/// would deadlock.
+/// Factor by which the limit rises while a nested call is waiting. The running handlers may depend
+/// on that call, and would deadlock.
 const NESTED_FACTOR: usize = 16;
 
 /// A limit that gives way to nested calls.
@@ -21,7 +21,8 @@ impl HandlerLimit {
         self.base
     }
 
-    /// Returns the current limit. `has_nested` tells whether a call of a handler at the client is waiting.
+    /// Returns the current limit. `has_nested` tells whether a call of a handler at the client is
+    /// waiting.
     #[inline]
     pub(super) fn max(&self, has_nested: bool) -> usize {
         match has_nested {
@@ -30,9 +31,9 @@ impl HandlerLimit {
         }
     }
 
-    /// Records that the stream has stalled at the raised limit, while `callers` of its handlers have made calls of their
-    /// own. Each of those may wait for a request behind the queued ones, so as many more may start. The memory budget
-    /// bounds their number.
+    /// Records that the stream has stalled at the raised limit, while `callers` of its handlers
+    /// have made calls of their own. Each of those may wait for a request behind the queued ones,
+    /// so as many more may start. The memory budget bounds their number.
     pub(super) fn record_stall(&mut self, callers: usize) {
         self.extra = self.extra.saturating_add(callers);
     }

@@ -21,8 +21,8 @@ const CHECKS_BEFORE_LOG: u32 = 11;
 /// The check from which a deadlock is likelier than a slow peer, five seconds after the first.
 const CHECKS_BEFORE_DEADLOCK: u32 = 51;
 
-/// Monitor for the handler in a stream's dispatch slot. That handler deadlocks if it waits, through a peer, for a
-/// request queued behind it.
+/// Monitor for the handler in a stream's dispatch slot. That handler deadlocks if it waits, through
+/// a peer, for a request queued behind it.
 #[derive(Debug, Default)]
 pub(super) struct BlockingDetector {
     /// Timer for the next check, while requests are queued.

@@ -9,14 +9,14 @@ use crate::observe::telemetry;
 use crate::util::{ByteBudget, CapacityWait, Reservation};
 use crate::wire::{Grant, REQUEST_COST_BYTES};
 
-/// The backpressure of one stream. A client that uses credit gets no more of it while the stream has no room. Any other
-/// client is not read.
+/// The backpressure of one stream. A client that uses credit gets no more of it while the stream
+/// has no room. Any other client is not read.
 #[derive(Default)]
 pub(super) struct Intake {
     /// `None` if the client does not use credit.
     pub(super) credit: Option<Grantor>,
-    /// Charges the backlog, the current handler's request and a partly received one to the server's memory budget.
-    /// Released handlers charge their requests to the same account.
+    /// Charges the backlog, the current handler's request and a partly received one to the server's
+    /// memory budget. Released handlers charge their requests to the same account.
     memory: Reservation,
     memory_freed: CapacityWait,
     /// The size of the largest request.
@@ -67,11 +67,13 @@ impl Intake {
         self.credit.as_ref().is_some_and(Grantor::has_nested)
     }
 
-    /// Returns whether there is room for a request without credit. If memory is short, the task is woken when that changes.
+    /// Returns whether there is room for a request without credit. If memory is short, the task is
+    /// woken when that changes.
     #[inline]
     pub(super) fn has_room(&mut self, backlog: &mut Backlog, cx: &mut Context<'_>) -> bool {
         let fits = match &self.credit {
-            // Until the response headers arrive, a client does not know that it must wait for credit.
+            // Until the response headers arrive, a client does not know that it must wait for
+            // credit.
             Some(credit) => backlog.overflow() < credit.max_window(),
             None => backlog.ensure_capacity(),
         };
@@ -103,8 +105,9 @@ impl Intake {
 
     /// Returns a new limit for the client, if one is due. Call this before the task goes idle.
     ///
-    /// `awaits_peer` tells whether the stream has long stalled on a handler that has made a call. If a message of a handler at the
-    /// client is waiting too, each may be waiting for the other, so only memory limits the backlog.
+    /// `awaits_peer` tells whether the stream has long stalled on a handler that has made a call.
+    /// If a message of a handler at the client is waiting too, each may be waiting for the other,
+    /// so only memory limits the backlog.
     #[inline]
     pub(super) fn grant(
         &mut self,

@@ -9,8 +9,8 @@ use tonic::Status;
 
 use crate::util::Mutex;
 
-/// The 128 random bits of a `gorums-client` header. The value is secret, because it allows closing the client's
-/// streams.
+/// The 128 random bits of a `gorums-client` header. The value is secret, because it allows closing
+/// the client's streams.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct ClientName(pub(super) u128);
 
@@ -44,8 +44,8 @@ struct Registered {
     has_nested: bool,
 }
 
-/// A stream's entry in [`NamedClients`], removed on drop. It is also the stream's place in the order, so that the place does
-/// not depend on when the stream's task is first polled.
+/// A stream's entry in [`NamedClients`], removed on drop. It is also the stream's place in the
+/// order, so that the place does not depend on when the stream's task is first polled.
 pub(super) struct StreamEntry {
     clients: NamedClients,
     stream: StreamName,
@@ -56,8 +56,8 @@ pub(super) struct StreamEntry {
 pub(super) struct OrderingGuard(Arc<StreamEntry>);
 
 impl NamedClients {
-    /// Registers a stream, and aborts the client's older streams unless `follows` is set. A newer stream aborts this
-    /// one by cancelling `end`.
+    /// Registers a stream, and aborts the client's older streams unless `follows` is set. A newer
+    /// stream aborts this one by cancelling `end`.
     ///
     /// # Errors
     ///

@@ -8,7 +8,8 @@ use super::dispatch::Methods;
 use crate::server::overload::{OverloadRule, Turn, Waiter};
 use crate::wire::CallId;
 
-/// The overload state of one backlog. It reads the clock only for queued requests that have a deadline.
+/// The overload state of one backlog. It reads the clock only for queued requests that have a
+/// deadline.
 #[derive(Default)]
 pub(super) struct BacklogOverload {
     rule: OverloadRule,
@@ -17,7 +18,8 @@ pub(super) struct BacklogOverload {
 }
 
 impl BacklogOverload {
-    /// Admits a request from the head of the backlog, or returns the error with which it is skipped.
+    /// Admits a request from the head of the backlog, or returns the error with which it is
+    /// skipped.
     pub(super) fn admit(&mut self, request: &Request) -> Result<(), Status> {
         if let Some(waiter) = waiter(request) {
             self.turn = Some(self.rule.admit(waiter, Instant::now())?);

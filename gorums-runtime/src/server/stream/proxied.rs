@@ -1,6 +1,7 @@
 //! The signals inside a node stream that stand in for those of HTTP/2 behind a proxy.
 //!
-//! A proxy answers pings itself, keeps a GOAWAY to itself, and hides a slow reader's progress behind its buffers.
+//! A proxy answers pings itself, keeps a GOAWAY to itself, and hides a slow reader's progress
+//! behind its buffers.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -27,7 +28,8 @@ const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// The number of keepalives that a client sends within each timeout.
 const KEEPALIVES_PER_TIMEOUT: u32 = 3;
 
-/// The least progress that restarts the stall timeout. A direct client must accept a chunk of this size too.
+/// The least progress that restarts the stall timeout. A direct client must accept a chunk of this
+/// size too.
 const MIN_PROGRESS_BYTES: u64 = MAX_FRAME_BYTES as u64;
 
 /// The response's state for a stream that passes through a proxy.
@@ -104,7 +106,8 @@ impl Progress {
         self.sent.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
-    /// Records the count in a client's `keepalive`. A client cannot gain time by claiming more than was sent.
+    /// Records the count in a client's `keepalive`. A client cannot gain time by claiming more than
+    /// was sent.
     pub(super) fn record(&self, keepalive: &StreamMessage<'_>) {
         let claimed = keepalive.entries().value_of(KEEP_ALIVE);
         let claimed: u64 = claimed.and_then(parse_decimal).unwrap_or(0);
@@ -122,7 +125,8 @@ impl Progress {
     }
 }
 
-/// A request body with a timeout. That runs only while the session waits for input, so backpressure cannot trigger it.
+/// A request body with a timeout. That runs only while the session waits for input, so backpressure
+/// cannot trigger it.
 struct MonitoredBody {
     body: Body,
     timer: SilenceTimer,

@@ -11,14 +11,15 @@ use crate::server::handler::Context;
 use crate::server::limits::Orphans;
 use crate::util::Mutex;
 
-/// A stream's released handlers, each in its own task. They wake the stream only when it is waiting for them.
+/// A stream's released handlers, each in its own task. They wake the stream only when it is waiting
+/// for them.
 #[derive(Default)]
 pub(super) struct ReleasedHandlers(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    /// The number of running handlers, modified only under the lock. A handler that failed to reply counts until the
-    /// stream has seen the failure, so that the stream cannot end with OK.
+    /// The number of running handlers, modified only under the lock. A handler that failed to reply
+    /// counts until the stream has seen the failure, so that the stream cannot end with OK.
     running: AtomicUsize,
     state: Mutex<State>,
 }
@@ -66,8 +67,8 @@ impl ReleasedHandlers {
         }
     }
 
-    /// Cancels the handlers of all calls with this id, and forgets them, so that repeated cancellations cost
-    /// nothing.
+    /// Cancels the handlers of all calls with this id, and forgets them, so that repeated
+    /// cancellations cost nothing.
     pub(super) fn cancel(&self, call_id: u64) {
         let mut state = self.0.state.lock();
         let ids: Vec<HandlerId> = state
@@ -95,8 +96,8 @@ impl ReleasedHandlers {
         }
     }
 
-    /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could not enqueue its
-    /// reply. With a `max` of 0, it waits only for an error.
+    /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could
+    /// not enqueue its reply. With a `max` of 0, it waits only for an error.
     pub(super) fn poll_fewer(
         &self,
         max: usize,

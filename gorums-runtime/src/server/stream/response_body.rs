@@ -17,7 +17,8 @@ use crate::server::limits::{
 };
 use crate::wire::{InterleavedBody, MessageSource, Queue, WholeMessages, legacy};
 
-/// The transport's end of a session: its replies and the server's reverse calls. Dropping it aborts the session.
+/// The transport's end of a session: its replies and the server's reverse calls. Dropping it aborts
+/// the session.
 #[derive(Debug)]
 pub(super) struct Outgoing {
     pub(super) messages: InterleavedBody<Queue>,
@@ -50,8 +51,9 @@ impl Drop for Outgoing {
 pub(super) struct StreamResponse {
     outgoing: Outgoing,
     keep_alive: Option<KeepAlive>,
-    /// Whether the last data was large, so that a keepalive must precede the trailers. Otherwise the stream would stop
-    /// counting against the client's limits while HTTP/2 still holds that data.
+    /// Whether the last data was large, so that a keepalive must precede the trailers. Otherwise
+    /// the stream would stop counting against the client's limits while HTTP/2 still holds that
+    /// data.
     needs_probe: bool,
     /// Whether the client uses the framing of Gorums v0.7 to v0.11.
     is_legacy: bool,

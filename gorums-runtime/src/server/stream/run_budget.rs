@@ -7,27 +7,30 @@ use tokio::time::Instant;
 /// Max steps in a run. A request takes one step, or two if it passes through the backlog.
 const MAX_STEPS: u32 = 128;
 
-/// The bounds on the duration after which a run starts no further handler. The upper one keeps busy sessions from lengthening
-/// each other's runs for ever.
+/// The bounds on the duration after which a run starts no further handler. The upper one keeps busy
+/// sessions from lengthening each other's runs for ever.
 const MIN_DURATION: Duration = Duration::from_millis(1);
 const MAX_DURATION: Duration = Duration::from_millis(25);
 
 /// Max handlers between two reads of the clock. A read costs a tenth as much as a quick handler.
 const MAX_UNCHECKED_HANDLERS: u32 = 4;
 
-/// The budget of one run. The run's replies are usually written only after it, by another task on the same thread.
+/// The budget of one run. The run's replies are usually written only after it, by another task on
+/// the same thread.
 pub(super) struct RunBudget {
     steps: u32,
     started_at: Instant,
     duration: Duration,
-    /// The method of the last handler, and the number of its further handlers that are assumed to be quick.
+    /// The method of the last handler, and the number of its further handlers that are assumed to
+    /// be quick.
     trusted: Option<(usize, u32)>,
     is_check_due: bool,
 }
 
 impl RunBudget {
-    /// Starts a run. If the last one was cut short at `yielded_at`, this one may last as long as that yield. tokio resumes a
-    /// task only after dozens of others, so a fixed duration would leave it a tiny share of a busy thread.
+    /// Starts a run. If the last one was cut short at `yielded_at`, this one may last as long as
+    /// that yield. tokio resumes a task only after dozens of others, so a fixed duration would
+    /// leave it a tiny share of a busy thread.
     pub(super) fn start(yielded_at: Option<Instant>) -> Self {
         let started_at = Instant::now();
         let pause = yielded_at.map_or(Duration::ZERO, |at| started_at - at);

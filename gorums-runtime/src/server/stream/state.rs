@@ -6,7 +6,8 @@ pub(super) struct SessionState {
     client: Client,
     /// Whether the client has half-closed the stream.
     is_half_closed: bool,
-    /// Whether new requests are rejected. The stream is still read, for cancellations and replies to reverse calls.
+    /// Whether new requests are rejected. The stream is still read, for cancellations and replies
+    /// to reverse calls.
     is_rejecting: bool,
     replies: Replies,
 }
@@ -29,8 +30,8 @@ enum Replies {
     Open,
     /// Requests wait in the backlog.
     Full,
-    /// A request was rejected while the queue was full. Rejections bypass the backlog, so the session takes no further
-    /// requests.
+    /// A request was rejected while the queue was full. Rejections bypass the backlog, so the
+    /// session takes no further requests.
     Overflowing,
 }
 
@@ -76,8 +77,8 @@ impl SessionState {
         self.is_rejecting
     }
 
-    /// Returns whether the client has sent all of its requests. Only then may the stream end with OK, which tells the
-    /// client that each was handled or answered.
+    /// Returns whether the client has sent all of its requests. Only then may the stream end with
+    /// OK, which tells the client that each was handled or answered.
     #[inline]
     pub(super) fn has_all_requests(self) -> bool {
         self.is_half_closed || self.client == Client::Finished
@@ -89,7 +90,8 @@ impl SessionState {
         self.is_half_closed || self.is_rejecting
     }
 
-    /// Returns whether the client has announced an orderly exit. One without the extensions does so with a half-close.
+    /// Returns whether the client has announced an orderly exit. One without the extensions does so
+    /// with a half-close.
     pub(super) fn has_departed(self, is_extended: bool) -> bool {
         self.client != Client::Active || (self.is_half_closed && !is_extended)
     }

@@ -12,7 +12,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::util::Mutex;
 
-/// The resolution of tokio's timers. Senders work this far ahead, so that a busy link is never idle.
+/// The resolution of tokio's timers. Senders work this far ahead, so that a busy link is never
+/// idle.
 const TICK: Duration = Duration::from_millis(1);
 
 const MIN_SEGMENT_BYTES: usize = 1500;
@@ -69,7 +70,8 @@ impl Path {
         self.buffer_bytes.saturating_add(in_flight)
     }
 
-    /// Queues `bytes` behind the segments of all connections, and returns when the last of them leaves.
+    /// Queues `bytes` behind the segments of all connections, and returns when the last of them
+    /// leaves.
     fn reserve(&mut self, bytes: usize, now: Instant) -> Instant {
         let Some(rate) = self.bits_per_second else {
             return now;
@@ -164,7 +166,8 @@ impl End {
         (!path.is_paused).then_some(*time)
     }
 
-    /// Sends as much as the rate and the window allow. Returns when to continue, if the rate is the limit.
+    /// Sends as much as the rate and the window allow. Returns when to continue, if the rate is the
+    /// limit.
     fn transmit(&mut self, peer: &mut Self, path: &mut Path, now: Instant) -> Option<Instant> {
         if path.is_paused {
             return None;

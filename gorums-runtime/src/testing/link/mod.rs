@@ -11,12 +11,13 @@ use std::time::Duration;
 
 use self::connection::{Connection, Path, Shared};
 
-/// A simulated link between two hosts, with a rate and a delay in each direction. Clones refer to the same link.
+/// A simulated link between two hosts, with a rate and a delay in each direction. Clones refer to
+/// the same link.
 ///
-/// Its connections share the rate fairly and behave like TCP: buffers are bounded, bytes arrive in order, and a
-/// [`Socket`] resets its connection if it is dropped with unread data or receives data afterwards. Packet loss,
-/// congestion control and the TCP handshake are not modelled. On a current-thread runtime with a paused clock, a link is
-/// deterministic.
+/// Its connections share the rate fairly and behave like TCP: buffers are bounded, bytes arrive in
+/// order, and a [`Socket`] resets its connection if it is dropped with unread data or receives data
+/// afterwards. Packet loss, congestion control and the TCP handshake are not modelled. On a
+/// current-thread runtime with a paused clock, a link is deterministic.
 ///
 /// [`Servers`](super::Servers) puts servers behind links. A link also works without it:
 ///
@@ -72,8 +73,8 @@ impl Link {
 
     /// Sets the size of each socket's send buffer and receive buffer; the minimum is one byte.
     ///
-    /// A receive buffer also has capacity for the bytes in flight, so that one connection can fill the link: the rate
-    /// times the delay, or 4 MiB on a delayed link with an unlimited rate.
+    /// A receive buffer also has capacity for the bytes in flight, so that one connection can fill
+    /// the link: the rate times the delay, or 4 MiB on a delayed link with an unlimited rate.
     #[must_use]
     pub fn with_buffer(self, bytes: usize) -> Self {
         self.update(|paths| {
@@ -84,7 +85,8 @@ impl Link {
         self
     }
 
-    /// Cuts the reads and writes of new connections short at random points, which depend only on `seed`.
+    /// Cuts the reads and writes of new connections short at random points, which depend only on
+    /// `seed`.
     #[must_use]
     pub fn with_random_splits(self, seed: u64) -> Self {
         *self.shared.splits.lock() = Some(fastrand::Rng::with_seed(seed));
@@ -100,8 +102,8 @@ impl Link {
         }
     }
 
-    /// Opens a connection, and returns the sockets of the near host and of the far host. A task carries its bytes until
-    /// both are dropped.
+    /// Opens a connection, and returns the sockets of the near host and of the far host. A task
+    /// carries its bytes until both are dropped.
     ///
     /// # Panics
     ///
@@ -125,14 +127,15 @@ impl Link {
         sockets
     }
 
-    /// Sets the delay from the near host to the far host. Use [`reversed`](Self::reversed) for the other direction.
+    /// Sets the delay from the near host to the far host. Use [`reversed`](Self::reversed) for the
+    /// other direction.
     pub fn set_delay(&self, delay: Duration) {
         const MAX_DELAY: Duration = Duration::from_secs(365 * 24 * 3600);
         self.update(|paths| paths[self.near].delay = delay.min(MAX_DELAY));
     }
 
-    /// Pauses or resumes delivery from the near host to the far host. As in a partition that TCP survives, nothing is
-    /// lost. Use [`reversed`](Self::reversed) for the other direction.
+    /// Pauses or resumes delivery from the near host to the far host. As in a partition that TCP
+    /// survives, nothing is lost. Use [`reversed`](Self::reversed) for the other direction.
     pub fn set_paused(&self, paused: bool) {
         self.update(|paths| paths[self.near].is_paused = paused);
     }

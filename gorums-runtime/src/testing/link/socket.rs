@@ -16,9 +16,10 @@ use crate::util::Mutex;
 
 /// One end of a connection over a [`Link`](crate::testing::Link).
 ///
-/// Dropping a socket closes it as Linux does. Buffered data is still sent, unless the socket has unread data or receives
-/// more: then it discards its send buffer and resets the connection. After a reset, the peer's writes fail, and its reads
-/// fail once they have returned the data that had arrived.
+/// Dropping a socket closes it as Linux does. Buffered data is still sent, unless the socket has
+/// unread data or receives more: then it discards its send buffer and resets the connection. After
+/// a reset, the peer's writes fail, and its reads fail once they have returned the data that had
+/// arrived.
 pub struct Socket {
     connection: Arc<Mutex<Connection>>,
     link: Arc<Shared>,
@@ -50,7 +51,8 @@ impl Socket {
         self
     }
 
-    /// Returns the max length of the next read or write. Each order of magnitude is equally likely for a split.
+    /// Returns the max length of the next read or write. Each order of magnitude is equally likely
+    /// for a split.
     fn next_split(&mut self) -> usize {
         if let Some(rng) = &mut self.splits
             && rng.bool()

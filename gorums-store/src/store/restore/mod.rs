@@ -15,14 +15,17 @@ use crate::BoxError;
 
 const CHUNK_BYTES: u64 = 1 << 20;
 
-/// Verifies that `paths` are a complete backup of `system`, and makes the files accept each other. Blocks the thread.
+/// Verifies that `paths` are a complete backup of `system`, and makes the files accept each other.
+/// Blocks the thread.
 ///
-/// Pass the files of all members at once. `system` is their [`Owner::system`](super::Owner::system). Call this only on an
-/// operator's request, and on a copy of the backup.
+/// Pass the files of all members at once. `system` is their
+/// [`Owner::system`](super::Owner::system). Call this only on an operator's request, and on a copy
+/// of the backup.
 ///
-/// This only changes each file's records of the other given members. So a member that is not restored still rejects an outdated
-/// file, and the restored members still reject an empty one. Files that already accept each other stay unchanged, and so do
-/// files in format 1, which have no records. After a crash or a failed write, repeat the call.
+/// This only changes each file's records of the other given members. So a member that is not
+/// restored still rejects an outdated file, and the restored members still reject an empty one.
+/// Files that already accept each other stay unchanged, and so do files in format 1, which have no
+/// records. After a crash or a failed write, repeat the call.
 ///
 /// # Errors
 ///
@@ -69,14 +72,16 @@ pub fn restore(
     })
 }
 
-/// The risks that an operator accepts in a [`restore`]. Errors refer to the fields as `--without` and `--accept-outdated`.
+/// The risks that an operator accepts in a [`restore`]. Errors refer to the fields as `--without`
+/// and `--accept-outdated`.
 #[derive(Clone, Debug, Default)]
 pub struct RestoreOptions {
     /// The removed or lost members, which need no file. They must never start again.
     pub without: Vec<u32>,
     /// Whether to accept copies that others would reject as [lost state](crate#lost-state).
     ///
-    /// **An accepted member forgets what it did after its copy was made.** That is [unsafe](crate#backups).
+    /// **An accepted member forgets what it did after its copy was made.** That is
+    /// [unsafe](crate#backups).
     pub accept_outdated: bool,
 }
 
@@ -131,7 +136,8 @@ fn list(members: &[u32]) -> String {
     format!("member{plural} {}", ids.join(", "))
 }
 
-/// A file that [`restore`] accepted although other members had seen a later state. Its text is meant for the operator.
+/// A file that [`restore`] accepted although other members had seen a later state. Its text is
+/// meant for the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Accepted {
@@ -215,7 +221,8 @@ pub enum RestoreError {
         /// The members with an outdated copy.
         members: Vec<u32>,
     },
-    /// Another member rejects a file that has never met that member. A rejected start leaves such a file.
+    /// Another member rejects a file that has never met that member. A rejected start leaves such a
+    /// file.
     #[error(
         "{} is not a backup of member {member}: it has never met member {witness}, which has seen a later state; use \
          another copy, or leave this file out and pass --without {member}",
@@ -345,7 +352,8 @@ fn require_all(
         .map(|founder| founder.id);
     let unmet = founders.filter(|id| !covered.contains(id) && !missing.contains(id));
     let unmet: BTreeSet<u32> = unmet.collect();
-    // A format 1 file can only stand in for an unmet member: a meeting shows that the member had left that format.
+    // A format 1 file can only stand in for an unmet member: a meeting shows that the member had
+    // left that format.
     if unmet.len() > format_1_files {
         missing.extend(unmet);
     }
@@ -374,7 +382,8 @@ fn conflict(first: &Label, second: &Label) -> Option<String> {
 
 /// Fails if `witness` rejects `copy`, and `copy` may stem from a start without the member's file.
 ///
-/// Such a start can write data, and can meet members that do not know better. But it never records a member that rejects it.
+/// Such a start can write data, and can meet members that do not know better. But it never records
+/// a member that rejects it.
 fn require_history(copy: &Backup, witness: &Backup) -> Result<(), RestoreError> {
     if witness.label.rejects(&copy.label) && !copy.label.has_met(&witness.label) {
         return Err(RestoreError::NotABackup {

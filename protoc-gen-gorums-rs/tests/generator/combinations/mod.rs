@@ -1,6 +1,8 @@
-//! Combines random protos with random parameters, and checks that all results compile without warnings.
+//! Combines random protos with random parameters, and checks that all results compile without
+//! warnings.
 //!
-//! `COMBINATIONS=300` runs more seeds. `COMBINATIONS=7..8` runs one, and prints its input if it fails.
+//! `COMBINATIONS=300` runs more seeds. `COMBINATIONS=7..8` runs one, and prints its input if it
+//! fails.
 
 mod proto;
 

@@ -1,4 +1,5 @@
-//! Generated code in a crate that has neither prost nor tonic of its own: it compiles, without warnings, and runs.
+//! Generated code in a crate that has neither prost nor tonic of its own: it compiles, without
+//! warnings, and runs.
 #![deny(warnings)]
 
 /// The code with the types that prost uses by default.

@@ -99,7 +99,8 @@ impl Running {
             }
         });
 
-        // The proxy inherits its listener as standard input, so no other test can take the port and no wait is needed.
+        // The proxy inherits its listener as standard input, so no other test can take the port and
+        // no wait is needed.
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
         listener.set_nonblocking(true).expect("a socket");
         let address = listener.local_addr().expect("it is bound");
@@ -168,7 +169,8 @@ fn replace(block: &str, from: &str, to: &str) -> String {
     block.replace(from, to)
 }
 
-/// Completes a `server` block. nginx then stays in the foreground, and writes only to its own folder.
+/// Completes a `server` block. nginx then stays in the foreground, and writes only to its own
+/// folder.
 fn nginx_file(server: &str) -> String {
     let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
     let paths = paths

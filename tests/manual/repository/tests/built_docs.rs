@@ -1,4 +1,5 @@
-//! Checks the pages that `cargo doc --workspace --no-deps --all-features` has built. rustdoc does not check links to files.
+//! Checks the pages that `cargo doc --workspace --no-deps --all-features` has built. rustdoc does
+//! not check links to files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,7 +25,8 @@ fn pages(path: PathBuf) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Returns the relative links and images in the docs of a page. Trait implementations may have the docs of other crates.
+/// Returns the relative links and images in the docs of a page. Trait implementations may have the
+/// docs of other crates.
 fn links(html: &str) -> impl Iterator<Item = &str> {
     let own = html.split("<h2 id=\"trait-implementations\"").next();
     let blocks = own.unwrap_or_default().split("<div class=\"docblock\">");
@@ -37,7 +39,8 @@ fn links(html: &str) -> impl Iterator<Item = &str> {
             .chain(it.split(" src=\"").skip(1))
     });
     let links = values.filter_map(|it| it.split('"').next());
-    // URLs and paths of items in other crates have a colon. The anchors of source pages are line ranges.
+    // URLs and paths of items in other crates have a colon. The anchors of source pages are line
+    // ranges.
     links.filter(|it| !it.contains(':') && !it.contains(".rs.html"))
 }
 

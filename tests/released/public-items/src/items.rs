@@ -88,7 +88,8 @@ fn arguments(generics: &Value) -> String {
     }
 }
 
-/// Generates a wrapper type whose functions have the recorded signatures and forward to the wrapped type.
+/// Generates a wrapper type whose functions have the recorded signatures and forward to the wrapped
+/// type.
 fn wrapper<'v>(
     names: &Names<'_>,
     this: &str,
@@ -152,7 +153,8 @@ fn in_module(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// Generates uses of the functions in an impl for a type with `generics`. Implemented traits are collected per type.
+/// Generates uses of the functions in an impl for a type with `generics`. Implemented traits are
+/// collected per type.
 fn of_impl(
     names: &Names<'_>,
     of: &Value,
@@ -195,7 +197,8 @@ fn of_impl(
             .iter()
             .any(|param| param.split(':').next() == Some(word))
     });
-    // These impls are conditional on the type's contents. A non-generic type has no such conditions.
+    // These impls are conditional on the type's contents. A non-generic type has no such
+    // conditions.
     let is_derived = of["is_synthetic"] == true
         && (each(&of["generics"]["where_predicates"]).next().is_some() || params.len() > 1);
     let is_unstable = UNSTABLE.contains(&implemented.as_str());

@@ -1,5 +1,5 @@
-//! Generates, from a crate's rustdoc JSON, a module that uses every public item by name and type. If the module
-//! compiles against a later version, that version still has all the items.
+//! Generates, from a crate's rustdoc JSON, a module that uses every public item by name and type.
+//! If the module compiles against a later version, that version still has all the items.
 
 mod items;
 mod names;

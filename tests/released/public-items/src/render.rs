@@ -1,4 +1,5 @@
-//! Renders types and generics as Rust source. Yields `None` for anything that refers to an item without a known path.
+//! Renders types and generics as Rust source. Yields `None` for anything that refers to an item
+//! without a known path.
 
 use serde_json::Value;
 

@@ -187,8 +187,8 @@ struct Caller {
     plan: Plan,
 }
 
-/// Adds the planned verification and aggregation to a call, and evaluates `$finish` with it. The builders and aggregations all
-/// have different types.
+/// Adds the planned verification and aggregation to a call, and evaluates `$finish` with it. The
+/// builders and aggregations all have different types.
 macro_rules! end {
     ($caller:expr, $call:expr, |$ended:ident| $finish:expr) => {{
         let (caller, mut call) = ($caller.clone(), $call);

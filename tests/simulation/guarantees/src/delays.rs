@@ -1,4 +1,5 @@
-//! Random delays of tasks. Without them, one thread runs tasks in the order in which they were woken, which hides races.
+//! Random delays of tasks. Without them, one thread runs tasks in the order in which they were
+//! woken, which hides races.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -16,17 +17,21 @@ use crate::scenario::{Feature, Mode, Scenario, log_uniform};
 /// The most turns that a task gives to other tasks before one poll.
 const MAX_YIELDS: usize = 64;
 
-/// The stall time that may be spent at once. In the long run, some task is stalled for at most half of the time.
+/// The stall time that may be spent at once. In the long run, some task is stalled for at most half
+/// of the time.
 const MAX_STALL_BURST: Duration = Duration::from_millis(500);
 
-/// The delays of one run. A delayed task either yields, which takes no time, or stalls like a preempted thread.
+/// The delays of one run. A delayed task either yields, which takes no time, or stalls like a
+/// preempted thread.
 ///
-/// A race usually needs one task to be late while the others are not. Each seed therefore stalls only some types of tasks.
+/// A race usually needs one task to be late while the others are not. Each seed therefore stalls
+/// only some types of tasks.
 #[derive(Clone)]
 pub(crate) struct Delays(Arc<Mutex<State>>);
 
 struct State {
-    /// The generator from which the tasks of each type fork theirs. Thus one extra poll changes the delays of no other task.
+    /// The generator from which the tasks of each type fork theirs. Thus one extra poll changes the
+    /// delays of no other task.
     generators: BTreeMap<u64, Rng>,
     is_on: bool,
     /// Selects the types of tasks that stall.

@@ -152,7 +152,8 @@ pub(crate) async fn restart_soon(world: Arc<World>, host: Host) {
     }
 }
 
-/// Silences `connections` for good. The operating system gives up on those whose silence the runtime need not notice.
+/// Silences `connections` for good. The operating system gives up on those whose silence the
+/// runtime need not notice.
 async fn silence(world: &World, mut connections: Vec<Arc<Connection>>) {
     connections.iter().for_each(|it| it.silence());
     // On the real clock, detection would take too long.
@@ -179,7 +180,8 @@ fn is_monitored(world: &World, connection: &Connection) -> bool {
     world.has(Feature::Pings) || !Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
 }
 
-/// Records the failures of single connections. Each lasts until both ends have closed the connection.
+/// Records the failures of single connections. Each lasts until both ends have closed the
+/// connection.
 pub(crate) fn record_connections(world: &World) {
     let connections = world.network().connections.clone();
     // The lanes of other callers share the default connection at times.

@@ -1,4 +1,5 @@
-//! The record of a run. Processes, calls and handler runs are identified by their indexes, and times count from the start.
+//! The record of a run. Processes, calls and handler runs are identified by their indexes, and
+//! times count from the start.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -75,7 +76,8 @@ pub(crate) struct Call {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallEnd {
-    /// A quorum replied, all replies were read, or a one-way call returned. Some nodes may have errors.
+    /// A quorum replied, all replies were read, or a one-way call returned. Some nodes may have
+    /// errors.
     Completed,
     Failed {
         may_be_handled: bool,

@@ -1,10 +1,11 @@
 //! Checks the guarantees in `docs/guarantees.md` under random combinations of features and faults.
 //!
-//! A seed selects a `scenario`. The `world` runs it with real managers, servers and systems: `caller` makes the calls,
-//! `replica` handles them, and `faults` disrupts them. All three write to a `history`, which `checks` examines. Meanwhile,
-//! `delays` changes the order in which tasks run.
+//! A seed selects a `scenario`. The `world` runs it with real managers, servers and systems:
+//! `caller` makes the calls, `replica` handles them, and `faults` disrupts them. All three write to
+//! a `history`, which `checks` examines. Meanwhile, `delays` changes the order in which tasks run.
 //!
-//! To cover a new feature, add a variant to `scenario::Feature` and test it with `has` where the feature applies.
+//! To cover a new feature, add a variant to `scenario::Feature` and test it with `has` where the
+//! feature applies.
 //!
 //! | Variable | Effect |
 //! |---|---|
@@ -13,7 +14,8 @@
 //! | `WITH=Hedging` | Switches features on in every seed. |
 //! | `WITHOUT=Tls,Groups` | Switches features off, to narrow a failure down. |
 //!
-//! tokio makes random choices of its own. Build with `RUSTFLAGS='--cfg tokio_unstable'` to seed those too.
+//! tokio makes random choices of its own. Build with `RUSTFLAGS='--cfg tokio_unstable'` to seed
+//! those too.
 
 #![cfg(test)]
 

@@ -1,4 +1,5 @@
-//! Names, addresses and links. The addresses exist only here: on real sockets, each connection is a loopback pair.
+//! Names, addresses and links. The addresses exist only here: on real sockets, each connection is a
+//! loopback pair.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -112,7 +113,8 @@ impl Network {
         listener
     }
 
-    /// Opens a connection. Its source port is its index in `connections`, until the ports wrap around.
+    /// Opens a connection. Its source port is its index in `connections`, until the ports wrap
+    /// around.
     pub(crate) fn connect(
         &mut self,
         from: Host,

@@ -1,4 +1,5 @@
-//! Pseudo-random payloads. They are slices of one pool, so that making and checking them is fast in a debug build.
+//! Pseudo-random payloads. They are slices of one pool, so that making and checking them is fast in
+//! a debug build.
 
 use std::sync::LazyLock;
 
@@ -51,7 +52,8 @@ fn slice(stream: usize, index: usize, len: usize) -> &'static [u8] {
     &POOL[offset..][..len]
 }
 
-/// The bytes that a run may still send. Bounds its processor time, and the time that a message can queue on a link.
+/// The bytes that a run may still send. Bounds its processor time, and the time that a message can
+/// queue on a link.
 pub(crate) struct Budget(usize);
 
 impl Budget {

@@ -207,7 +207,8 @@ impl Plan {
         if Exception::Legacy.waives(Guarantee::Ends, is_legacy && kind.streams_replies()) {
             timeout.get_or_insert_with(|| scenario.duration(2000, rng));
         }
-        // Without credit, a cancellation cannot pass a full backlog, so only a deadline is sure to end a handler there.
+        // Without credit, a cancellation cannot pass a full backlog, so only a deadline is sure to
+        // end a handler there.
         let may_stop_reading = !scenario.has(Feature::Credit) && scenario.has_tight_limits();
         let may_miss_cancellation = Exception::Legacy.waives(Guarantee::Ends, is_legacy)
             || Exception::FullBacklog.waives(Guarantee::Ends, may_stop_reading);
@@ -286,7 +287,8 @@ impl Plan {
     pub(crate) fn run_until_cancelled(&mut self) {
         if !self.kind.is_one_way() {
             self.handlers = Handlers::UntilCancelled;
-            // Streamed replies can decide the call, and its handlers would then continue as stragglers.
+            // Streamed replies can decide the call, and its handlers would then continue as
+            // stragglers.
             self.cancel_rest = true;
         }
     }

@@ -162,7 +162,8 @@ impl Process {
         }
     }
 
-    /// Shuts down or crashes. Tasks of a crashed process may continue, but are cut off from the network.
+    /// Shuts down or crashes. Tasks of a crashed process may continue, but are cut off from the
+    /// network.
     pub(crate) async fn exit(&self, world: &World, is_graceful: bool) {
         let shutdown = self
             .shutdown

@@ -16,7 +16,8 @@ use crate::scenario::{Feature, Mode, Scenario};
 use crate::world::World;
 use crate::{checks, payload, tls};
 
-/// The real time after which a seed counts as hung. A deadlock or a busy loop stops the simulated clock.
+/// The real time after which a seed counts as hung. A deadlock or a busy loop stops the simulated
+/// clock.
 const HANG_TIMEOUT: Duration = Duration::from_secs(180);
 
 const MAX_PRINTED_VIOLATIONS: usize = 5;

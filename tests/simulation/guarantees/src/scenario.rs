@@ -82,7 +82,8 @@ features! {
     MaxLag: 15,
     /// Tasks are delayed at random when they are spawned or woken.
     TaskDelays: 60,
-    /// With `ConnectionAgeing`, connections last only tens of milliseconds, on links with little delay.
+    /// With `ConnectionAgeing`, connections last only tens of milliseconds, on links with little
+    /// delay.
     ShortAges: 50,
     DefaultTimeout: 20,
     LegacyProtocol: 12,
@@ -106,7 +107,8 @@ features! {
     RetryBudget: 25,
     /// Quorum functions also run after each failure.
     ObservedFailures: 30,
-    /// Once, calls with one timeout arrive faster than the replicas' disks serve them, so that the overload rule acts.
+    /// Once, calls with one timeout arrive faster than the replicas' disks serve them, so that the
+    /// overload rule acts.
     Overload: 20,
     /// Handlers queue for their disk at the runtime's semaphore, instead of at a plain mutex.
     Semaphore: 40,
@@ -160,7 +162,8 @@ impl Scenario {
     pub(crate) fn new(seed: u64, mode: Mode, with: &[Feature], without: &[Feature]) -> Self {
         let mut rng = Rng::with_seed(seed);
         let (mut servers, clients) = (rng.u32(1..=FEW_SERVERS), rng.u32(1..=2));
-        // Some faults show only in the absence of other traffic, so many seeds use one or two kinds of calls.
+        // Some faults show only in the absence of other traffic, so many seeds use one or two kinds
+        // of calls.
         let mut kinds = Kind::ALL.to_vec();
         rng.shuffle(&mut kinds);
         kinds.truncate(1 << rng.u32(..5));

@@ -11,7 +11,8 @@ use rcgen::{
 use crate::network::Host;
 use crate::scenario::MAX_SERVERS;
 
-/// The certificate, key and CA of each server in PEM. Clients share those of id 0, which prove no node id.
+/// The certificate, key and CA of each server in PEM. Clients share those of id 0, which prove no
+/// node id.
 pub(crate) static PEMS: LazyLock<BTreeMap<u32, [String; 3]>> = LazyLock::new(|| {
     // Ed25519 signatures have a fixed length, so a seed always sends the same number of bytes.
     let new_key = || KeyPair::generate_for(&PKCS_ED25519).unwrap();

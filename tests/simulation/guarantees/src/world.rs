@@ -40,9 +40,11 @@ pub(crate) struct World {
     pub(crate) scenario: Scenario,
     pub(crate) delays: Delays,
     start: Instant,
-    /// Cancelled once all servers listen. Earlier connection attempts wait, so that none is refused without a fault.
+    /// Cancelled once all servers listen. Earlier connection attempts wait, so that none is refused
+    /// without a fault.
     pub(crate) booted: CancellationToken,
-    /// Cancelled once all calls have ended. The handler of a one-way message may start later, and must not make another.
+    /// Cancelled once all calls have ended. The handler of a one-way message may start later, and
+    /// must not make another.
     pub(crate) finished: CancellationToken,
     rng: Mutex<Rng>,
     budget: Mutex<Budget>,

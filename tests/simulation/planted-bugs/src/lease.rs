@@ -1,6 +1,7 @@
 //! A register with an elected leader that serves reads locally while it holds a lease.
 //!
-//! A replica that accepts a write or a heartbeat grants a lease: it votes for no candidate until the lease has expired.
+//! A replica that accepts a write or a heartbeat grants a lease: it votes for no candidate until
+//! the lease has expired.
 
 use std::cmp::max_by_key;
 use std::sync::{Arc, Mutex, MutexGuard};

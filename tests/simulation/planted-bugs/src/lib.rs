@@ -1,6 +1,7 @@
 //! Tests of the simulator: small correct protocols with switches for well-known bugs.
 //!
-//! The simulator must find each bug within 1,000 seeds, and raise no alarm without one. It sees only the clients' history.
+//! The simulator must find each bug within 1,000 seeds, and raise no alarm without one. It sees
+//! only the clients' history.
 
 #![cfg(test)]
 

@@ -51,7 +51,8 @@ impl Replica {
         }))
     }
 
-    /// Applies `update` to the acceptor, unless it has promised a higher ballot. Returns the new state.
+    /// Applies `update` to the acceptor, unless it has promised a higher ballot. Returns the new
+    /// state.
     fn vote(
         &self,
         proposal: Proposal,
@@ -137,8 +138,8 @@ impl ConsensusReplica for Replica {
     }
 }
 
-/// A client that proposes through a random replica. If a proposal is lost, it proposes another value in the same instance
-/// until one returns, and then asks a random replica again.
+/// A client that proposes through a random replica. If a proposal is lost, it proposes another
+/// value in the same instance until one returns, and then asks a random replica again.
 pub(crate) struct User {
     replicas: Vec<ConsensusNode>,
     unconfirmed: Option<u64>,

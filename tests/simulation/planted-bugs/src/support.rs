@@ -18,7 +18,8 @@ pub(crate) fn assert_found<B: Copy + Debug + Sync, C: Client>(
     println!("{bug:?} is found by seed {seed}");
 }
 
-/// Returns the bugs to search for. The rare ones can take hundreds of seeds, so they need `SEEDS=1000` or more.
+/// Returns the bugs to search for. The rare ones can take hundreds of seeds, so they need
+/// `SEEDS=1000` or more.
 pub(crate) fn selected<B: Copy>(common: &[B], rare: &[B]) -> Vec<B> {
     let seeds = std::env::var("SEEDS").map_or(0, |seeds| seeds.parse::<u64>().unwrap());
     [common, if seeds >= 1000 { rare } else { &[] }].concat()
@@ -43,7 +44,8 @@ pub(crate) fn save<T: Message>(
     }
 }
 
-/// Returns a ballot of replica `id` that is greater than `ballot`. The last decimal digit is the id.
+/// Returns a ballot of replica `id` that is greater than `ballot`. The last decimal digit is the
+/// id.
 pub(crate) fn ballot_after(ballot: u64, id: u32) -> u64 {
     (ballot / 10 + 1) * 10 + u64::from(id)
 }

@@ -65,7 +65,8 @@ impl DiskModel {
         Some((batch.mark, batch.replies))
     }
 
-    /// Writes a prefix of the pending batches and loses the rest. Returns the replies that will never be sent.
+    /// Writes a prefix of the pending batches and loses the rest. Returns the replies that will
+    /// never be sent.
     pub(crate) fn crash(&mut self, rng: &mut Rng) -> Vec<Flight> {
         let mut replies = Vec::new();
         for _ in 0..rng.usize(..=self.batches.len()) {

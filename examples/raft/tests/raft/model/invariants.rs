@@ -56,7 +56,8 @@ impl Invariants {
         self.reads.insert(ticket, last.copied().unwrap_or(0));
     }
 
-    /// Checks that a read reflects all entries committed before it started (dissertation, section 6.4).
+    /// Checks that a read reflects all entries committed before it started (dissertation, section
+    /// 6.4).
     pub(crate) fn check_read(&self, id: NodeId, raft: &Raft, ticket: Ticket) -> Result<(), Broken> {
         match self.reads.get(&ticket) {
             Some(index) if *index > raft.commit_index() => Err(Broken::StaleRead(id, *index)),
@@ -64,7 +65,8 @@ impl Invariants {
         }
     }
 
-    /// Checks that a server that lacks a committed entry cannot gather a quorum of votes (section 5.4.1).
+    /// Checks that a server that lacks a committed entry cannot gather a quorum of votes (section
+    /// 5.4.1).
     pub(crate) fn check_candidates(&self, servers: &BTreeMap<NodeId, &Raft>) -> Result<(), Broken> {
         let Some((index, (entry, _))) = self.committed.last_key_value() else {
             return Ok(());

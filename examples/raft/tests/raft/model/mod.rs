@@ -1,8 +1,9 @@
 //! A deterministic model of the servers' network, disks and clocks. A seed chooses each event.
 //!
-//! Requests and replies are delayed, reordered, duplicated and lost, and links are cut in one direction. Servers crash, and
-//! keep what was durable. The members change. After each step, the [invariants](invariants::Invariants) of figure 3 of the
-//! paper are checked, and at the end that all clients are served.
+//! Requests and replies are delayed, reordered, duplicated and lost, and links are cut in one
+//! direction. Servers crash, and keep what was durable. The members change. After each step, the
+//! [invariants](invariants::Invariants) of figure 3 of the paper are checked, and at the end that
+//! all clients are served.
 
 mod clients;
 mod disk;

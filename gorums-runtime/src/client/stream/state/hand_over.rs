@@ -32,7 +32,8 @@ impl StreamState {
         !self.is_started && !self.has_draining()
     }
 
-    /// Ends the current stream, which must not have sent anything, and returns its messages in order.
+    /// Ends the current stream, which must not have sent anything, and returns its messages in
+    /// order.
     pub(in crate::client::stream) fn take_unsent(&mut self, next: StreamNumber) -> Vec<Unsent> {
         let times: HashMap<_, _> = self.stragglers.times().collect();
         let mut unsent = Vec::new();
@@ -66,7 +67,8 @@ impl StreamState {
         unsent
     }
 
-    /// Enqueues a message from another lane. One that was already admitted there may exceed the capacity.
+    /// Enqueues a message from another lane. One that was already admitted there may exceed the
+    /// capacity.
     pub(in crate::client::stream) fn adopt(&mut self, unsent: Unsent) -> (NeedsOpen, TimerChange) {
         let Unsent {
             frame,

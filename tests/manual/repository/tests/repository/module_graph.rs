@@ -1,5 +1,5 @@
-//! Import rules for `gorums-runtime` and `gorums-bench`: layering, no cycles between folders, and no
-//! cycle of more than two files.
+//! Import rules for `gorums-runtime` and `gorums-bench`: layering, no cycles between folders, and
+//! no cycle of more than two files.
 
 pub(crate) mod crate_modules;
 mod cycles;

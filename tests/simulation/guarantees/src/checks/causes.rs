@@ -1,5 +1,5 @@
-//! The legitimate reasons for a failed call or a missing request: an injected fault, an outcome that the plan asked for, or an
-//! [`Exception`]. Anything else is a violation.
+//! The legitimate reasons for a failed call or a missing request: an injected fault, an outcome
+//! that the plan asked for, or an [`Exception`]. Anything else is a violation.
 
 use std::time::Duration;
 
@@ -53,7 +53,8 @@ impl Checker<'_> {
             Code::Cancelled => self.has_expired(call, call.ended()) || self.is_abandoned(call),
             _ => false,
         };
-        // A server that shuts down may refuse a request, but has to answer one that it has started in time.
+        // A server that shuts down may refuse a request, but has to answer one that it has started
+        // in time.
         let is_owed_reply = !Exception::ReverseCall.waives(Graceful, call.is_reverse)
             && !Exception::Legacy.waives(Ends, never_ends)
             // The error may be that of a later attempt.
@@ -76,8 +77,8 @@ impl Checker<'_> {
             || Exception::NodeRemoved.waives(Graceful, self.is_closed_during_removal(call))
     }
 
-    /// Returns whether the caller's shutdown may have ended `call` before the removal of a node could fail it. A stalled task
-    /// can hold up that failure.
+    /// Returns whether the caller's shutdown may have ended `call` before the removal of a node
+    /// could fail it. A stalled task can hold up that failure.
     fn is_closed_during_removal(&self, call: &Call) -> bool {
         let process = &self.history.processes[call.process];
         let is_node = |host| {
@@ -116,7 +117,8 @@ impl Checker<'_> {
 
         // Once a later call has reached the node, no later event can explain the loss.
         let overtaken_at = self.overtaken_at(id, call, node).unwrap_or(Duration::MAX);
-        // A rejection that is on its way back when the stream ends is reported as the loss of that stream.
+        // A rejection that is on its way back when the stream ends is reported as the loss of that
+        // stream.
         let is_rejection_lost = || {
             let arrival = self.after(overtaken_at, MAX_TRANSIT);
             (self.causes(call, node, arrival).next().is_some()
@@ -161,7 +163,8 @@ impl Checker<'_> {
             || Exception::ReverseCall.waives(Graceful, call.is_reverse && self.scenario.has(Feature::ConnectionAgeing))
     }
 
-    /// Returns whether the request to `node` may have been waiting at its `expiry`, and the caller was told.
+    /// Returns whether the request to `node` may have been waiting at its `expiry`, and the caller
+    /// was told.
     fn expires_unhandled(
         &self,
         id: usize,
@@ -195,7 +198,8 @@ impl Checker<'_> {
             .filter(|_| self.is_ordered(call))
     }
 
-    /// Returns whether `node_errors()` may have reported `code` for `node`, no earlier than `since`.
+    /// Returns whether `node_errors()` may have reported `code` for `node`, no earlier than
+    /// `since`.
     pub(super) fn is_reported(
         &self,
         call: &Call,
@@ -245,7 +249,8 @@ impl Checker<'_> {
         own.into_iter().chain(inherited).min()
     }
 
-    /// Returns the timeout of `call`: its own, or else that of the one-way message whose handler makes it.
+    /// Returns the timeout of `call`: its own, or else that of the one-way message whose handler
+    /// makes it.
     fn timeout(&self, call: &Call) -> Option<Duration> {
         call.plan.timeout.or_else(|| {
             let parent = &self.history.calls[self.history.runs[call.parent?].call];
@@ -275,7 +280,8 @@ impl Checker<'_> {
             .is_some_and(|run| self.history.runs[run].is_cancelled)
     }
 
-    /// Returns whether the handler of a one-way message may be cancelled. Its sender's orderly exit is no reason.
+    /// Returns whether the handler of a one-way message may be cancelled. Its sender's orderly exit
+    /// is no reason.
     pub(super) fn explains_cancellation(&self, call: &Call, run: &Run) -> bool {
         // A client has no grace period for its handlers.
         let has_ended = |exit: Exit| {
@@ -315,7 +321,8 @@ impl Checker<'_> {
             )
     }
 
-    /// Returns whether `process` lived to report its lost messages. Only a client's shutdown returns a count.
+    /// Returns whether `process` lived to report its lost messages. Only a client's shutdown
+    /// returns a count.
     pub(super) fn can_report_losses(&self, process: usize) -> bool {
         let is_client = matches!(self.history.processes[process].host, Host::Client(_));
         self.exit(process).is_some_and(|exit| {
@@ -324,7 +331,8 @@ impl Checker<'_> {
         })
     }
 
-    /// Returns whether the caller was still connected when the handler of its one-way message panicked.
+    /// Returns whether the caller was still connected when the handler of its one-way message
+    /// panicked.
     pub(super) fn can_report_panic(&self, call: &Call, run: &Run) -> bool {
         let arrival = self.after(run.ended(), MAX_TRANSIT);
         self.exit(call.process)
@@ -338,7 +346,8 @@ impl Checker<'_> {
         exit.is_graceful && exit.ended < exit.started + self.scenario.grace()
     }
 
-    /// Returns the time by which work of the given `length` ends, if every stall meanwhile holds it up.
+    /// Returns the time by which work of the given `length` ends, if every stall meanwhile holds it
+    /// up.
     pub(super) fn after(&self, start: Duration, length: Duration) -> Duration {
         let mut end = start.saturating_add(length);
         for stall in &self.history.stalls {
@@ -352,7 +361,8 @@ impl Checker<'_> {
         end
     }
 
-    /// Returns the disruptions of `node`, and of the connections to it, between the start of `call` and `until`.
+    /// Returns the disruptions of `node`, and of the connections to it, between the start of `call`
+    /// and `until`.
     pub(super) fn causes(
         &self,
         call: &Call,
@@ -392,7 +402,8 @@ impl Checker<'_> {
         if call.started <= settled {
             false
         } else if disruption.cause == Cause::StaleDns && !call.is_reverse {
-            // A connection to the wrong server lasts until a call reveals it, and can fail the calls to that server too.
+            // A connection to the wrong server lasts until a call reveals it, and can fail the
+            // calls to that server too.
             let is_misrouted = !(1..=self.scenario.servers).all(|id| is_confirmed(id.into()));
             !Exception::SharedServer.waives(Ends, is_misrouted)
         } else if disruption.cause == Cause::StaleDns || self.scenario.mode == Mode::Real {
@@ -403,8 +414,8 @@ impl Checker<'_> {
         }
     }
 
-    /// Returns whether the right process has answered a call to `node` between `since` and the start of `call`, on the
-    /// connection that `call` uses.
+    /// Returns whether the right process has answered a call to `node` between `since` and the
+    /// start of `call`, on the connection that `call` uses.
     fn has_replied_since(&self, since: Duration, call: &Call, node: NodeId) -> bool {
         let route = |call: &Call| {
             let is_upload = call.plan.kind == Kind::Upload;
@@ -422,7 +433,8 @@ impl Checker<'_> {
         })
     }
 
-    /// Returns whether `call` is oversized, or shares a gRPC message stream with an oversized call, which ends that stream.
+    /// Returns whether `call` is oversized, or shares a gRPC message stream with an oversized call,
+    /// which ends that stream.
     fn exceeds_size_limit(&self, call: &Call) -> bool {
         let is_oversized =
             |call: &Call| call.plan.request_len.max(call.plan.reply_len) > SMALL_MESSAGE_BYTES;
@@ -438,14 +450,15 @@ impl Checker<'_> {
             )
     }
 
-    /// Returns whether backpressure or a stall can keep `call` on an aged connection for longer than that stays open.
+    /// Returns whether backpressure or a stall can keep `call` on an aged connection for longer
+    /// than that stays open.
     fn may_miss_handover(&self, call: &Call, has_started: bool) -> bool {
         let has = |feature| self.scenario.has(feature);
         let is_held_up = has(Feature::SmallLimits) || !self.history.stalls.is_empty();
         let server_closes =
             has(Feature::ConnectionAgeing) && has(Feature::ShortGrace) && is_held_up;
-        // After the grace period, a server waits for its own handlers but not for those of its client.
-        // The calls behind a refused stream fail until its back-off ends.
+        // After the grace period, a server waits for its own handlers but not for those of its
+        // client. The calls behind a refused stream fail until its back-off ends.
         let since = call.started.saturating_sub(2 * MAX_BACKOFF);
         let length = call.ended().saturating_add(MAX_BACKOFF) - since;
         let stalled = self.after(since, length) - since - length;
@@ -470,7 +483,8 @@ impl Checker<'_> {
         })
     }
 
-    /// Returns whether `node` may lead to the same server as another node, so that the manager refuses one of them.
+    /// Returns whether `node` may lead to the same server as another node, so that the manager
+    /// refuses one of them.
     fn is_duplicate(&self, call: &Call, node: NodeId) -> bool {
         let is_shared = node == ALIAS || node.get() == 1 || call.is_reverse;
         Exception::SharedServer.waives(Ends, self.scenario.has(Feature::Aliases) && is_shared)

@@ -1,4 +1,5 @@
-//! The exceptions in `docs/guarantees.md`. A check may overlook a broken guarantee only by naming one of them.
+//! The exceptions in `docs/guarantees.md`. A check may overlook a broken guarantee only by naming
+//! one of them.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,5 @@
-//! Checks a history against the guarantees. Payloads are compared on arrival, so that the history need not keep them.
+//! Checks a history against the guarantees. Payloads are compared on arrival, so that the history
+//! need not keep them.
 
 mod causes;
 mod exceptions;
@@ -77,7 +78,8 @@ impl Checker<'_> {
         self.runs(call, node).last().copied()
     }
 
-    /// Guarantee 1: a call succeeds only with a quorum, and a reply stream is not cut short without an error.
+    /// Guarantee 1: a call succeeds only with a quorum, and a reply stream is not cut short without
+    /// an error.
     fn replies_are_complete(&self, id: usize, call: &Call) {
         let has_replied = |node| call.replies_from(node) == call.plan.replies;
         let reads_all = call.plan.reads_rest && !call.plan.is_thrifty;
@@ -189,7 +191,8 @@ impl Checker<'_> {
                 continue;
             };
             let counted = lifetime.lost_messages.get(&node).copied().unwrap_or(0);
-            // Messages that are unconfirmed when the manager closes need not be in the node's count yet.
+            // Messages that are unconfirmed when the manager closes need not be in the node's count
+            // yet.
             let is_closed_early = !self.is_orderly(exit) && lifetime.unfinished.contains(&node);
             if calls.len() > counted && !is_closed_early {
                 self.fail(format!(
@@ -251,9 +254,11 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 6: a call gives up on a node only after its last attempt, even if the caller is shutting down.
+    /// Guarantee 6: a call gives up on a node only after its last attempt, even if the caller is
+    /// shutting down.
     fn retries_are_made(&self, id: usize, call: &Call) {
-        // An attempt that would miss the deadline is not made, and a thrifty call may replace the node instead.
+        // An attempt that would miss the deadline is not made, and a thrifty call may replace the
+        // node instead.
         if !call.plan.may_retry()
             || call.plan.is_thrifty
             || self.has_expired(call, call.ended().saturating_add(Backoff::default().max()))
@@ -290,7 +295,8 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 6: a completed call reaches its remaining nodes, even if the caller then shuts down.
+    /// Guarantee 6: a completed call reaches its remaining nodes, even if the caller then shuts
+    /// down.
     fn stragglers_arrive(&self, id: usize, call: &Call) {
         for &node in &call.nodes {
             if call.is_completed()

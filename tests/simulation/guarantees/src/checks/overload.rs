@@ -72,7 +72,8 @@ impl Checker<'_> {
         )
     }
 
-    /// Returns whether `node` may have skipped a straggler of `call` by the time `until`, and the caller was told.
+    /// Returns whether `node` may have skipped a straggler of `call` by the time `until`, and the
+    /// caller was told.
     pub(super) fn is_skipped_straggler(
         &self,
         id: usize,
@@ -104,7 +105,8 @@ impl Checker<'_> {
         )
     }
 
-    /// Returns whether `call` had used half of its timeout at `time`, and another request may have expired from waiting.
+    /// Returns whether `call` had used half of its timeout at `time`, and another request may have
+    /// expired from waiting.
     fn may_skip(&self, id: usize, call: &Call, node: NodeId, time: Duration) -> bool {
         // The ids of clients, and of misrouted nodes, do not identify a process.
         let is_node_known = !call.is_reverse && !self.scenario.may_misroute();
@@ -121,7 +123,8 @@ impl Checker<'_> {
             && self.history.calls.iter().enumerate().any(may_have_expired)
     }
 
-    /// Returns whether `call` expects a reply, and may have used this `share` of its timeout at `time`.
+    /// Returns whether `call` expects a reply, and may have used this `share` of its timeout at
+    /// `time`.
     fn has_used(&self, call: &Call, share: f64, time: Duration) -> bool {
         let timeout = self
             .deadline(call)
@@ -132,8 +135,9 @@ impl Checker<'_> {
             })
     }
 
-    /// Returns whether admission control may have rejected `call`. It does so for all nodes or none, and only while a similar
-    /// call is in flight, after such calls were answered late and others timed out.
+    /// Returns whether admission control may have rejected `call`. It does so for all nodes or
+    /// none, and only while a similar call is in flight, after such calls were answered late and
+    /// others timed out.
     pub(super) fn is_shed(&self, id: usize, call: &Call) -> bool {
         let kind = call.plan.kind;
         let is_rejected = |&node: &NodeId| call.failed_on(node) && self.run(id, node).is_none();

@@ -18,7 +18,8 @@ pub(super) struct Output {
     pub(super) diagram: String,
 }
 
-/// Runs `body` in a child process with these environment variables, by running the current test again.
+/// Runs `body` in a child process with these environment variables, by running the current test
+/// again.
 pub(super) fn output_of(variables: &[(&str, &str)], body: fn()) -> Output {
     if env::var_os("IS_CHILD").is_some() {
         body();

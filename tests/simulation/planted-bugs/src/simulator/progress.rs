@@ -146,7 +146,8 @@ fn blocking_operations_do_not_hide_a_stalled_kind() {
     }
 }
 
-/// A client with a check in its destructor. The flag is set while its latest operations are its last ones.
+/// A client with a check in its destructor. The flag is set while its latest operations are its
+/// last ones.
 struct Checking(User, bool, fn(bool) -> bool);
 
 impl Client for Checking {
@@ -174,7 +175,8 @@ impl Drop for Checking {
     }
 }
 
-/// Runs a client whose destructor asserts `check`, given whether it has ended with its last operations.
+/// Runs a client whose destructor asserts `check`, given whether it has ended with its last
+/// operations.
 fn run_checking(check: fn(bool) -> bool) {
     Simulation::seeds(0..1, |_| {
         let clients = Clients::new(3, move |manager| {
