@@ -348,7 +348,11 @@ impl Setup<'_> {
         let mut server = Server::new(self.router()).grace(scenario.grace());
         if scenario.has(Feature::ConnectionAgeing) {
             let age = Duration::from_millis(self.world.rng().u64(scenario.connection_age_millis()));
-            server = server.configure(|server| server.max_connection_age(age));
+            // `configure` also hands the windows and the keepalive over to tonic.
+            server = match age.as_millis() % 2 {
+                0 => server.max_connection_age(age),
+                _ => server.configure(|server| server.max_connection_age(age)),
+            };
         }
         if scenario.has(Feature::SmallWindows) {
             server = server.window_size(self.limit(16) << 16);
