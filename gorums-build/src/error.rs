@@ -87,14 +87,14 @@ pub enum Error {
     /// A call would replace a type that an earlier call uses with an incompatible one of the same
     /// name.
     #[error(
-        "overwriting {} drops `{item}`, which an earlier compile_protos call generated; pass all files of a package \
+        "overwriting {} drops or changes `{item}`, which an earlier compile_protos call generated; pass all files of a package \
          in one call, or give each call its own Builder::out_dir. The calls cannot be merged: {reason}",
         path.display()
     )]
     Overwrite {
         /// The output file.
         path: PathBuf,
-        /// A Rust item that would be lost.
+        /// An item that would be lost or changed.
         item: String,
         /// The reason why the calls cannot be merged.
         reason: String,

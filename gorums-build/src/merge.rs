@@ -7,7 +7,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, thread};
 
@@ -25,6 +25,9 @@ pub(crate) struct Call {
     input: Input,
     descriptors: Descriptors,
     unit: Unit,
+    /// Whether a conflicting call has overwritten a part of the output. A merge would bring the
+    /// conflict back.
+    is_displaced: AtomicBool,
 }
 
 const CONFLICT: &str =
@@ -51,6 +54,7 @@ impl Call {
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
             input,
             descriptors,
+            is_displaced: AtomicBool::new(false),
         })
     }
 
@@ -88,7 +92,11 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     while merge.absorb_earlier_calls() {}
     merge.check()?.iter().for_each(output::warn);
     let covered = merge.covered_calls();
+    let displaced = merge.displaced_calls();
     output::write(&directory, &merge.files)?;
+    for call in displaced.values() {
+        call.is_displaced.store(true, Ordering::Relaxed);
+    }
     writers.extend(covered);
     Ok(())
 }
@@ -176,6 +184,9 @@ impl Merge<'_> {
         if earlier.unit.parameters() != self.call.unit.parameters() {
             return Some("they have different parameters");
         }
+        if earlier.is_displaced.load(Ordering::Relaxed) {
+            return Some(CONFLICT);
+        }
         // The build script has moved the earlier code away. Only a loss from a shared file is a
         // reason to generate it again.
         let mut paths = self.writers.iter();
@@ -239,6 +250,18 @@ impl Merge<'_> {
             }
         }
         Ok(warnings)
+    }
+
+    /// Returns the earlier calls that are overwritten because they conflict with this one.
+    fn displaced_calls(&self) -> Calls {
+        let calls = self.changes().flat_map(|(_, _, calls)| calls);
+        calls
+            .filter(|(number, _)| {
+                self.overwritten
+                    .get(number)
+                    .is_some_and(|it| it == CONFLICT)
+            })
+            .collect()
     }
 
     /// Returns the calls that each file covers once it is written.

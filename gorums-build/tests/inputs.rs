@@ -210,6 +210,18 @@ fn only_wrappers_map_to_primitive_types() {
         ("::core::primitive::u64", "optional string s = 1;", false),
         ("::std::string::String", "optional bytes b = 1;", false),
         ("::prost::bytes::Bytes", "optional bytes b = 2;", false),
+        ("::std::boxed::Box<u64>", "optional uint64 n = 1;", true),
+        ("::std::boxed::Box<u64>", "optional uint64 n = 2;", false),
+        (
+            "::prost::alloc::boxed::Box<::std::string::String>",
+            "optional bool b = 1;",
+            false,
+        ),
+        (
+            "::std::vec::Vec<::core::primitive::u8>",
+            "optional bool b = 1;",
+            false,
+        ),
     ] {
         let proto = format!("message W {{ {fields} }} message M {{ optional W w = 1; }}");
         let builder = protox().parameters(Parameters::new().extern_path(".p.W", rust));

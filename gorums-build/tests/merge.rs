@@ -365,7 +365,7 @@ fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
 }
 
 #[test]
-fn third_call_cannot_restore_a_service_with_another_request() {
+fn third_call_does_not_restore_a_service_with_another_request() {
     let service = |field: &str, name: &str| {
         format!(
             "package x; import 'types.proto'; message R {{ {field} n = 1; }}
@@ -378,11 +378,13 @@ fn third_call_cannot_restore_a_service_with_another_request() {
         ("types.proto", NUMBER_ID),
         ("tag.proto", "package p; message Tag {}"),
     ]);
-    let _ = compile_all(
-        &project,
-        &[("", "a.proto"), ("", "b.proto"), ("", "tag.proto")],
+    let calls = [("", "a.proto"), ("", "b.proto"), ("", "tag.proto")];
+    compile_all(&project, &calls).unwrap();
+    let has = |item| (project.code("x.rs") + &project.code("p.rs")).contains(item);
+    assert_eq!(
+        ["a_gorums", "b_gorums", "struct Id", "struct Tag"].map(has),
+        [false, true, true, true]
     );
-    assert!(!project.code("x.rs").contains("a_gorums"));
 }
 
 #[test]
@@ -487,7 +489,10 @@ fn warnings_reach_cargo_and_cover_all_calls() {
     let stdout = String::from_utf8_lossy(&output.stdout);
     let warnings: Vec<_> = stdout.split("cargo:warning=").skip(1).collect();
     assert_eq!(warnings.len(), 2, "{stdout}");
-    assert!(warnings[0].contains("drops `pub mod a_gorums`"), "{stdout}");
+    assert!(
+        warnings[0].contains("drops or changes `pub mod a_gorums`"),
+        "{stdout}"
+    );
     assert!(
         warnings[1].contains("`.p.Mesage` matches no bytes field"),
         "{stdout}"

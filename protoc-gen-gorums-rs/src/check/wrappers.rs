@@ -64,24 +64,13 @@ fn is_used(sources: &Sources, path: &str) -> bool {
 /// primitive of prost's.
 fn field_types(rust: &str) -> Option<&'static [Type]> {
     let rust = rust.replace(' ', "");
-    let name = match rust.strip_prefix("::") {
-        Some(path) => {
-            let modules = ["primitive::", "string::", "vec::", "bytes::", "codegen::"];
-            let (krate, _) = path.split_once("::")?;
-            let is_standard = [
-                "std",
-                "core",
-                "alloc",
-                "bytes",
-                "prost",
-                "tonic",
-                "gorums_runtime",
-            ]
-            .contains(&krate);
-            let name = modules.iter().find_map(|it| path.rsplit_once(it));
-            name.filter(|_| is_standard)?.1
-        }
-        None => &rust,
+    let name = match rust.strip_suffix('>').and_then(|it| it.split_once('<')) {
+        None => standard_name(&rust)?,
+        Some((outer, inner)) => match standard_name(outer.trim_end_matches("::"))? {
+            "Box" => return field_types(inner),
+            "Vec" if standard_name(inner)? == "u8" => "Bytes",
+            _ => return None,
+        },
     };
     Some(match name {
         "()" => &[],
@@ -107,9 +96,26 @@ fn field_types(rust: &str) -> Option<&'static [Type]> {
             Type::Bool,
         ],
         "String" => &[Type::String],
-        "Vec<u8>" | "Bytes" => &[Type::Bytes, Type::String, Type::Message],
+        "Bytes" => &[Type::Bytes, Type::String, Type::Message],
         _ => return None,
     })
+}
+
+/// Returns the name of a type without its module, or `None` if it is from one of the user's crates.
+fn standard_name(path: &str) -> Option<&str> {
+    const CRATES: [&str; 7] = [
+        "std",
+        "core",
+        "alloc",
+        "bytes",
+        "prost",
+        "tonic",
+        "gorums_runtime",
+    ];
+    let Some((krate, rest)) = path.trim_start_matches("::").split_once("::") else {
+        return Some(path);
+    };
+    rest.rsplit("::").next().filter(|_| CRATES.contains(&krate))
 }
 
 fn is_wrapper(message: &DescriptorProto, types: &[Type]) -> bool {
