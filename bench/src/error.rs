@@ -56,6 +56,9 @@ pub(crate) enum Error {
     /// A directory for the replicas' files cannot be made.
     #[error("cannot create a directory in {}: {source}; choose another with --dir", path.display())]
     Directory { path: PathBuf, source: io::Error },
+    /// A spawned server ended during a measurement.
+    #[error("a server ended during the measurement ({0}), so the results are not valid")]
+    ServerExited(std::process::ExitStatus),
     /// There are no servers.
     #[error("there are no servers to call; start at least one")]
     NoServer,

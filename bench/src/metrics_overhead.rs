@@ -37,6 +37,7 @@ fn setup(args: &args::Metrics, metrics: bool) -> Setup {
     Setup {
         remotes: Vec::new(),
         tcp_remotes: Vec::new(),
+        tonic_remotes: Vec::new(),
         pids: Vec::new(),
         one_process: false,
         duration: args.duration,

@@ -68,6 +68,7 @@ fn add_setup(arguments: &mut Vec<String>, setup: &Setup) {
     for (option, addresses) in [
         ("--remotes", &setup.remotes),
         ("--tcp-remotes", &setup.tcp_remotes),
+        ("--tonic-remotes", &setup.tonic_remotes),
     ] {
         if !addresses.is_empty() {
             add(arguments, option, addresses.join(","));
@@ -113,6 +114,7 @@ mod tests {
         Setup {
             remotes: vec!["a:1".to_string(), "b:2".to_string()],
             tcp_remotes: vec!["a:3".to_string(), "b:4".to_string()],
+            tonic_remotes: vec!["a:5".to_string(), "b:6".to_string()],
             pids: vec![7, 8],
             one_process: false,
             duration: 11,

@@ -5,9 +5,11 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use gorums_runtime::server::{Router, StreamLimits};
+use gorums_runtime::server::{Router, StreamLimits, recommended_server};
 use gorums_runtime::{Context, Server as GrpcServer};
+use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
 use crate::args::{Server, Setup};
@@ -130,17 +132,17 @@ pub(crate) fn run(args: &Server) -> Result<(), Error> {
 async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Result<(), Error> {
     let delay = Duration::from_millis(args.delay);
     let echo = Echo { delay };
-    // The hand-written client calls the server that its users would run: the one that tonic
-    // generates.
     let plain = PlainServer::new(echo).max_decoding_message_size(usize::MAX);
+    let bare = BareServer {
+        delay,
+        max_delayed: MAX_HANDLERS,
+    };
     let router = Router::new()
         .add_replica(BenchReplicaServer::new(echo))
         .add_replica(StorageReplicaServer::new(Register::default()))
-        .add_service(plain)
-        .add_service(BareServer {
-            delay,
-            max_delayed: MAX_HANDLERS,
-        })
+        // For clients without --tonic-remotes.
+        .add_service(plain.clone())
+        .add_service(bare)
         .max_message_size(usize::MAX)
         // A slow server must run all handlers that `memory` starts.
         .stream_limits(StreamLimits::new().handlers(MAX_HANDLERS));
@@ -153,20 +155,39 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
     if let Some(path) = &args.tls {
         server = server.tls(tls::load(path)?)?;
     }
-    let server = server
-        .configure(|server| match args.delay {
-            0 => server,
-            _ => server.initial_connection_window_size(SLOW_SERVER_WINDOW),
-        })
-        .bind(&args.addr)
-        .await?;
-    let listener = tokio::net::TcpListener::bind(&args.tcp_addr).await;
-    let listener = listener.map_err(Error::Listen)?;
-    let tcp = listener.local_addr().map_err(Error::Listen)?;
-    println!("{} {tcp}", server.address());
+    if !delay.is_zero() {
+        server = server.configure(|it| it.initial_connection_window_size(SLOW_SERVER_WINDOW));
+    }
+    let server = server.bind(&args.addr).await?;
+    let (listener, tcp) = listen(&args.tcp_addr).await?;
+    let mut addresses = vec![server.address().to_string(), tcp];
     serving.spawn(async { Ok(server.serve().await?) });
     serving.spawn(async move { tcp::serve(listener, delay).await.map_err(Error::Listen) });
+    if let Some(address) = &args.tonic_addr {
+        let (listener, address) = listen(address).await?;
+        addresses.push(address);
+        // The baselines get our window and frame sizes, but none of our connection handling.
+        let served = recommended_server(tonic::transport::Server::builder())
+            // The hand-written client resets a stream in most calls.
+            .http2_max_local_error_reset_streams(Some(usize::MAX))
+            .add_service(plain)
+            .add_service(bare)
+            .serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true)));
+        serving.spawn(async {
+            served
+                .await
+                .map_err(|it| Error::Listen(io::Error::other(it)))
+        });
+    }
+    println!("{}", addresses.join(" "));
     Ok(())
+}
+
+/// Returns a listener and its actual address.
+async fn listen(address: &str) -> Result<(TcpListener, String), Error> {
+    let listener = TcpListener::bind(address).await.map_err(Error::Listen)?;
+    let address = listener.local_addr().map_err(Error::Listen)?;
+    Ok((listener, address.to_string()))
 }
 
 /// The servers to call. Dropping this kills the processes that it spawned.
@@ -174,6 +195,7 @@ pub(crate) struct Servers {
     processes: Vec<Child>,
     pub(crate) grpc: Vec<String>,
     pub(crate) tcp: Vec<String>,
+    tonic: Vec<String>,
     pub(crate) pids: Vec<u32>,
 }
 
@@ -198,10 +220,12 @@ impl Servers {
             processes: Vec::new(),
             grpc: first(&setup.remotes, n, "--remotes")?,
             tcp: first(&setup.tcp_remotes, n, "--tcp-remotes")?,
+            tonic: first(&setup.tonic_remotes, n, "--tonic-remotes")?,
             pids: setup.pids.iter().take(n).copied().collect(),
         };
         if servers.grpc.is_empty() {
             servers.tcp.clear();
+            servers.tonic.clear();
             servers.pids.clear();
             let delays: Vec<_> = (1..=n).map(delay).collect();
             for alike in delays.chunk_by(|a, b| setup.one_process && a == b) {
@@ -217,6 +241,7 @@ impl Servers {
         Setup {
             remotes: self.grpc.clone(),
             tcp_remotes: self.tcp.clone(),
+            tonic_remotes: self.tonic.clone(),
             pids: self.pids.clone(),
             ..setup.clone()
         }
@@ -224,7 +249,7 @@ impl Servers {
 
     fn start_process(&mut self, delay: u64, replicas: usize, setup: &Setup) -> io::Result<()> {
         let mut process = Command::new(std::env::current_exe()?)
-            .arg("server")
+            .args(["server", "--tonic-addr", "127.0.0.1:0"])
             .args(["--delay", &delay.to_string()])
             .args(["--replicas", &replicas.to_string()])
             .args(setup.metrics.then_some("--metrics"))
@@ -242,13 +267,33 @@ impl Servers {
         let mut lines = BufReader::new(stdout.ok_or(io::ErrorKind::BrokenPipe)?).lines();
         for _ in 0..replicas {
             let line = lines.next().unwrap_or_else(|| Ok(String::new()))?;
-            let Some((grpc, tcp)) = line.split_once(' ') else {
+            let [grpc, tcp, tonic] = line.split(' ').collect::<Vec<_>>()[..] else {
                 return Err(io::Error::other(
                     "the server did not print its listen addresses",
                 ));
             };
             self.grpc.push(grpc.to_string());
             self.tcp.push(tcp.to_string());
+            self.tonic.push(tonic.to_string());
+        }
+        Ok(())
+    }
+
+    /// Returns the addresses for the clients that use tonic directly.
+    pub(crate) fn tonic(&self) -> &[String] {
+        if self.tonic.is_empty() {
+            &self.grpc
+        } else {
+            &self.tonic
+        }
+    }
+
+    /// Fails if a spawned server has exited. Quorum calls would hide that, and get faster.
+    pub(crate) fn check_running(&mut self) -> Result<(), Error> {
+        for process in &mut self.processes {
+            if let Some(status) = process.try_wait().map_err(Error::Process)? {
+                return Err(Error::ServerExited(status));
+            }
         }
         Ok(())
     }
@@ -281,5 +326,27 @@ impl Drop for Servers {
             let _ = process.kill();
             let _ = process.wait();
         }
+    }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exited_server_invalidates_the_measurement() {
+        let process = Command::new("cat").stdin(Stdio::piped()).spawn();
+        let mut servers = Servers {
+            processes: vec![process.expect("it starts")],
+            grpc: Vec::new(),
+            tcp: Vec::new(),
+            tonic: Vec::new(),
+            pids: Vec::new(),
+        };
+        servers.check_running().expect("it waits for input");
+        // Waiting closes its input.
+        servers.processes[0].wait().expect("it exits");
+        let result = servers.check_running();
+        assert!(matches!(result, Err(Error::ServerExited(_))), "{result:?}");
     }
 }

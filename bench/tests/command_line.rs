@@ -267,7 +267,7 @@ fn remote_server_cpu_is_measured_by_pid() {
 fn unsupported_measurements_are_reported() {
     let server = Server::start();
     let one: &str = &server.1;
-    let cases: [(&[&str], &str); 8] = [
+    let cases: [(&[&str], &str); 9] = [
         (
             &["run", "--remotes", one],
             "3 servers are required, but --remotes lists 1; add addresses or lower -n",
@@ -279,6 +279,20 @@ fn unsupported_measurements_are_reported() {
         (
             &["run", "--remotes", one, "-n", "1", "--slow", "5"],
             "servers at --remotes cannot be slowed down; start one of them with --delay instead",
+        ),
+        (
+            &[
+                "run",
+                "--remotes",
+                one,
+                "-n",
+                "1",
+                "--system",
+                "tonic",
+                "--tonic-remotes",
+                "127.0.0.1:1",
+            ],
+            "cannot connect to 127.0.0.1:1",
         ),
         (
             &["run", "-q", "4"],

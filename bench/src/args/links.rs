@@ -88,6 +88,8 @@ pub(crate) enum System {
     Streams,
     /// Node streams with the option that addresses the scenario, if there is one
     StreamsTuned,
+    /// Node streams whose replicas have a plain mutex in place of the semaphore, like tonic's
+    StreamsMutex,
     /// gorums-rs over plain gRPC
     Grpc,
     /// Plain gRPC with the option that addresses the scenario, if there is one
@@ -103,6 +105,7 @@ impl System {
         match self {
             Self::Streams => "node streams",
             Self::StreamsTuned => "node streams, tuned",
+            Self::StreamsMutex => "node streams, mutex",
             Self::Grpc => "plain gRPC",
             Self::GrpcTuned => "plain gRPC, tuned",
             Self::Tonic => "tonic",
@@ -113,7 +116,7 @@ impl System {
     /// Returns the transport of gorums-rs, or `None` for hand-written tonic.
     pub(crate) fn transport(self) -> Option<Transport> {
         match self {
-            Self::Streams | Self::StreamsTuned => Some(Transport::NodeStream),
+            Self::Streams | Self::StreamsTuned | Self::StreamsMutex => Some(Transport::NodeStream),
             Self::Grpc | Self::GrpcTuned => Some(Transport::Grpc),
             Self::Tonic | Self::TonicAdaptive => None,
         }

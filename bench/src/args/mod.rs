@@ -331,6 +331,10 @@ pub(crate) struct Server {
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:0")]
     pub(crate) tcp_addr: String,
 
+    /// Listen address for tonic's own server, which the baselines call; printed last
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(crate) tonic_addr: Option<String>,
+
     /// Delay of each reply, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 0)]
     pub(crate) delay: u64,
@@ -365,6 +369,10 @@ pub(crate) struct Setup {
     /// Raw TCP addresses of the servers in --remotes
     #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
     pub(crate) tcp_remotes: Vec<String>,
+
+    /// Addresses at which the servers in --remotes run tonic's own server [default: --remotes]
+    #[arg(long, value_name = "HOST:PORT,...", value_delimiter = ',')]
+    pub(crate) tonic_remotes: Vec<String>,
 
     /// Process ids of the servers in --remotes, to measure their CPU time if they are local
     #[arg(long, value_name = "PID,...", value_delimiter = ',')]

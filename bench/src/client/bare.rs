@@ -30,7 +30,7 @@ impl Bare {
     pub(crate) async fn connect(servers: &Servers, quorum: usize) -> Result<Self, Error> {
         let calls = Arc::new(Calls::default());
         let mut nodes = Vec::new();
-        for address in &servers.grpc {
+        for address in servers.tonic() {
             let queue = Arc::new(Queue::default());
             let replies = open(address, Arc::clone(&queue)).await?;
             tokio::spawn(read(replies, Arc::clone(&calls)));

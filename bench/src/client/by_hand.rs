@@ -30,7 +30,7 @@ impl ByHand {
         timeout: Option<Duration>,
     ) -> Result<Self, Error> {
         let mut clients = Vec::new();
-        for address in &servers.grpc {
+        for address in servers.tonic() {
             let client = PlainClient::new(channel(address).await?);
             clients.push(client.max_decoding_message_size(usize::MAX));
         }

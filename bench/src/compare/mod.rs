@@ -91,6 +91,7 @@ fn own_cpu(args: &Compare) -> Result<Option<f64>, Error> {
     // The idle client never connects, but it needs a server address.
     setup.remotes = vec!["127.0.0.1:1".to_string()];
     setup.tcp_remotes.clear();
+    setup.tonic_remotes.clear();
     let run = quorum_calls(setup, System::Idle, 1, PAYLOAD, load);
     let measured: Measured = process::run(&run)?;
     Ok(measured.client_cpu)
@@ -101,7 +102,7 @@ fn matrix(measurer: &mut Measurer<'_>) -> Result<Vec<Cell>, Error> {
     let args = measurer.args;
     let mut cells = Vec::new();
     for &n in &args.n {
-        let servers = Servers::start(&args.setup, n.into(), 0)?;
+        let mut servers = Servers::start(&args.setup, n.into(), 0)?;
         for &payload in &args.payload {
             let mut slowest = f64::INFINITY;
             for &concurrency in &args.concurrency {
@@ -116,6 +117,7 @@ fn matrix(measurer: &mut Measurer<'_>) -> Result<Vec<Cell>, Error> {
                 cells.push(cell(measurer, &servers, payload, load)?);
             }
         }
+        servers.check_running()?;
     }
     Ok(cells)
 }

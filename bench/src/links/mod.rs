@@ -9,7 +9,7 @@ mod svg;
 use crate::args::links::{Links, Scenario, System};
 use crate::error::Error;
 use crate::report;
-use cluster::{Network, Setup};
+use cluster::{Network, Setup, Tuning};
 use results::{Results, Row, Table};
 
 /// Runs the selected scenarios, and prints each table as soon as it is complete.
@@ -39,6 +39,9 @@ fn measure(scenario: Scenario, systems: &[System], network: Network) -> Result<T
     let plan = scenarios::plan(scenario);
     let mut systems = systems.to_vec();
     systems.retain(|system| plan.tuning.is_some() || !system.is_tuned());
+    // Only the scenarios about overload use the semaphore.
+    systems
+        .retain(|it| plan.tuning == Some(Tuning::AdmissionControl) || *it != System::StreamsMutex);
     let mut rows = Vec::new();
     for case in plan.cases {
         let values = systems.iter().map(|&system| {

@@ -57,6 +57,7 @@ fn style(system: System) -> ShapeStyle {
     match system {
         System::Streams => RGBColor(0, 114, 178).stroke_width(5),
         System::StreamsTuned => RGBColor(0, 158, 115).stroke_width(4),
+        System::StreamsMutex => RGBColor(213, 94, 0).stroke_width(3),
         System::Grpc => RGBColor(86, 180, 233).stroke_width(3),
         System::GrpcTuned => RGBColor(204, 121, 167).stroke_width(2),
         System::Tonic => RGBColor(230, 159, 0).stroke_width(2),

@@ -14,7 +14,8 @@ use super::setup::{Setup, Tuning};
 use crate::args::links::System;
 
 pub(super) fn gorums_server(setup: Setup) -> gorums_runtime::Server {
-    let has_semaphore = setup.tuning != Some(Tuning::AdmissionControl);
+    let has_semaphore =
+        setup.tuning != Some(Tuning::AdmissionControl) && setup.system != System::StreamsMutex;
     gorums_runtime::Server::new(StoreReplicaServer::new(Store {
         semaphore: has_semaphore.then(|| Semaphore::new(1)),
         ..Store::default()

@@ -103,7 +103,7 @@ async fn batches(setup: Setup, rounds: usize, size: usize, width: usize, call: C
         let calls = stream::repeat_with(|| client.call(&call)).take(size);
         results.extend(calls.buffer_unordered(width).collect::<Vec<_>>().await);
     }
-    Ok(Some(share_served(&results)))
+    Ok(Some(share_served(setup, &results)))
 }
 
 /// Starts the calls that `call` returns for each index, at a fixed rate.
@@ -116,9 +116,13 @@ async fn open_loop(setup: Setup, call: impl Fn(u32, &mut Rng) -> Call) -> Outcom
         calls.spawn(async move { client.call(&call).await });
         sleep(OPEN_LOOP_INTERVAL).await;
     }
-    Ok(Some(share_served(&calls.join_all().await)))
+    Ok(Some(share_served(setup, &calls.join_all().await)))
 }
 
-fn share_served(results: &[Result<(), String>]) -> f64 {
+/// Returns the share of successes, and prints the first error.
+fn share_served(setup: Setup, results: &[Result<(), String>]) -> f64 {
+    if let Some(Err(error)) = results.iter().find(|it| it.is_err()) {
+        eprintln!("a call with {} failed: {error}", setup.system.name());
+    }
     results.iter().flatten().count() as f64 / results.len() as f64
 }

@@ -86,14 +86,15 @@ async fn recovery_seconds(setup: Setup, callers: Callers) -> Outcome {
     generator.offer(2.0, PEAK).await;
     let peak_end = Instant::now();
     let mut recovered = peak_end;
-    while let Some(failure) = generator
-        .offer(NORMAL_LOAD, RECOVERED_AFTER)
-        .await
-        .last_failure
-    {
-        recovered = recovered.max(failure);
+    loop {
+        let completed = generator.offer(NORMAL_LOAD, RECOVERED_AFTER).await;
+        match completed.last_failure {
+            Some(failure) => recovered = recovered.max(failure),
+            // Calls that hang do not fail either.
+            None if completed.successes == 0 => return Ok(None),
+            None => return Ok(Some((recovered - peak_end).as_secs_f64())),
+        }
     }
-    Ok(Some((recovered - peak_end).as_secs_f64()))
 }
 
 /// The number of independent clients, and the method that they call.
