@@ -32,8 +32,7 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
             pub struct #name(gorums_runtime::codegen::Caller<()>);
 
             impl #name {
-                /// Creates a client for `members`: a fixed configuration, or a node set that
-                /// changes over time.
+                /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
                 pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
                     Self(gorums_runtime::codegen::Caller::new(members, ()))
                 }
@@ -67,9 +66,8 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
         }
 
         impl #name {
-            /// Creates a client for `members`: a fixed configuration, or a node set that changes
-            /// over time. Methods with a quorum function also require
-            /// [`with_spec`](Self::with_spec).
+            /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+            /// with a quorum function also require [`with_spec`](Self::with_spec).
             pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
                 Self(gorums_runtime::codegen::Caller::new(members, ()))
             }

@@ -35,8 +35,7 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
                 Self(gorums_runtime::codegen::NodeCaller::new(node))
             }
 
-            /// Returns a client that uses `options` for every call, in place of the current
-            /// options.
+            /// Returns a client that uses `options` for every call, in place of the current options.
             pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self(self.0.with_options(options))
             }
@@ -92,8 +91,7 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
                 Self(node)
             }
 
-            /// Returns a handle that uses `options` for every call, in place of the current
-            /// options.
+            /// Returns a handle that uses `options` for every call, in place of the current options.
             pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self(self.0.with_options(options))
             }
