@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use super::driver::{ASSUME_ACCEPTED_AFTER, Driver};
+use super::driver::{ASSUME_ACCEPTED_AFTER, Driver, Fallback};
 use super::failures::{BackoffAction, StreamEnd};
 use super::open::{LaneSupport, OpenedStream};
 use super::shared_state::SharedState;
@@ -23,14 +23,6 @@ use crate::wire::{QueueBody, StreamNumber};
 
 /// How long an accepted lane waits for the response headers of the default stream.
 const MAX_DEFAULT_STREAM_WAIT: Duration = Duration::from_secs(1);
-
-/// A named lane's access to the stream of the default lane.
-pub(super) struct Fallback {
-    pub(super) default: Arc<Driver>,
-    /// The latest default stream that may carry messages of the lane. Locked while a message is
-    /// sent, cancelled or moved, so that these do not overlap.
-    pub(super) last_used: Mutex<Option<StreamNumber>>,
-}
 
 impl Fallback {
     pub(super) fn new(default: Arc<Driver>) -> Self {
