@@ -16,6 +16,7 @@ use tests::{on_both, soon};
 use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
@@ -136,7 +137,10 @@ async fn first_response_len(address: SocketAddr, authority: &Authority, names: &
     roots.add(root.expect("PEM")).expect("an authority");
     let chain = vec![CertificateDer::from_pem_slice(certificate.as_bytes()).expect("PEM")];
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).expect("PEM");
-    let config = ClientConfig::builder()
+    let provider = CryptoProvider::get_default().expect("the authority has installed one");
+    let config = ClientConfig::builder_with_provider(Arc::clone(provider))
+        .with_safe_default_protocol_versions()
+        .expect("the provider supports them")
         .with_root_certificates(roots)
         .with_client_auth_cert(chain, key)
         .expect("its own key");
