@@ -529,6 +529,7 @@ pub mod old_service_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     #![allow(deprecated)]
     use gorums_runtime::tonic;
@@ -682,6 +683,7 @@ pub mod old_service_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     #![allow(deprecated)]
     use gorums_runtime::tonic;
@@ -1271,6 +1273,7 @@ pub mod new_service_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     #![allow(deprecated)]
     use gorums_runtime::tonic;
@@ -1418,6 +1421,7 @@ pub mod new_service_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     #![allow(deprecated)]
     use gorums_runtime::tonic;

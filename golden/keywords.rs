@@ -452,6 +452,7 @@ pub mod type_service_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;
@@ -1283,6 +1284,7 @@ pub mod own_names_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     #![allow(clippy::wrong_self_convention)]
     use gorums_runtime::tonic;
@@ -2128,6 +2130,7 @@ pub mod http_server2_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     #![allow(clippy::should_implement_trait, clippy::wrong_self_convention)]
     use gorums_runtime::tonic;
@@ -2758,6 +2761,7 @@ pub mod unknown_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;

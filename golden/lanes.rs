@@ -657,6 +657,7 @@ pub mod blobs_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;

@@ -371,6 +371,7 @@ pub mod transfer_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;
@@ -587,6 +588,7 @@ pub mod transfer_server {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;

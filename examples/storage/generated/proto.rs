@@ -643,6 +643,7 @@ pub mod storage_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;
@@ -1150,6 +1151,7 @@ pub mod membership_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;
@@ -1475,6 +1477,7 @@ pub mod watcher_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;

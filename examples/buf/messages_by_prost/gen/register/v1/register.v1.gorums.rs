@@ -328,6 +328,7 @@ pub mod register_service_client {
         missing_docs,
         clippy::wildcard_imports,
         clippy::let_unit_value,
+        clippy::double_must_use,
     )]
     use gorums_runtime::tonic;
     use tonic::codegen::*;
