@@ -130,6 +130,7 @@ fn initialize() {
         // These would count as leaks.
         LazyLock::force(&payload::POOL);
         LazyLock::force(&tls::PEMS);
+        tls::install_provider();
         let default_hook = panic::take_hook();
         panic::set_hook(Box::new(move |panic| {
             let thread = thread::current().name().unwrap_or_default().to_owned();

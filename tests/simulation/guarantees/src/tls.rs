@@ -1,4 +1,4 @@
-//! Certificates for the hosts.
+//! Certificates for the hosts, and the crypto provider.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -32,6 +32,15 @@ pub(crate) static PEMS: LazyLock<BTreeMap<u32, [String; 3]>> = LazyLock::new(|| 
     };
     (0..=MAX_SERVERS).map(issue).collect()
 });
+
+/// Selects the cheapest key exchange. A seed with short-lived connections can make tens of
+/// thousands of handshakes, which take minutes with P-384, the first choice of rustls.
+#[allow(deprecated, reason = "ring has no post-quantum key exchange")]
+pub(crate) fn install_provider() {
+    let mut provider = rustls::crypto::ring::default_provider();
+    provider.kx_groups = vec![rustls::crypto::ring::kx_group::X25519];
+    provider.install_default().unwrap();
+}
 
 pub(crate) fn credentials(host: Host) -> Credentials {
     let [certificate, key, ca] = match host {
