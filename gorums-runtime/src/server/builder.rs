@@ -173,8 +173,8 @@ impl Server {
     /// [`ManagerBuilder::window_size`](crate::ManagerBuilder::window_size) does the same for
     /// replies.
     ///
-    /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is
-    /// 20 MiB.
+    /// The default is 20 MiB. The [guide](crate::guide::wide_area#flow-control-windows) explains
+    /// how to choose a size.
     ///
     /// The value is clamped to between 64 KiB and 1 GiB. The data in flight on a connection starts
     /// at 1 MiB, and grows with the bandwidth-delay product as far as the

@@ -441,8 +441,9 @@ impl ManagerBuilder {
     /// stream before this client has read them. [`Server::window_size`](crate::Server::window_size)
     /// does the same for requests.
     ///
-    /// To fill a link, a stream needs about 1.5 times the bandwidth-delay product. The default is
-    /// 20 MiB for a node stream, which all calls share, and 2 MiB for each plain gRPC call.
+    /// The default is 20 MiB for a node stream, which all calls share, and 2 MiB for each plain
+    /// gRPC call. The [guide](crate::guide::wide_area#flow-control-windows) explains how to choose
+    /// a size.
     ///
     /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as
     /// large, up to 2 GiB. The data in flight starts at 1 MiB, and grows with the bandwidth-delay
