@@ -36,9 +36,18 @@ const CONFLICT: &str =
 /// Calls by their numbers.
 type Calls = BTreeMap<usize, Arc<Call>>;
 
-/// Returns the calls that each output file covers.
-fn writers() -> MutexGuard<'static, BTreeMap<PathBuf, Calls>> {
-    static WRITERS: Mutex<BTreeMap<PathBuf, Calls>> = Mutex::new(BTreeMap::new());
+/// The record of an output file.
+#[derive(Default)]
+struct Written {
+    /// The calls that the file covers.
+    calls: Calls,
+    /// The generated code, before any edits by the build script. Empty for a descriptor set.
+    code: String,
+}
+
+/// Returns the record of each output file.
+fn writers() -> MutexGuard<'static, BTreeMap<PathBuf, Written>> {
+    static WRITERS: Mutex<BTreeMap<PathBuf, Written>> = Mutex::new(BTreeMap::new());
     WRITERS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -77,6 +86,7 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     let files = call.unit.generate()?;
     output::create_directory(directory)?;
     let directory = directory.canonicalize().map_err(Error::io(directory))?;
+    let own: HashSet<_> = files.iter().map(|file| file.name.clone()).collect();
     let mut writers = writers();
     let mut merge = Merge {
         call,
@@ -91,13 +101,14 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     // A merge can add files that belong to yet another call.
     while merge.absorb_earlier_calls() {}
     merge.check()?.iter().for_each(output::warn);
-    let covered = merge.covered_calls();
+    let records = merge.records();
     let displaced = merge.displaced_calls();
+    merge.keep_edits(&own);
     output::write(&directory, &merge.files)?;
     for call in displaced.values() {
         call.is_displaced.store(true, Ordering::Relaxed);
     }
-    writers.extend(covered);
+    writers.extend(records);
     Ok(())
 }
 
@@ -105,7 +116,7 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
 struct Merge<'a> {
     call: &'a Arc<Call>,
     directory: &'a Path,
-    writers: &'a BTreeMap<PathBuf, Calls>,
+    writers: &'a BTreeMap<PathBuf, Written>,
     files: Vec<GeneratedFile>,
     /// The earlier calls that `files` include.
     merged: Calls,
@@ -121,7 +132,7 @@ impl Merge<'_> {
     /// Returns the earlier calls that a file covers, except for the superseded ones.
     fn earlier_calls(&self, name: &str) -> Calls {
         let earlier = self.writers.get(&self.directory.join(name));
-        let mut earlier = earlier.cloned().unwrap_or_default();
+        let mut earlier = earlier.map(|it| it.calls.clone()).unwrap_or_default();
         earlier.retain(|_, it| !self.call.supersedes(it));
         earlier
     }
@@ -166,7 +177,7 @@ impl Merge<'_> {
                 files.retain(|file| {
                     let writers = self.writers.get(&self.directory.join(&file.name));
                     self.files.iter().any(|own| own.name == file.name)
-                        || writers.is_none_or(|it| it.keys().any(|it| all.contains_key(it)))
+                        || writers.is_none_or(|it| it.calls.keys().any(|it| all.contains_key(it)))
                 });
                 (self.files, self.merged, self.unit) = (files, all, Some(unit));
             }
@@ -191,7 +202,7 @@ impl Merge<'_> {
         // reason to generate it again.
         let mut paths = self.writers.iter();
         let is_moved =
-            paths.any(|(path, calls)| calls.contains_key(&earlier.number) && !path.exists());
+            paths.any(|(path, it)| it.calls.contains_key(&earlier.number) && !path.exists());
         let mut changes = self.changes();
         if is_moved && changes.all(|(file, old, _)| lost_item(&old, &file.content).is_none()) {
             return Some("its output has been moved");
@@ -264,8 +275,31 @@ impl Merge<'_> {
             .collect()
     }
 
-    /// Returns the calls that each file covers once it is written.
-    fn covered_calls(&self) -> Vec<(PathBuf, Calls)> {
+    /// Leaves out the files of earlier calls that the build script has edited, unless their code
+    /// changes. The `own` files of this call are always written.
+    fn keep_edits(&mut self, own: &HashSet<String>) {
+        self.files.retain(|file| {
+            let path = self.directory.join(&file.name);
+            let Some(written) = self.writers.get(&path).filter(|_| !own.contains(&file.name)) else {
+                return true;
+            };
+            if !fs::read(&path).is_ok_and(|it| it != written.code.as_bytes()) {
+                return true;
+            }
+            let has_changed = written.code != file.content;
+            if has_changed {
+                output::warn(format!(
+                    "{} was edited, but a later compile_protos call changes its code and overwrites the edits; edit \
+                     the file after the last call",
+                    path.display()
+                ));
+            }
+            has_changed
+        });
+    }
+
+    /// Returns the record of each file once it is written.
+    fn records(&self) -> Vec<(PathBuf, Written)> {
         let covered = self.files.iter().map(|file| {
             let mut calls = self.merged.clone();
             calls.insert(self.call.number, Arc::clone(self.call));
@@ -276,7 +310,8 @@ impl Merge<'_> {
             {
                 calls.extend(self.earlier_calls(&file.name));
             }
-            (self.directory.join(&file.name), calls)
+            let code = file.content.clone();
+            (self.directory.join(&file.name), Written { calls, code })
         });
         covered.collect()
     }
@@ -286,7 +321,7 @@ impl Merge<'_> {
 pub(crate) fn write_descriptor_set(path: &Path, call: &Arc<Call>) -> Result<(), Error> {
     let mut writers = writers();
     let key = std::path::absolute(path).map_err(Error::io(path))?;
-    let calls = writers.entry(key).or_default();
+    let calls = &mut writers.entry(key).or_default().calls;
     calls.retain(|_, earlier| path.exists() && !call.supersedes(earlier));
     calls.insert(call.number, Arc::clone(call));
     let files = union(calls).unwrap_or_else(|name| {

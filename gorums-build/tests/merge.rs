@@ -415,6 +415,51 @@ fn output_that_the_script_has_moved_or_copied_is_not_merged() {
 }
 
 #[test]
+fn merge_keeps_the_scripts_edits_to_an_earlier_file() {
+    for parameters in ["", "include_file=mod.rs"] {
+        let project = Project::new(&[
+            ("x.proto", USES_ID),
+            ("types.proto", NUMBER_ID),
+            ("tag.proto", "package p; message Tag {}"),
+            ("more.proto", "package p; message More {}"),
+        ]);
+        project.compile(parameters, "x.proto").unwrap();
+        let edited = project.code("x.rs") + "impl M {}\n";
+        fs::write(project.path("out/x.rs"), &edited).unwrap();
+        for name in ["tag.proto", "more.proto"] {
+            project.compile(parameters, name).unwrap();
+            assert_eq!(project.code("x.rs"), edited);
+            assert!(project.code("p.rs").contains("struct Id"));
+        }
+    }
+}
+
+#[test]
+fn unused_import_is_dropped_with_the_member_that_it_needs() {
+    const LATER: &str = "enum E { X = 0; } message Id {}";
+    for earlier in [
+        "enum E { X = 0; Y = 1; } message Id {} message Unused { optional E e = 1 [default = Y]; }",
+        "message Id { enum Kind { K = 0; } } message Unused { optional Id.Kind kind = 1; }",
+        "message Id { message Part {} } message Unused { map<bool, Id.Part> parts = 1; }",
+    ] {
+        let project = Project::new(&[("a/a.proto", A), ("b/b.proto", B)]);
+        let earlier =
+            format!("message UnusedToo {{ optional Unused it = 1; }} {earlier} message Kept {{}}");
+        for (name, types) in [("a/types.proto", &*earlier), ("b/types.proto", LATER)] {
+            let proto = format!("syntax = 'proto2'; package p; {types}");
+            fs::write(project.path(name), proto).unwrap();
+        }
+        compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]).unwrap();
+        let has = |item| project.code("p.rs").contains(item);
+        assert_eq!(
+            ["a_gorums", "b_gorums", "struct Kept", "Unused"].map(has),
+            [true, true, true, false],
+            "{earlier}"
+        );
+    }
+}
+
+#[test]
 fn recompiling_an_edited_file_replaces_only_its_code() {
     let project = Project::new(&[("a.proto", A), ("b.proto", B), ("types.proto", NUMBER_ID)]);
     project.compile("", "a.proto").unwrap();
@@ -465,6 +510,14 @@ fn build_script() {
         .unwrap();
     project.compile("", "b.proto").unwrap();
     project.compile("bytes=.q.Later.data", "c.proto").unwrap();
+
+    // `M` is no longer `Copy` once `Id` has a string.
+    let project = Project::new(&[("x.proto", USES_ID), ("types.proto", NUMBER_ID)]);
+    project.compile("", "x.proto").unwrap();
+    fs::write(project.path("out/x.rs"), "// Edited.").unwrap();
+    let id = "package p; message Id { uint64 number = 1; string text = 2; }";
+    project.write("ids.proto", id);
+    project.compile("", "ids.proto").unwrap();
 }
 
 #[test]
@@ -488,13 +541,14 @@ fn warnings_reach_cargo_and_cover_all_calls() {
     assert!(output.status.success(), "{output:?}");
     let stdout = String::from_utf8_lossy(&output.stdout);
     let warnings: Vec<_> = stdout.split("cargo:warning=").skip(1).collect();
-    assert_eq!(warnings.len(), 2, "{stdout}");
+    assert_eq!(warnings.len(), 3, "{stdout}");
     assert!(
         warnings[0].contains("drops or changes `pub mod a_gorums`"),
         "{stdout}"
     );
+    assert!(warnings[1].contains("x.rs was edited"), "{stdout}");
     assert!(
-        warnings[1].contains("`.p.Mesage` matches no bytes field"),
+        warnings[2].contains("`.p.Mesage` matches no bytes field"),
         "{stdout}"
     );
 }

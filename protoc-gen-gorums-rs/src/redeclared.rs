@@ -1,5 +1,6 @@
 //! Finds the declarations of one compiler run that a later run replaces with different ones.
 
+use std::cell::OnceCell;
 use std::collections::{HashMap, HashSet};
 
 use prost_types::field_descriptor_proto::Label;
@@ -85,12 +86,15 @@ impl<'a> Run<'a> {
                 changed.push((name, file, is_imported, is_compatible));
             }
         }
+        let users = OnceCell::new();
         let redeclared = changed.into_iter();
         let redeclared = redeclared.map(|(name, file, is_imported, is_compatible)| {
-            let users = (!is_compatible).then(|| self.users(&name));
-            let broken = roots
-                .iter()
-                .filter(|(root, _)| users.iter().flatten().any(|it| is_within(it, root)));
+            let affected = reachable((!is_compatible).then_some(&*name), |used| {
+                let users = users.get_or_init(|| self.users()).get(used);
+                users.into_iter().flatten().map(String::as_str)
+            });
+            let affected: HashSet<_> = affected.into_iter().flat_map(scopes).collect();
+            let broken = roots.iter().filter(|(root, _)| affected.contains(&**root));
             Redeclared {
                 broken_files: broken.map(|(_, file)| file.clone()).collect(),
                 name,
@@ -161,9 +165,8 @@ impl<'a> Run<'a> {
         members
     }
 
-    /// Returns `name` and the messages and services that refer to it or its nested types, directly
-    /// or not.
-    fn users(self, name: &str) -> Vec<String> {
+    /// Returns, for each type, the messages and services that refer to it or its nested types.
+    fn users(self) -> HashMap<&'a str, Vec<String>> {
         let mut references = Vec::new();
         for file in self.sources.iter().map(Source::element) {
             for message in file.all_messages() {
@@ -176,12 +179,13 @@ impl<'a> Run<'a> {
                 references.extend(types.map(|to| (service.full_name.clone(), to)));
             }
         }
-        let users = reachable([name], |used| {
-            let users = references.iter();
-            let users = users.filter(move |(_, to)| is_within(to.trim_start_matches('.'), used));
-            users.map(|(from, _)| from.as_str())
-        });
-        users.into_iter().map(str::to_owned).collect()
+        let mut users = HashMap::<_, Vec<_>>::new();
+        for (from, to) in references {
+            for scope in scopes(to.trim_start_matches('.')) {
+                users.entry(scope).or_default().push(from.clone());
+            }
+        }
+        users
     }
 }
 
@@ -194,6 +198,12 @@ impl Member {
         let successor = namesake.or_else(|| others.iter().find(|it| it.key == self.key));
         successor.is_some_and(|it| it.key != self.key || it.encoding != self.encoding)
     }
+}
+
+/// Returns `name` and the names of its parents.
+fn scopes(name: &str) -> impl Iterator<Item = &str> {
+    let parents = name.match_indices('.').map(|(end, _)| &name[..end]);
+    parents.chain([name])
 }
 
 /// Returns whether `name` is `parent` or lies inside it.

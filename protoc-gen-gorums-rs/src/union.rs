@@ -5,6 +5,8 @@
 
 use std::collections::{HashMap, HashSet};
 
+use prost_types::DescriptorProto;
+
 use crate::descriptor::{Source, Sources, WELL_KNOWN};
 
 /// The numbers of the fields in `FileDescriptorProto` that hold messages and enums.
@@ -17,7 +19,9 @@ pub(crate) fn union<'a>(runs: impl Iterator<Item = &'a Sources>) -> Sources {
     let (mut files, mut to_generate) = (Vec::new(), HashSet::new());
     let mut originals = HashMap::<&str, &Source>::new();
     let mut owners = HashMap::<String, String>::new();
+    let mut roots = HashSet::new();
     for (number, run) in runs.enumerate() {
+        let imported: HashSet<_> = run.iter().flat_map(imports).map(String::as_str).collect();
         let mut renamed = HashMap::new();
         for original in run.iter() {
             let mut name = original.name().to_owned();
@@ -46,12 +50,55 @@ pub(crate) fn union<'a>(runs: impl Iterator<Item = &'a Sources>) -> Sources {
                 }
                 files.push(file);
             }
+            if !imported.contains(original.name()) {
+                roots.insert(name.clone());
+            }
             if run.is_requested(original) {
                 to_generate.insert(name);
             }
         }
     }
+    while remove_dangling(&mut files, &roots) {}
     Sources::new(files, to_generate)
+}
+
+/// Removes the messages that need a type or a default value that the winning declarations lack,
+/// except from `roots`, the files that no other imports. Returns whether there were any.
+fn remove_dangling(files: &mut [Source], roots: &HashSet<String>) -> bool {
+    let mut known = HashSet::new();
+    for file in files.iter().map(Source::element) {
+        known.extend(file.all_messages().into_iter().map(|it| it.full_name));
+        for it in file.all_enums() {
+            let values = it.proto.value.iter();
+            known.extend(values.map(|value| format!("{}.{}", it.full_name, value.name())));
+            known.insert(it.full_name);
+        }
+    }
+    let mut has_removed = false;
+    for file in files.iter_mut() {
+        if roots.contains(file.name()) {
+            continue;
+        }
+        let messages = file.element().messages().into_iter().rev();
+        let dangling = messages.filter(|it| is_dangling(it.proto, &known));
+        for path in dangling.map(|it| it.path).collect::<Vec<_>>() {
+            file.remove(&path);
+            has_removed = true;
+        }
+    }
+    has_removed
+}
+
+fn is_dangling(message: &DescriptorProto, known: &HashSet<String>) -> bool {
+    let mut needed = message.field.iter().filter_map(|field| {
+        let name = field.type_name().strip_prefix('.')?;
+        Some(match &field.default_value {
+            Some(value) => format!("{name}.{value}"),
+            None => name.to_owned(),
+        })
+    });
+    needed.any(|it| !known.contains(&it))
+        || message.nested_type.iter().any(|it| is_dangling(it, known))
 }
 
 impl Source {
@@ -65,8 +112,8 @@ impl Source {
         }
     }
 
-    /// Removes the declaration at `path`, and imports the file `owner`, which has it too.
-    fn replace_with_import(&mut self, path: &[i32], owner: &str) {
+    /// Removes the top-level declaration at `path`.
+    fn remove(&mut self, path: &[i32]) {
         let (field, removed) = (path[0], path[1]);
         let index = usize::try_from(removed).unwrap_or_default();
         let Self { proto, mirror } = self;
@@ -89,6 +136,12 @@ impl Source {
                 }
             }
         }
+    }
+
+    /// Removes the declaration at `path`, and imports the file `owner`, which has it too.
+    fn replace_with_import(&mut self, path: &[i32], owner: &str) {
+        self.remove(path);
+        let proto = &mut self.proto;
         if !proto.dependency.iter().any(|it| it == owner) {
             proto
                 .public_dependency

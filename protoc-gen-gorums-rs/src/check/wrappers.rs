@@ -136,7 +136,9 @@ fn data_loss(rust: &str, types: &[Type]) -> String {
                 .as_str_name()
                 .trim_start_matches("TYPE_")
                 .to_lowercase();
-            format!("with the single field `{name} value = 1`")
+            format!(
+                "with the single field `{name} value = 1` (no `required`, default, oneof or proto3 `optional`)"
+            )
         }
         None => "without fields".to_owned(),
     };
