@@ -29,9 +29,10 @@ const BURST: u32 = 100;
 /// does not shrink.
 pub(crate) fn run(args: &Memory) -> Result<(), Error> {
     let n = usize::from(args.n);
-    let servers = Servers::start_with(&args.setup, n, |_| NEVER)?;
+    let mut servers = Servers::start_with(&args.setup, n, |_| NEVER)?;
     let runtime = runtime(&args.setup)?;
     let waiting = runtime.block_on(measure(args, &servers))?;
+    servers.check_running()?;
     runtime.shutdown_background();
     report::waiting(args.system, &waiting, args.json);
     Ok(())

@@ -24,9 +24,12 @@ pub(crate) fn run(args: &args::Metrics) -> Result<(), Error> {
             servers.map(|servers| (metrics, servers))
         });
         let [without, with] = servers;
-        let servers = [without?, with?];
+        let mut servers = [without?, with?];
         for &concurrency in &args.concurrency {
             let ratios = compare(args, &servers, concurrency)?;
+            for (_, servers) in &mut servers {
+                servers.check_running()?;
+            }
             println!("| {n} | {concurrency} | {} |", ratios.join(" | "));
         }
     }

@@ -4,6 +4,9 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::error::Error;
 
+const STREAM_WINDOW_BYTES: u32 = 20 << 20;
+const MAX_FRAME_BYTES: u32 = 128 << 10;
+
 /// Returns the endpoint of a server, for the clients that use tonic directly.
 ///
 /// The HTTP/2 reset limits are raised: a hand-written call drops its remaining requests once it has
@@ -16,9 +19,13 @@ pub(crate) fn endpoint(address: &str) -> Result<Endpoint, Error> {
         .http2_max_concurrent_reset_streams(16_384))
 }
 
-/// Connects to the [`endpoint`] of a server.
+/// Connects to the [`endpoint`] of a server, with the window and frame sizes of a node stream.
 pub(super) async fn channel(address: &str) -> Result<Channel, Error> {
-    let channel = endpoint(address)?.connect().await;
+    let endpoint = endpoint(address)?
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(24 * STREAM_WINDOW_BYTES)
+        .max_frame_size(MAX_FRAME_BYTES);
+    let channel = endpoint.connect().await;
     channel.map_err(|source| connect_error(address, source))
 }
 

@@ -151,7 +151,7 @@ fn cell(
 /// flight.
 fn one_slow(measurer: &mut Measurer<'_>) -> Result<Vec<SlowCell>, Error> {
     let setup = &measurer.args.setup;
-    let (without, with) = (
+    let (mut without, mut with) = (
         Servers::start(setup, 3, 0)?,
         Servers::start(setup, 3, SLOW)?,
     );
@@ -173,6 +173,8 @@ fn one_slow(measurer: &mut Measurer<'_>) -> Result<Vec<SlowCell>, Error> {
             systems: systems.collect(),
         });
     }
+    without.check_running()?;
+    with.check_running()?;
     Ok(cells)
 }
 

@@ -84,5 +84,6 @@ pub(super) fn measure(measurer: &mut Measurer<'_>) -> Result<Vec<OptionCell>, Er
             });
         }
     }
+    running.iter_mut().try_for_each(Servers::check_running)?;
     Ok(cells)
 }
