@@ -51,7 +51,7 @@ pub(crate) fn run(
 ) -> Result<ExitCode, PromptError> {
     let replicas = manager.configuration();
     let quorums = ReadWrite::of_writes(replicas.majority());
-    let options = CallOptions::new().with_timeout(timeout);
+    let options = CallOptions::inherit().with_timeout(timeout);
     let replicas = RegistersConfiguration::new(replicas).with_options(options);
     // Clients that share an id would issue equal tags. Random 64-bit ids make a collision
     // negligible.

@@ -46,6 +46,6 @@ pub(crate) struct Args {
 impl Args {
     /// Returns the options of reads and writes.
     pub(crate) fn call_options(&self) -> CallOptions {
-        CallOptions::new().with_timeout(Duration::from_millis(self.timeout))
+        CallOptions::inherit().with_timeout(Duration::from_millis(self.timeout))
     }
 }

@@ -46,7 +46,7 @@ async fn run(args: &Args, out: &mut impl Write) -> Result<(), Error> {
     let spec = GridQuorums(quorums.clone());
     let register = RegisterConfiguration::new(cluster.configuration.clone())
         .with_spec(spec)
-        .with_options(CallOptions::new().with_timeout(timeout));
+        .with_options(CallOptions::inherit().with_timeout(timeout));
     writeln!(out, "{grid}\n{LEGEND}").map_err(Error::Print)?;
 
     for (timestamp, value) in (1..).zip(&args.values) {

@@ -112,6 +112,6 @@ impl Client {
     }
 
     fn options(&self) -> CallOptions {
-        CallOptions::new().with_timeout(self.timeout)
+        CallOptions::inherit().with_timeout(self.timeout)
     }
 }
