@@ -178,7 +178,7 @@ impl RequestBody {
                 Ok(trailers) => (Self::Complete, trailers),
                 Err(frame) => return Poll::Ready(Ok(frame)),
             },
-            // hyper 1 reports RST_STREAM(NO_ERROR), which some proxies send, as a normal end.
+            // hyper 1.12 reports RST_STREAM(NO_ERROR), which some proxies send, as a normal end.
             Poll::Ready(None) if *can_be_reset && !body.is_end_stream() => {
                 (Self::Aborted, HeaderMap::new())
             }
