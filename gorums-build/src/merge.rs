@@ -275,8 +275,8 @@ impl Merge<'_> {
             .collect()
     }
 
-    /// Leaves out the files of earlier calls that the build script has edited, unless their code
-    /// changes. The `own` files of this call are always written.
+    /// Leaves out the files of earlier calls that the build script has edited. The `own` files of
+    /// this call are always written.
     fn keep_edits(&mut self, own: &HashSet<String>) {
         self.files.retain(|file| {
             let path = self.directory.join(&file.name);
@@ -286,15 +286,14 @@ impl Merge<'_> {
             if !fs::read(&path).is_ok_and(|it| it != written.code.as_bytes()) {
                 return true;
             }
-            let has_changed = written.code != file.content;
-            if has_changed {
+            if written.code != file.content {
                 output::warn(format!(
-                    "{} was edited, but a later compile_protos call changes its code and overwrites the edits; edit \
-                     the file after the last call",
+                    "{} was edited, so it is not updated although a later compile_protos call changes its code; \
+                     edit the file after the last call",
                     path.display()
                 ));
             }
-            has_changed
+            false
         });
     }
 

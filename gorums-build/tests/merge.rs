@@ -435,12 +435,14 @@ fn merge_keeps_the_scripts_edits_to_an_earlier_file() {
 }
 
 #[test]
-fn unused_import_is_dropped_with_the_member_that_it_needs() {
+fn unused_import_is_dropped_if_the_later_call_rules_it_out() {
     const LATER: &str = "enum E { X = 0; } message Id {}";
     for earlier in [
         "enum E { X = 0; Y = 1; } message Id {} message Unused { optional E e = 1 [default = Y]; }",
         "message Id { enum Kind { K = 0; } } message Unused { optional Id.Kind kind = 1; }",
         "message Id { message Part {} } message Unused { map<bool, Id.Part> parts = 1; }",
+        "message Id {} message E {} message Unused { optional E e = 1; }",
+        "message Id {} message e {} message Unused { optional e it = 1; }",
     ] {
         let project = Project::new(&[("a/a.proto", A), ("b/b.proto", B)]);
         let earlier =
@@ -456,6 +458,25 @@ fn unused_import_is_dropped_with_the_member_that_it_needs() {
             [true, true, true, false],
             "{earlier}"
         );
+    }
+}
+
+#[test]
+fn merge_drops_nothing_from_a_package_of_the_earlier_call() {
+    for parameters in ["", "include_file=mod.rs,extern_path=.p=crate::common"] {
+        let project = Project::new(&[
+            ("a/a.proto", "package a; import 'event.proto';"),
+            (
+                "a/event.proto",
+                "package e; import 'types.proto'; message Event { p.Id.Part part = 1; } message Other {}",
+            ),
+            ("a/types.proto", "package p; message Id { message Part {} }"),
+            ("b/b.proto", USES_ID),
+            ("b/types.proto", "package p; message Id {}"),
+        ]);
+        let calls = [(parameters, "a/a.proto"), (parameters, "b/b.proto")];
+        compile_all(&project, &calls).unwrap();
+        assert!(project.code("e.rs").contains("struct Event"));
     }
 }
 
@@ -518,6 +539,7 @@ fn build_script() {
     let id = "package p; message Id { uint64 number = 1; string text = 2; }";
     project.write("ids.proto", id);
     project.compile("", "ids.proto").unwrap();
+    assert_eq!(project.code("x.rs"), "// Edited.");
 }
 
 #[test]

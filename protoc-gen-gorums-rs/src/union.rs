@@ -5,9 +5,12 @@
 
 use std::collections::{HashMap, HashSet};
 
-use prost_types::DescriptorProto;
+use prost_types::field_descriptor_proto::Type;
+use prost_types::{DescriptorProto, FieldDescriptorProto};
 
 use crate::descriptor::{Source, Sources, WELL_KNOWN};
+use crate::names;
+use crate::parameters::Parameters;
 
 /// The numbers of the fields in `FileDescriptorProto` that hold messages and enums.
 const MESSAGES: i32 = 4;
@@ -15,12 +18,21 @@ const ENUMS: i32 = 5;
 
 /// Combines `runs`, the latest first. Of several declarations with one name, the latest wins. A
 /// file whose name is taken gets another one.
-pub(crate) fn union<'a>(runs: impl Iterator<Item = &'a Sources>) -> Sources {
+///
+/// Most of an import is unused. In the packages of the latest run, an earlier import therefore
+/// loses the declarations that cannot stand beside the winning ones.
+pub(crate) fn union<'a>(
+    runs: impl Iterator<Item = &'a Sources>,
+    parameters: &Parameters,
+) -> Sources {
     let (mut files, mut to_generate) = (Vec::new(), HashSet::new());
     let mut originals = HashMap::<&str, &Source>::new();
     let mut owners = HashMap::<String, String>::new();
-    let mut roots = HashSet::new();
+    let (mut latest_packages, mut prunable) = (HashSet::new(), HashSet::new());
     for (number, run) in runs.enumerate() {
+        if number == 0 {
+            latest_packages.extend(run.iter().map(Source::package));
+        }
         let imported: HashSet<_> = run.iter().flat_map(imports).map(String::as_str).collect();
         let mut renamed = HashMap::new();
         for original in run.iter() {
@@ -48,57 +60,87 @@ pub(crate) fn union<'a>(runs: impl Iterator<Item = &'a Sources>) -> Sources {
                         None => drop(owners.insert(full_name, name.clone())),
                     }
                 }
+                if number > 0
+                    && imported.contains(original.name())
+                    && latest_packages.contains(original.package())
+                {
+                    prunable.insert(files.len());
+                }
                 files.push(file);
-            }
-            if !imported.contains(original.name()) {
-                roots.insert(name.clone());
             }
             if run.is_requested(original) {
                 to_generate.insert(name);
             }
         }
     }
-    while remove_dangling(&mut files, &roots) {}
+    remove_rust_namesakes(&mut files, &prunable);
+    while remove_dangling(&mut files, &prunable, parameters) {}
     Sources::new(files, to_generate)
 }
 
-/// Removes the messages that need a type or a default value that the winning declarations lack,
-/// except from `roots`, the files that no other imports. Returns whether there were any.
-fn remove_dangling(files: &mut [Source], roots: &HashSet<String>) -> bool {
-    let mut known = HashSet::new();
-    for file in files.iter().map(Source::element) {
-        known.extend(file.all_messages().into_iter().map(|it| it.full_name));
-        for it in file.all_enums() {
-            let values = it.proto.value.iter();
-            known.extend(values.map(|value| format!("{}.{}", it.full_name, value.name())));
-            known.insert(it.full_name);
+/// Removes the types whose Rust name is taken from the files at the indices in `prunable`.
+fn remove_rust_namesakes(files: &mut [Source], prunable: &HashSet<usize>) {
+    let mut taken = HashSet::new();
+    for (index, file) in files.iter_mut().enumerate() {
+        for (full_name, path) in file.declarations().into_iter().rev() {
+            let (package, name) = full_name.rsplit_once('.').unwrap_or(("", &full_name));
+            if matches!(path[0], MESSAGES | ENUMS)
+                && !taken.insert((package.to_owned(), names::upper_camel(name)))
+                && prunable.contains(&index)
+            {
+                file.remove(&path);
+            }
         }
     }
+}
+
+/// Removes the messages that need a missing type or default value from the files at the indices in
+/// `prunable`. Returns whether there were any.
+fn remove_dangling(
+    files: &mut [Source],
+    prunable: &HashSet<usize>,
+    parameters: &Parameters,
+) -> bool {
+    let (mut messages, mut enums) = (HashSet::new(), HashMap::new());
+    for file in files.iter().map(Source::element) {
+        messages.extend(file.all_messages().into_iter().map(|it| it.full_name));
+        let all_enums = file.all_enums().into_iter();
+        enums.extend(all_enums.map(|it| (it.full_name, it.proto.value.clone())));
+    }
+    let resolves = |field: &FieldDescriptorProto, name: &str| match field.r#type() {
+        Type::Message | Type::Group => messages.contains(name),
+        Type::Enum => enums.get(name).is_some_and(|values| {
+            field.default_value.is_none() || values.iter().any(|it| it.name == field.default_value)
+        }),
+        _ => true,
+    };
     let mut has_removed = false;
-    for file in files.iter_mut() {
-        if roots.contains(file.name()) {
-            continue;
-        }
-        let messages = file.element().messages().into_iter().rev();
-        let dangling = messages.filter(|it| is_dangling(it.proto, &known));
-        for path in dangling.map(|it| it.path).collect::<Vec<_>>() {
-            file.remove(&path);
+    for &index in prunable {
+        let mut dangling = files[index].element().messages();
+        dangling.retain(|message| {
+            has_field(message.proto, &|field| {
+                let name = field.type_name().trim_start_matches('.');
+                // The user's own code may well have an extern type.
+                !resolves(field, name)
+                    && (!parameters.is_extern(name) || parameters.is_extern(&message.full_name))
+            })
+        });
+        let paths: Vec<_> = dangling.into_iter().rev().map(|it| it.path).collect();
+        for path in paths {
+            files[index].remove(&path);
             has_removed = true;
         }
     }
     has_removed
 }
 
-fn is_dangling(message: &DescriptorProto, known: &HashSet<String>) -> bool {
-    let mut needed = message.field.iter().filter_map(|field| {
-        let name = field.type_name().strip_prefix('.')?;
-        Some(match &field.default_value {
-            Some(value) => format!("{name}.{value}"),
-            None => name.to_owned(),
-        })
-    });
-    needed.any(|it| !known.contains(&it))
-        || message.nested_type.iter().any(|it| is_dangling(it, known))
+/// Returns whether a field of `message` or of its nested messages satisfies `predicate`.
+fn has_field(
+    message: &DescriptorProto,
+    predicate: &impl Fn(&FieldDescriptorProto) -> bool,
+) -> bool {
+    message.field.iter().any(predicate)
+        || (message.nested_type.iter()).any(|it| has_field(it, predicate))
 }
 
 impl Source {

@@ -52,7 +52,7 @@ impl Unit {
     pub fn merge(&self, earlier: &[&Self]) -> Self {
         let units = || earlier.iter().copied().chain([self]);
         Self {
-            sources: union(units().rev().map(|unit| &unit.sources)),
+            sources: union(units().rev().map(|unit| &unit.sources), &self.parameters),
             parameters: self.parameters.clone(),
             cache: Cache::union(units().map(|unit| &unit.cache)),
         }
