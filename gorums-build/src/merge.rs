@@ -98,12 +98,13 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         failures: Vec::new(),
         overwritten: BTreeMap::new(),
     };
+    let saves_items = merge.loses_items();
     // A merge can add files that belong to yet another call.
     while merge.absorb_earlier_calls() {}
     merge.check()?.iter().for_each(output::warn);
     let records = merge.records();
     let displaced = merge.displaced_calls();
-    merge.keep_edits(&own);
+    merge.keep_edits(&own, saves_items);
     output::write(&directory, &merge.files)?;
     for call in displaced.values() {
         call.is_displaced.store(true, Ordering::Relaxed);
@@ -148,6 +149,12 @@ impl Merge<'_> {
             let old = self.old_content(file).filter(|old| *old != file.content)?;
             Some((file, old, calls))
         })
+    }
+
+    /// Returns whether writing `files` would drop an item of an earlier call.
+    fn loses_items(&self) -> bool {
+        let mut changes = self.changes();
+        changes.any(|(file, old, _)| lost_item(&old, &file.content).is_some())
     }
 
     /// Merges the calls whose files would change, as far as possible. Returns `false` if there are
@@ -203,8 +210,7 @@ impl Merge<'_> {
         let mut paths = self.writers.iter();
         let is_moved =
             paths.any(|(path, it)| it.calls.contains_key(&earlier.number) && !path.exists());
-        let mut changes = self.changes();
-        if is_moved && changes.all(|(file, old, _)| lost_item(&old, &file.content).is_none()) {
+        if is_moved && !self.loses_items() {
             return Some("its output has been moved");
         }
         // Two versions of one package, for example. The build script may have copied the first
@@ -277,7 +283,10 @@ impl Merge<'_> {
 
     /// Leaves out the files of earlier calls that the build script has edited. The `own` files of
     /// this call are always written.
-    fn keep_edits(&mut self, own: &HashSet<String>) {
+    ///
+    /// An outdated file is regenerated only if the merge `saves_items`. Release 856d98c merged in
+    /// just that case, and scripts may rely on either outcome.
+    fn keep_edits(&mut self, own: &HashSet<String>, saves_items: bool) {
         self.files.retain(|file| {
             let path = self.directory.join(&file.name);
             let Some(written) = self.writers.get(&path).filter(|_| !own.contains(&file.name)) else {
@@ -286,14 +295,16 @@ impl Merge<'_> {
             if !fs::read(&path).is_ok_and(|it| it != written.code.as_bytes()) {
                 return true;
             }
-            if written.code != file.content {
-                output::warn(format!(
-                    "{} was edited, so it is not updated although a later compile_protos call changes its code; \
-                     edit the file after the last call",
-                    path.display()
-                ));
+            if written.code == file.content {
+                return false;
             }
-            false
+            let outcome = if saves_items { "overwritten" } else { "outdated" };
+            output::warn(format!(
+                "{} was edited, and is {outcome} because a later compile_protos call changes its code; edit the \
+                 file after the last call",
+                path.display()
+            ));
+            saves_items
         });
     }
 

@@ -481,6 +481,45 @@ fn merge_drops_nothing_from_a_package_of_the_earlier_call() {
 }
 
 #[test]
+fn types_that_are_not_generated_do_not_defeat_a_merge() {
+    const NAMESAKES: &str = "message Id {} message ID {}";
+    const USES_KIND: &str = "message Id { enum Kind { K = 0; } } message U { Id.Kind kind = 1; }";
+    for (parameters, earlier, later) in [
+        ("extern_path=.p.ID=crate::Old", NAMESAKES, ""),
+        ("messages=false", NAMESAKES, ""),
+        ("extern_path=.p.Id=crate::Id", USES_KIND, "message Id {}"),
+    ] {
+        let b =
+            "package p; import 'types.proto'; message M {} service B { rpc Get(M) returns (M); }";
+        let project = Project::new(&[
+            ("a/a.proto", A),
+            ("a/types.proto", &format!("package p; {earlier}")),
+            ("b/b.proto", b),
+            ("b/types.proto", &format!("package p; {later}")),
+        ]);
+        let calls = [(parameters, "a/a.proto"), (parameters, "b/b.proto")];
+        compile_all(&project, &calls).unwrap();
+        let code: Vec<_> = files(&project.path("out")).into_values().collect();
+        let code = String::from_utf8(code.concat()).unwrap();
+        let has = ["mod a_gorums", "mod b_gorums"].map(|it| code.contains(it));
+        assert_eq!(has, [true, true], "{parameters}");
+    }
+}
+
+#[test]
+fn outdated_edited_file_is_regenerated_only_if_the_merge_saves_an_item() {
+    for (parameters, is_regenerated) in [("", false), ("include_file=mod.rs", true)] {
+        let project = Project::new(&[("x.proto", USES_ID), ("types.proto", NUMBER_ID)]);
+        project.compile(parameters, "x.proto").unwrap();
+        fs::write(project.path("out/x.rs"), "// Edited.").unwrap();
+        let id = "package p; message Id { uint64 number = 1; string text = 2; }";
+        project.write("ids.proto", id);
+        project.compile(parameters, "ids.proto").unwrap();
+        assert_eq!(project.code("x.rs") != "// Edited.", is_regenerated);
+    }
+}
+
+#[test]
 fn recompiling_an_edited_file_replaces_only_its_code() {
     let project = Project::new(&[("a.proto", A), ("b.proto", B), ("types.proto", NUMBER_ID)]);
     project.compile("", "a.proto").unwrap();
@@ -539,7 +578,6 @@ fn build_script() {
     let id = "package p; message Id { uint64 number = 1; string text = 2; }";
     project.write("ids.proto", id);
     project.compile("", "ids.proto").unwrap();
-    assert_eq!(project.code("x.rs"), "// Edited.");
 }
 
 #[test]

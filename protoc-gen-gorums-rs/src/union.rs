@@ -73,18 +73,21 @@ pub(crate) fn union<'a>(
             }
         }
     }
-    remove_rust_namesakes(&mut files, &prunable);
-    while remove_dangling(&mut files, &prunable, parameters) {}
+    if parameters.messages {
+        remove_rust_namesakes(&mut files, &prunable, parameters);
+    }
+    while remove_dangling(&mut files, &prunable) {}
     Sources::new(files, to_generate)
 }
 
 /// Removes the types whose Rust name is taken from the files at the indices in `prunable`.
-fn remove_rust_namesakes(files: &mut [Source], prunable: &HashSet<usize>) {
+fn remove_rust_namesakes(files: &mut [Source], prunable: &HashSet<usize>, parameters: &Parameters) {
     let mut taken = HashSet::new();
     for (index, file) in files.iter_mut().enumerate() {
         for (full_name, path) in file.declarations().into_iter().rev() {
             let (package, name) = full_name.rsplit_once('.').unwrap_or(("", &full_name));
             if matches!(path[0], MESSAGES | ENUMS)
+                && !parameters.is_extern(&full_name)
                 && !taken.insert((package.to_owned(), names::upper_camel(name)))
                 && prunable.contains(&index)
             {
@@ -96,35 +99,28 @@ fn remove_rust_namesakes(files: &mut [Source], prunable: &HashSet<usize>) {
 
 /// Removes the messages that need a missing type or default value from the files at the indices in
 /// `prunable`. Returns whether there were any.
-fn remove_dangling(
-    files: &mut [Source],
-    prunable: &HashSet<usize>,
-    parameters: &Parameters,
-) -> bool {
+fn remove_dangling(files: &mut [Source], prunable: &HashSet<usize>) -> bool {
     let (mut messages, mut enums) = (HashSet::new(), HashMap::new());
     for file in files.iter().map(Source::element) {
         messages.extend(file.all_messages().into_iter().map(|it| it.full_name));
         let all_enums = file.all_enums().into_iter();
         enums.extend(all_enums.map(|it| (it.full_name, it.proto.value.clone())));
     }
-    let resolves = |field: &FieldDescriptorProto, name: &str| match field.r#type() {
-        Type::Message | Type::Group => messages.contains(name),
-        Type::Enum => enums.get(name).is_some_and(|values| {
-            field.default_value.is_none() || values.iter().any(|it| it.name == field.default_value)
-        }),
-        _ => true,
+    let is_dangling = |field: &FieldDescriptorProto| {
+        let name = field.type_name().trim_start_matches('.');
+        match field.r#type() {
+            Type::Message | Type::Group => !messages.contains(name),
+            Type::Enum => enums.get(name).is_none_or(|values| {
+                let default = &field.default_value;
+                default.is_some() && values.iter().all(|it| it.name != *default)
+            }),
+            _ => false,
+        }
     };
     let mut has_removed = false;
     for &index in prunable {
         let mut dangling = files[index].element().messages();
-        dangling.retain(|message| {
-            has_field(message.proto, &|field| {
-                let name = field.type_name().trim_start_matches('.');
-                // The user's own code may well have an extern type.
-                !resolves(field, name)
-                    && (!parameters.is_extern(name) || parameters.is_extern(&message.full_name))
-            })
-        });
+        dangling.retain(|it| has_field(it.proto, &is_dangling));
         let paths: Vec<_> = dangling.into_iter().rev().map(|it| it.path).collect();
         for path in paths {
             files[index].remove(&path);
