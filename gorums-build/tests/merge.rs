@@ -436,13 +436,14 @@ fn merge_keeps_the_scripts_edits_to_an_earlier_file() {
 
 #[test]
 fn unused_import_is_dropped_if_the_later_call_rules_it_out() {
-    const LATER: &str = "enum E { X = 0; } message Id {}";
+    const LATER: &str = "enum E { X = 0; } message Id {} service Kv {}";
     for earlier in [
         "enum E { X = 0; Y = 1; } message Id {} message Unused { optional E e = 1 [default = Y]; }",
         "message Id { enum Kind { K = 0; } } message Unused { optional Id.Kind kind = 1; }",
         "message Id { message Part {} } message Unused { map<bool, Id.Part> parts = 1; }",
         "message Id {} message E {} message Unused { optional E e = 1; }",
         "message Id {} message e {} message Unused { optional e it = 1; }",
+        "message Id {} message e {} message Unused { optional e it = 1; } service KV {}",
     ] {
         let project = Project::new(&[("a/a.proto", A), ("b/b.proto", B)]);
         let earlier =

@@ -73,22 +73,20 @@ pub(crate) fn union<'a>(
             }
         }
     }
-    if parameters.messages {
-        remove_rust_namesakes(&mut files, &prunable, parameters);
-    }
+    remove_rust_namesakes(&mut files, &prunable, parameters);
     while remove_dangling(&mut files, &prunable) {}
     Sources::new(files, to_generate)
 }
 
-/// Removes the types whose Rust name is taken from the files at the indices in `prunable`.
+/// Removes the declarations whose Rust name is taken from the files at the indices in `prunable`.
 fn remove_rust_namesakes(files: &mut [Source], prunable: &HashSet<usize>, parameters: &Parameters) {
     let mut taken = HashSet::new();
     for (index, file) in files.iter_mut().enumerate() {
         for (full_name, path) in file.declarations().into_iter().rev() {
             let (package, name) = full_name.rsplit_once('.').unwrap_or(("", &full_name));
-            if matches!(path[0], MESSAGES | ENUMS)
-                && !parameters.is_extern(&full_name)
-                && !taken.insert((package.to_owned(), names::upper_camel(name)))
+            let is_service = !matches!(path[0], MESSAGES | ENUMS);
+            if (is_service || (parameters.messages && !parameters.is_extern(&full_name)))
+                && !taken.insert((package.to_owned(), is_service, names::upper_camel(name)))
                 && prunable.contains(&index)
             {
                 file.remove(&path);
