@@ -102,9 +102,9 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     // A merge can add files that belong to yet another call.
     while merge.absorb_earlier_calls() {}
     merge.check()?.iter().for_each(output::warn);
-    let records = merge.records();
     let displaced = merge.displaced_calls();
-    merge.keep_edits(&own, saves_items);
+    merge.spare_earlier_files(&own, saves_items);
+    let records = merge.records();
     output::write(&directory, &merge.files)?;
     for call in displaced.values() {
         call.is_displaced.store(true, Ordering::Relaxed);
@@ -281,18 +281,24 @@ impl Merge<'_> {
             .collect()
     }
 
-    /// Leaves out the files of earlier calls that the build script has edited. The `own` files of
-    /// this call are always written.
+    /// Leaves out the files of earlier calls that would lose an item, or that the build script has
+    /// edited. The `own` files of this call are always written.
     ///
     /// An outdated file is regenerated only if the merge `saves_items`. Release 856d98c merged in
     /// just that case, and scripts may rely on either outcome.
-    fn keep_edits(&mut self, own: &HashSet<String>, saves_items: bool) {
+    fn spare_earlier_files(&mut self, own: &HashSet<String>, saves_items: bool) {
         self.files.retain(|file| {
             let path = self.directory.join(&file.name);
             let Some(written) = self.writers.get(&path).filter(|_| !own.contains(&file.name)) else {
                 return true;
             };
-            if !fs::read(&path).is_ok_and(|it| it != written.code.as_bytes()) {
+            let Ok(on_disk) = fs::read(&path) else {
+                return true;
+            };
+            if lost_item(&written.code, &file.content).is_some() {
+                return false;
+            }
+            if on_disk == written.code.as_bytes() {
                 return true;
             }
             if written.code == file.content {

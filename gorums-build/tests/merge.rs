@@ -521,6 +521,43 @@ fn outdated_edited_file_is_regenerated_only_if_the_merge_saves_an_item() {
 }
 
 #[test]
+fn outdated_edited_file_is_regenerated_by_a_later_merge() {
+    let project = Project::new(&[
+        ("x.proto", USES_ID),
+        ("y.proto", "package y; import 'x.proto'; message Y {}"),
+        ("types.proto", NUMBER_ID),
+        (
+            "ids.proto",
+            "package p; message Id { uint64 number = 1; string text = 2; }",
+        ),
+        (
+            "more.proto",
+            "package y; import 'ids.proto'; message More {}",
+        ),
+    ]);
+    project.compile("", "y.proto").unwrap();
+    fs::write(project.path("out/x.rs"), "// Edited.").unwrap();
+    compile_all(&project, &[("", "ids.proto"), ("", "more.proto")]).unwrap();
+    assert!(project.code("x.rs").contains("struct M "));
+}
+
+#[test]
+fn merge_drops_nothing_from_a_file_that_the_later_call_does_not_write() {
+    let earlier = "package p; message Id { message Part {} }
+        message Event { Id.Part part = 1; } message Other {}";
+    let project = Project::new(&[
+        ("a/a.proto", USES_ID),
+        ("a/types.proto", earlier),
+        ("b/b.proto", "package x; import 'types.proto'; message N {}"),
+        ("b/types.proto", "package p; message Id {}"),
+    ]);
+    let calls = ["a/a.proto", "b/b.proto"].map(|it| ("extern_path=.p.Id=crate::Id", it));
+    compile_all(&project, &calls).unwrap();
+    assert!(project.code("p.rs").contains("struct Event"));
+    assert!(project.code("x.rs").contains("struct M "));
+}
+
+#[test]
 fn recompiling_an_edited_file_replaces_only_its_code() {
     let project = Project::new(&[("a.proto", A), ("b.proto", B), ("types.proto", NUMBER_ID)]);
     project.compile("", "a.proto").unwrap();
@@ -579,6 +616,14 @@ fn build_script() {
     let id = "package p; message Id { uint64 number = 1; string text = 2; }";
     project.write("ids.proto", id);
     project.compile("", "ids.proto").unwrap();
+
+    let project = Project::new(&[
+        ("a.proto", A),
+        ("empty.proto", "package p; service A {}"),
+        ("types.proto", NUMBER_ID),
+    ]);
+    let calls = ["a.proto", "empty.proto"].map(|it| ("messages=false", it));
+    compile_all(&project, &calls).unwrap();
 }
 
 #[test]
@@ -602,14 +647,15 @@ fn warnings_reach_cargo_and_cover_all_calls() {
     assert!(output.status.success(), "{output:?}");
     let stdout = String::from_utf8_lossy(&output.stdout);
     let warnings: Vec<_> = stdout.split("cargo:warning=").skip(1).collect();
-    assert_eq!(warnings.len(), 3, "{stdout}");
+    assert_eq!(warnings.len(), 4, "{stdout}");
     assert!(
         warnings[0].contains("drops or changes `pub mod a_gorums`"),
         "{stdout}"
     );
     assert!(warnings[1].contains("x.rs was edited"), "{stdout}");
+    assert!(warnings[2].contains("changes `p.A`"), "{stdout}");
     assert!(
-        warnings[2].contains("`.p.Mesage` matches no bytes field"),
+        warnings[3].contains("`.p.Mesage` matches no bytes field"),
         "{stdout}"
     );
 }

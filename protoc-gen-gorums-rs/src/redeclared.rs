@@ -110,8 +110,7 @@ impl<'a> Run<'a> {
     fn declarations(self) -> impl Iterator<Item = ((String, String), &'a Source)> {
         let sources = self.sources.iter();
         // Compilers differ in their copies of the well-known types.
-        let sources =
-            sources.filter(move |it| self.parameters.messages && it.package() != WELL_KNOWN);
+        let sources = sources.filter(|it| it.package() != WELL_KNOWN);
         sources.flat_map(move |source| {
             let package = Package {
                 name: source.package().to_owned(),
@@ -119,9 +118,8 @@ impl<'a> Run<'a> {
                 services: Vec::new(),
             };
             let file = file_name(&package, self.parameters);
-            let names = source.declarations().into_iter().map(|(name, _)| name);
-            let names = names.filter(move |name| !self.parameters.is_extern(name));
-            names.map(move |name| ((name, file.clone()), source))
+            let declarations = source.generated_declarations(self.parameters).into_iter();
+            declarations.map(move |(name, _)| ((name, file.clone()), source))
         })
     }
 

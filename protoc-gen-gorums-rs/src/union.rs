@@ -12,9 +12,10 @@ use crate::descriptor::{Source, Sources, WELL_KNOWN};
 use crate::names;
 use crate::parameters::Parameters;
 
-/// The numbers of the fields in `FileDescriptorProto` that hold messages and enums.
+/// The numbers of the fields in `FileDescriptorProto` that hold messages, enums and services.
 const MESSAGES: i32 = 4;
 const ENUMS: i32 = 5;
+const SERVICES: i32 = 6;
 
 /// Combines `runs`, the latest first. Of several declarations with one name, the latest wins. A
 /// file whose name is taken gets another one.
@@ -82,13 +83,14 @@ pub(crate) fn union<'a>(
 fn remove_rust_namesakes(files: &mut [Source], prunable: &HashSet<usize>, parameters: &Parameters) {
     let mut taken = HashSet::new();
     for (index, file) in files.iter_mut().enumerate() {
-        for (full_name, path) in file.declarations().into_iter().rev() {
+        for (full_name, path) in file.generated_declarations(parameters).into_iter().rev() {
             let (package, name) = full_name.rsplit_once('.').unwrap_or(("", &full_name));
-            let is_service = !matches!(path[0], MESSAGES | ENUMS);
-            if (is_service || (parameters.messages && !parameters.is_extern(&full_name)))
-                && !taken.insert((package.to_owned(), is_service, names::upper_camel(name)))
-                && prunable.contains(&index)
-            {
+            let rust_name = (
+                package.to_owned(),
+                path[0] == SERVICES,
+                names::upper_camel(name),
+            );
+            if !taken.insert(rust_name) && prunable.contains(&index) {
                 file.remove(&path);
             }
         }
@@ -138,6 +140,18 @@ fn has_field(
 }
 
 impl Source {
+    /// Returns the [`declarations`](Self::declarations) that get code with these `parameters`.
+    pub(crate) fn generated_declarations(
+        &self,
+        parameters: &Parameters,
+    ) -> Vec<(String, Vec<i32>)> {
+        let mut declarations = self.declarations();
+        declarations.retain(|(name, path)| {
+            path[0] == SERVICES || (parameters.messages && !parameters.is_extern(name))
+        });
+        declarations
+    }
+
     /// Gives the file a `name`, and its imports their `renamed` ones.
     fn rename(&mut self, name: &str, renamed: &HashMap<&str, String>) {
         self.proto.name = Some(name.to_owned());
