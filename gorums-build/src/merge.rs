@@ -3,13 +3,18 @@
 //!
 //! A package has one output file, and so do the include file and the descriptor set. If two calls
 //! write to one file, the second generates it from the descriptors of both.
+//!
+//! Build scripts rely on the output of the releases: ab29a1e never merged, and 856d98c merged only
+//! to save an item. A merge therefore has two steps. The first *restores* the calls that 856d98c
+//! would, with all their files. The second adds the calls whose output is intact, so that the result
+//! equals that of one call.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::{fs, thread};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::{fs, mem, thread};
 
 use protoc_gen_gorums_rs::{Coverage, GeneratedFile, Parameters, Redeclared, Unit};
 
@@ -25,6 +30,8 @@ pub(crate) struct Call {
     input: Input,
     descriptors: Descriptors,
     unit: Unit,
+    /// The files that this call writes if it is not merged.
+    outputs: OnceLock<HashSet<String>>,
     /// Whether a conflicting call has overwritten a part of the output. A merge would bring the
     /// conflict back.
     is_displaced: AtomicBool,
@@ -41,6 +48,8 @@ type Calls = BTreeMap<usize, Arc<Call>>;
 struct Written {
     /// The calls that the file covers.
     calls: Calls,
+    /// The numbers of the calls to restore if the file would lose an item.
+    to_restore: Vec<usize>,
     /// The generated code, before any edits by the build script. Empty for a descriptor set.
     code: String,
 }
@@ -63,6 +72,7 @@ impl Call {
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
             input,
             descriptors,
+            outputs: OnceLock::new(),
             is_displaced: AtomicBool::new(false),
         })
     }
@@ -86,25 +96,30 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     let files = call.unit.generate()?;
     output::create_directory(directory)?;
     let directory = directory.canonicalize().map_err(Error::io(directory))?;
-    let own: HashSet<_> = files.iter().map(|file| file.name.clone()).collect();
+    let own = call.outputs.get_or_init(|| names(&files));
     let mut writers = writers();
     let mut merge = Merge {
         call,
         directory: &directory,
         writers: &writers,
-        files,
+        files: files.clone(),
         merged: Calls::new(),
         unit: None,
         failures: Vec::new(),
         overwritten: BTreeMap::new(),
     };
-    let saves_items = merge.loses_items();
     // A merge can add files that belong to yet another call.
-    while merge.absorb_earlier_calls() {}
+    while merge.absorb(merge.calls_to_restore()) {}
+    if merge.costs_a_service(own) {
+        merge.undo(files);
+    }
+    let restored = names(&merge.files);
+    let to_restore: Vec<_> = merge.merged.keys().copied().chain([call.number]).collect();
+    while merge.absorb_intact_calls() {}
     merge.check()?.iter().for_each(output::warn);
     let displaced = merge.displaced_calls();
-    merge.spare_earlier_files(&own, saves_items);
-    let records = merge.records();
+    merge.spare_earlier_files(own, &restored);
+    let records = merge.records(&restored, &to_restore);
     output::write(&directory, &merge.files)?;
     for call in displaced.values() {
         call.is_displaced.store(true, Ordering::Relaxed);
@@ -132,8 +147,7 @@ struct Merge<'a> {
 impl Merge<'_> {
     /// Returns the earlier calls that a file covers, except for the superseded ones.
     fn earlier_calls(&self, name: &str) -> Calls {
-        let earlier = self.writers.get(&self.directory.join(name));
-        let mut earlier = earlier.map(|it| it.calls.clone()).unwrap_or_default();
+        let mut earlier = (self.written(name).map(|it| it.calls.clone())).unwrap_or_default();
         earlier.retain(|_, it| !self.call.supersedes(it));
         earlier
     }
@@ -151,16 +165,45 @@ impl Merge<'_> {
         })
     }
 
-    /// Returns whether writing `files` would drop an item of an earlier call.
-    fn loses_items(&self) -> bool {
-        let mut changes = self.changes();
-        changes.any(|(file, old, _)| lost_item(&old, &file.content).is_some())
+    fn written(&self, name: &str) -> Option<&Written> {
+        self.writers.get(&self.directory.join(name))
     }
 
-    /// Merges the calls whose files would change, as far as possible. Returns `false` if there are
-    /// none left.
-    fn absorb_earlier_calls(&mut self) -> bool {
-        let mut calls: Calls = self.changes().flat_map(|(_, _, calls)| calls).collect();
+    /// Returns the calls to restore for the files that would lose an item.
+    fn calls_to_restore(&self) -> Calls {
+        let changes = self.changes();
+        let losses = changes.filter(|(file, old, _)| lost_item(old, &file.content).is_some());
+        let calls = losses.flat_map(|(file, _, mut calls)| {
+            let written = self.written(&file.name);
+            calls.retain(|number, _| written.is_some_and(|it| it.to_restore.contains(number)));
+            calls
+        });
+        calls.collect()
+    }
+
+    /// Like [`absorb`](Self::absorb), for the intact calls whose files would change.
+    fn absorb_intact_calls(&mut self) -> bool {
+        let calls: Calls = self.changes().flat_map(|(_, _, calls)| calls).collect();
+        for (number, earlier) in &calls {
+            if !self.merged.contains_key(number) && !self.is_intact(earlier) {
+                let reason = || "a part of its output has been moved or overwritten".to_owned();
+                self.overwritten.entry(*number).or_insert_with(reason);
+            }
+        }
+        self.absorb(calls)
+    }
+
+    /// Returns whether each file of `earlier` still exists and covers it.
+    fn is_intact(&self, earlier: &Call) -> bool {
+        earlier.outputs.get().into_iter().flatten().all(|name| {
+            self.written(name)
+                .is_some_and(|it| it.calls.contains_key(&earlier.number))
+                && self.directory.join(name).exists()
+        })
+    }
+
+    /// Merges `calls`, as far as possible. Returns `false` if all of them have been tried before.
+    fn absorb(&mut self, mut calls: Calls) -> bool {
         calls.retain(|it, _| !self.merged.contains_key(it) && !self.overwritten.contains_key(it));
         if calls.is_empty() {
             return false;
@@ -179,15 +222,7 @@ impl Merge<'_> {
         let units: Vec<_> = all.values().map(|call| &call.unit).collect();
         let unit = self.call.unit.merge(&units);
         match unit.generate() {
-            Ok(mut files) => {
-                // An earlier call must not take back a file that a later one has overwritten.
-                files.retain(|file| {
-                    let writers = self.writers.get(&self.directory.join(&file.name));
-                    self.files.iter().any(|own| own.name == file.name)
-                        || writers.is_none_or(|it| it.calls.keys().any(|it| all.contains_key(it)))
-                });
-                (self.files, self.merged, self.unit) = (files, all, Some(unit));
-            }
+            Ok(files) => (self.files, self.merged, self.unit) = (files, all, Some(unit)),
             Err(problems) => {
                 let reasons = calls.into_keys().map(|it| (it, problems.to_string()));
                 self.overwritten.extend(reasons);
@@ -197,6 +232,29 @@ impl Merge<'_> {
         true
     }
 
+    /// Returns whether the merge would drop a service that the `own` files of this call leave alone.
+    fn costs_a_service(&self, own: &HashSet<String>) -> bool {
+        self.changes().any(|(file, old, calls)| {
+            !own.contains(&file.name)
+                && self.overwrites(&calls)
+                && lost_item(&old, &file.content).is_some_and(is_service)
+        })
+    }
+
+    /// Returns whether one of `calls` cannot be merged.
+    fn overwrites(&self, calls: &Calls) -> bool {
+        calls.keys().any(|it| self.overwritten.contains_key(it))
+    }
+
+    /// Goes back to the unmerged `files`.
+    fn undo(&mut self, files: Vec<GeneratedFile>) {
+        let reason = "the merge would drop a service of a third call";
+        let merged = mem::take(&mut self.merged).into_keys();
+        self.overwritten
+            .extend(merged.map(|it| (it, reason.to_owned())));
+        (self.files, self.unit) = (files, None);
+    }
+
     /// Returns the reason why `earlier` cannot be merged.
     fn obstacle(&self, earlier: &Call) -> Option<&'static str> {
         if earlier.unit.parameters() != self.call.unit.parameters() {
@@ -204,14 +262,6 @@ impl Merge<'_> {
         }
         if earlier.is_displaced.load(Ordering::Relaxed) {
             return Some(CONFLICT);
-        }
-        // The build script has moved the earlier code away. Only a loss from a shared file is a
-        // reason to generate it again.
-        let mut paths = self.writers.iter();
-        let is_moved =
-            paths.any(|(path, it)| it.calls.contains_key(&earlier.number) && !path.exists());
-        if is_moved && !self.loses_items() {
-            return Some("its output has been moved");
         }
         // Two versions of one package, for example. The build script may have copied the first
         // one's code elsewhere.
@@ -281,21 +331,20 @@ impl Merge<'_> {
             .collect()
     }
 
-    /// Leaves out the files of earlier calls that would lose an item, or that the build script has
-    /// edited. The `own` files of this call are always written.
-    ///
-    /// An outdated file is regenerated only if the merge `saves_items`. Release 856d98c merged in
-    /// just that case, and scripts may rely on either outcome.
-    fn spare_earlier_files(&mut self, own: &HashSet<String>, saves_items: bool) {
-        self.files.retain(|file| {
+    /// Leaves out the files of merged calls that would lose an item, or that the build script has
+    /// edited. The `own` files of this call are always written, and so are the `restored` ones if
+    /// their code has changed.
+    fn spare_earlier_files(&mut self, own: &HashSet<String>, restored: &HashSet<String>) {
+        let mut files = mem::take(&mut self.files);
+        files.retain(|file| {
             let path = self.directory.join(&file.name);
-            let Some(written) = self.writers.get(&path).filter(|_| !own.contains(&file.name)) else {
+            let earlier = self.written(&file.name).filter(|_| !own.contains(&file.name));
+            let (Some(written), Ok(on_disk)) = (earlier, fs::read(&path)) else {
                 return true;
             };
-            let Ok(on_disk) = fs::read(&path) else {
-                return true;
-            };
-            if lost_item(&written.code, &file.content).is_some() {
+            let is_restored = restored.contains(&file.name);
+            let is_taken_back = is_restored && self.overwrites(&written.calls);
+            if !is_taken_back && lost_item(&written.code, &file.content).is_some() {
                 return false;
             }
             if on_disk == written.code.as_bytes() {
@@ -304,18 +353,19 @@ impl Merge<'_> {
             if written.code == file.content {
                 return false;
             }
-            let outcome = if saves_items { "overwritten" } else { "outdated" };
+            let outcome = if is_restored { "overwritten" } else { "outdated" };
             output::warn(format!(
                 "{} was edited, and is {outcome} because a later compile_protos call changes its code; edit the \
                  file after the last call",
                 path.display()
             ));
-            saves_items
+            is_restored
         });
+        self.files = files;
     }
 
     /// Returns the record of each file once it is written.
-    fn records(&self) -> Vec<(PathBuf, Written)> {
+    fn records(&self, restored: &HashSet<String>, to_restore: &[usize]) -> Vec<(PathBuf, Written)> {
         let covered = self.files.iter().map(|file| {
             let mut calls = self.merged.clone();
             calls.insert(self.call.number, Arc::clone(self.call));
@@ -326,8 +376,16 @@ impl Merge<'_> {
             {
                 calls.extend(self.earlier_calls(&file.name));
             }
-            let code = file.content.clone();
-            (self.directory.join(&file.name), Written { calls, code })
+            let to_restore = match self.written(&file.name) {
+                Some(written) if !restored.contains(&file.name) => &written.to_restore,
+                _ => to_restore,
+            };
+            let written = Written {
+                calls,
+                to_restore: to_restore.to_vec(),
+                code: file.content.clone(),
+            };
+            (self.directory.join(&file.name), written)
         });
         covered.collect()
     }
@@ -336,9 +394,11 @@ impl Merge<'_> {
 /// Writes the descriptors of `call` to `path`, after those of the earlier calls that wrote there.
 pub(crate) fn write_descriptor_set(path: &Path, call: &Arc<Call>) -> Result<(), Error> {
     let mut writers = writers();
-    let key = std::path::absolute(path).map_err(Error::io(path))?;
-    let calls = &mut writers.entry(key).or_default().calls;
-    calls.retain(|_, earlier| path.exists() && !call.supersedes(earlier));
+    // Only an existing file has a canonical path.
+    let earlier = path.canonicalize().ok().and_then(|it| writers.remove(&it));
+    let mut written = earlier.unwrap_or_default();
+    let calls = &mut written.calls;
+    calls.retain(|_, earlier| !call.supersedes(earlier));
     calls.insert(call.number, Arc::clone(call));
     let files = union(calls).unwrap_or_else(|name| {
         output::warn(format!(
@@ -348,7 +408,9 @@ pub(crate) fn write_descriptor_set(path: &Path, call: &Arc<Call>) -> Result<(), 
         ));
         call.descriptors.files.clone()
     });
-    output::write_file(path, &encode_set(files))
+    output::write_file(path, &encode_set(files))?;
+    writers.extend(path.canonicalize().map(|it| (it, written)));
+    Ok(())
 }
 
 /// Returns the encoded files of all `calls`, or the name of a file or type that the set would have
@@ -392,6 +454,10 @@ pub(crate) fn warn(call: &Arc<Call>) {
             .iter()
             .for_each(output::warn);
     }
+}
+
+fn names(files: &[GeneratedFile]) -> HashSet<String> {
+    files.iter().map(|file| file.name.clone()).collect()
 }
 
 /// Returns an item that `old` declares and `new` does not, preferably a service.

@@ -48,6 +48,11 @@ impl Project {
     fn code(&self, name: &str) -> String {
         fs::read_to_string(self.path("out").join(name)).unwrap()
     }
+
+    fn all_code(&self) -> String {
+        let contents = files(&self.path("out")).into_values();
+        String::from_utf8(contents.flatten().collect()).unwrap()
+    }
 }
 
 /// Returns the contents of all files below `directory`, by their relative paths.
@@ -294,20 +299,91 @@ fn call_with_other_parameters_does_not_stop_later_merges() {
 }
 
 #[test]
-fn merge_does_not_take_back_an_overwritten_file() {
+fn restored_call_gets_back_the_files_that_its_code_needs() {
     let project = Project::new(&[
         ("x.proto", USES_ID),
         ("types.proto", "package p; message Id { bytes data = 1; }"),
+        ("tag.proto", "package p; message Tag {}"),
+        ("more.proto", "package x; message More {}"),
+    ]);
+    for between in ["types.proto", "tag.proto"] {
+        let calls = [("", "x.proto"), ("bytes=.", between), ("", "more.proto")];
+        compile_all(&project, &calls).unwrap();
+        assert!(project.code("x.rs").contains("struct M "));
+        assert!(project.code("p.rs").contains("Vec<u8>"), "{between}");
+    }
+}
+
+#[test]
+fn call_is_not_restored_at_the_cost_of_a_service() {
+    let service = "package p; message Tag {} service S { rpc Get(Tag) returns (Tag); }";
+    let project = Project::new(&[
+        ("x.proto", USES_ID),
+        ("types.proto", NUMBER_ID),
+        ("service.proto", service),
         ("more.proto", "package x; message More {}"),
     ]);
     let calls = [
         ("", "x.proto"),
-        ("bytes=.", "types.proto"),
+        ("server=true", "service.proto"),
         ("", "more.proto"),
     ];
     compile_all(&project, &calls).unwrap();
-    assert!(project.code("p.rs").contains("::Bytes"));
-    assert!(project.code("x.rs").contains("struct M "));
+    let has = |item| project.all_code().contains(item);
+    assert_eq!(
+        ["s_gorums", "struct More", "struct M "].map(has),
+        [true, true, false]
+    );
+}
+
+#[test]
+fn overwritten_call_is_not_restored_if_it_would_lose_nothing_more() {
+    let first = "package x; import 'types.proto'; import 'd.proto'; message M { p.Id id = 1; }";
+    let project = Project::new(&[
+        ("first.proto", first),
+        (
+            "second.proto",
+            "package x; import 'tag.proto'; message N {}",
+        ),
+        ("third.proto", "package x; import 'e.proto'; message O {}"),
+        ("types.proto", NUMBER_ID),
+        ("tag.proto", "package p; message Tag {}"),
+        ("d.proto", "package d; message D {}"),
+        ("e.proto", "package d; import 'd.proto'; message E {}"),
+    ]);
+    let calls = [
+        ("", "first.proto"),
+        ("bytes=.", "second.proto"),
+        ("", "third.proto"),
+    ];
+    compile_all(&project, &calls).unwrap();
+    let has = |item| project.all_code().contains(item);
+    assert_eq!(
+        ["struct Tag", "struct O ", "struct M "].map(has),
+        [true, true, false]
+    );
+}
+
+#[test]
+fn overwritten_call_is_not_restored_if_another_one_has_the_lost_item() {
+    let project = Project::new(&[
+        ("x.proto", USES_ID),
+        ("types.proto", NUMBER_ID),
+        ("more.proto", "package x; message More {}"),
+        ("tag.proto", "package p; message Tag {}"),
+    ]);
+    let calls = [
+        ("", "x.proto"),
+        ("", "types.proto"),
+        ("bytes=.", "more.proto"),
+        ("", "tag.proto"),
+    ];
+    compile_all(&project, &calls).unwrap();
+    let has = |item| project.all_code().contains(item);
+    assert_eq!(
+        ["struct Id", "struct Tag", "struct More"].map(has),
+        [true; 3]
+    );
 }
 
 #[test]
@@ -357,9 +433,7 @@ fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
             ("b/types.proto", b_types),
         ]);
         compile_all(&project, &[(parameters, "a/a.proto"), ("", "b/b.proto")]).unwrap();
-        let code: Vec<_> = files(&project.path("out")).into_values().collect();
-        let code = String::from_utf8(code.concat()).unwrap();
-        let has = ["mod a_gorums", "mod b_gorums"].map(|it| code.contains(it));
+        let has = ["mod a_gorums", "mod b_gorums"].map(|it| project.all_code().contains(it));
         assert_eq!(has, [keeps_a, true], "{parameters}: {a}");
     }
 }
@@ -500,9 +574,7 @@ fn types_that_are_not_generated_do_not_defeat_a_merge() {
         ]);
         let calls = [(parameters, "a/a.proto"), (parameters, "b/b.proto")];
         compile_all(&project, &calls).unwrap();
-        let code: Vec<_> = files(&project.path("out")).into_values().collect();
-        let code = String::from_utf8(code.concat()).unwrap();
-        let has = ["mod a_gorums", "mod b_gorums"].map(|it| code.contains(it));
+        let has = ["mod a_gorums", "mod b_gorums"].map(|it| project.all_code().contains(it));
         assert_eq!(has, [true, true], "{parameters}");
     }
 }
@@ -592,6 +664,21 @@ fn descriptor_set_declares_no_type_twice() {
     assert_eq!(
         compile("enums", "shape.proto", ""),
         compile("shape", "shape.proto", "")
+    );
+}
+
+#[test]
+fn descriptor_set_covers_calls_that_spell_its_path_differently() {
+    let project = Project::new(&[("a.proto", "message A {}"), ("b.proto", "message B {}")]);
+    let compile = |out_dir, set, protos: &[&str]| {
+        let builder = project.builder("", out_dir).descriptor_set_out(set);
+        builder.compile_protos(protos, &[project.0.path()]).unwrap();
+        fs::read(project.path(out_dir).join(set)).unwrap()
+    };
+    compile("a", "../set", &["a.proto"]);
+    assert_eq!(
+        compile("b", "../set", &["b.proto"]),
+        compile("one", "set", &["a.proto", "b.proto"])
     );
 }
 
