@@ -27,7 +27,10 @@ use crate::source::{Descriptors, Input, declared_names, encode_set};
 pub(crate) struct Call {
     /// The position among the calls of this process.
     number: usize,
-    input: Input,
+    /// The location of each proto on disk.
+    paths: Vec<PathBuf>,
+    /// The descriptor set that the call reads instead of compiling the protos.
+    descriptor_set: Option<PathBuf>,
     descriptors: Descriptors,
     unit: Unit,
     /// The files that this call writes if it is not merged.
@@ -62,7 +65,7 @@ fn writers() -> MutexGuard<'static, BTreeMap<PathBuf, Written>> {
 
 impl Call {
     pub(crate) fn new(
-        input: Input,
+        input: &Input,
         descriptors: Descriptors,
         parameters: &Parameters,
     ) -> Result<Self, Error> {
@@ -70,7 +73,8 @@ impl Call {
         Ok(Self {
             number: CALLS.fetch_add(1, Ordering::Relaxed),
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
-            input,
+            paths: input.paths(),
+            descriptor_set: input.descriptor_set.clone(),
             descriptors,
             outputs: OnceLock::new(),
             is_displaced: AtomicBool::new(false),
@@ -80,13 +84,12 @@ impl Call {
     /// Returns whether this call has all the inputs of `earlier`, and so replaces its output on
     /// purpose.
     fn supersedes(&self, earlier: &Self) -> bool {
-        let (paths, earlier_paths) = (self.input.paths(), earlier.input.paths());
         let (names, earlier_names) = (&self.descriptors.names, &earlier.descriptors.names);
-        self.input.descriptor_set == earlier.input.descriptor_set
-            && if earlier_paths.is_empty() {
+        self.descriptor_set == earlier.descriptor_set
+            && if earlier.paths.is_empty() {
                 earlier_names.iter().all(|name| names.contains(name))
             } else {
-                earlier_paths.iter().all(|path| paths.contains(path))
+                earlier.paths.iter().all(|path| self.paths.contains(path))
             }
     }
 }
@@ -159,8 +162,8 @@ impl Merge<'_> {
     /// Returns the files that would change, with their old contents and their earlier calls.
     fn changes(&self) -> impl Iterator<Item = (&GeneratedFile, String, Calls)> {
         self.files.iter().filter_map(|file| {
-            let calls = Some(self.earlier_calls(&file.name)).filter(|it| !it.is_empty())?;
             let old = self.old_content(file).filter(|old| *old != file.content)?;
+            let calls = Some(self.earlier_calls(&file.name)).filter(|it| !it.is_empty())?;
             Some((file, old, calls))
         })
     }
@@ -208,8 +211,10 @@ impl Merge<'_> {
         if calls.is_empty() {
             return false;
         }
+        let call = self.call;
+        let redeclared = call.unit.redeclarations(&call.unit);
         for (&number, earlier) in &calls {
-            let obstacle = self.obstacle(earlier);
+            let obstacle = self.obstacle(earlier, &redeclared);
             self.overwritten
                 .extend(obstacle.map(|reason| (number, reason.to_owned())));
         }
@@ -256,7 +261,11 @@ impl Merge<'_> {
     }
 
     /// Returns the reason why `earlier` cannot be merged.
-    fn obstacle(&self, earlier: &Call) -> Option<&'static str> {
+    fn obstacle(
+        &self,
+        earlier: &Call,
+        redeclared: impl Fn(&Unit) -> Vec<Redeclared>,
+    ) -> Option<&'static str> {
         if earlier.unit.parameters() != self.call.unit.parameters() {
             return Some("they have different parameters");
         }
@@ -268,7 +277,7 @@ impl Merge<'_> {
         let is_same_proto = earlier.descriptors.names.last() == self.call.descriptors.names.last();
         let is_other_version =
             |it: &Redeclared| (is_same_proto || !it.is_imported) && !it.broken_files.is_empty();
-        let redeclared = earlier.unit.redeclared_by(&self.call.unit, &self.call.unit);
+        let redeclared = redeclared(&earlier.unit);
         redeclared.iter().any(is_other_version).then_some(CONFLICT)
     }
 
@@ -296,18 +305,14 @@ impl Merge<'_> {
             changed.insert(&file.name);
             affected.extend(calls);
         }
-        let (mut reported, output) = (
-            HashSet::new(),
-            self.unit.as_ref().unwrap_or(&self.call.unit),
-        );
+        let output = self.unit.as_ref().unwrap_or(&self.call.unit);
+        let redeclared = self.call.unit.redeclarations(output);
+        let mut reported = HashSet::new();
         for (number, earlier) in affected {
             let survives = |name: &String| {
                 self.merged.contains_key(&number) || self.files.iter().all(|it| it.name != *name)
             };
-            let redeclared = earlier
-                .unit
-                .redeclared_by(&self.call.unit, output)
-                .into_iter();
+            let redeclared = redeclared(&earlier.unit).into_iter();
             for redeclared in redeclared.filter(|it| changed.contains(&it.file)) {
                 let problem = overwrite(&redeclared.file, &redeclared.name, CONFLICT);
                 if redeclared.broken_files.iter().any(survives) {
@@ -342,16 +347,17 @@ impl Merge<'_> {
             let (Some(written), Ok(on_disk)) = (earlier, fs::read(&path)) else {
                 return true;
             };
+            let is_edited = on_disk != written.code.as_bytes();
+            if written.code == file.content {
+                return !is_edited;
+            }
             let is_restored = restored.contains(&file.name);
             let is_taken_back = is_restored && self.overwrites(&written.calls);
             if !is_taken_back && lost_item(&written.code, &file.content).is_some() {
                 return false;
             }
-            if on_disk == written.code.as_bytes() {
+            if !is_edited {
                 return true;
-            }
-            if written.code == file.content {
-                return false;
             }
             let outcome = if is_restored { "overwritten" } else { "outdated" };
             output::warn(format!(
@@ -473,9 +479,8 @@ fn items(code: &str) -> impl Iterator<Item = &str> {
     const STARTS: [&str; 4] = ["pub struct ", "pub enum ", "pub mod ", "include!"];
     code.lines()
         .filter(|line| {
-            STARTS
-                .iter()
-                .any(|start| line.trim_start().starts_with(start))
+            let line = line.trim_ascii_start();
+            STARTS.iter().any(|start| line.starts_with(start))
         })
         .map(|line| line.trim_end_matches([' ', '{', '}']))
 }

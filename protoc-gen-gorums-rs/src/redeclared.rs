@@ -35,6 +35,24 @@ pub(crate) struct Run<'a> {
     pub(crate) parameters: &'a Parameters,
 }
 
+/// The declarations of a later run, by full name and output file.
+pub(crate) struct Later<'a> {
+    own: HashSet<(String, String)>,
+    /// The later run, merged with any earlier ones.
+    output: Run<'a>,
+    in_output: HashMap<(String, String), &'a Source>,
+}
+
+impl<'a> Later<'a> {
+    pub(crate) fn new(run: Run<'_>, output: Run<'a>) -> Self {
+        Self {
+            own: run.declarations().map(|(key, _)| key).collect(),
+            output,
+            in_output: output.declarations().collect(),
+        }
+    }
+}
+
 /// A field, enum value or method.
 #[derive(PartialEq)]
 struct Member {
@@ -47,11 +65,8 @@ struct Member {
 }
 
 impl<'a> Run<'a> {
-    /// Returns the declarations of this run that differ in `output`, which is `later` merged with
-    /// any earlier runs.
-    pub(crate) fn redeclared_by(self, later: Run<'_>, output: Run<'_>) -> Vec<Redeclared> {
-        let taken_over: HashSet<_> = later.declarations().map(|(key, _)| key).collect();
-        let theirs: HashMap<_, _> = output.declarations().collect();
+    /// Returns the declarations of this run that differ in the output of `later`.
+    pub(crate) fn redeclared_by(self, later: &Later<'_>) -> Vec<Redeclared> {
         let (mut roots, mut changed) = (Vec::new(), Vec::new());
         let mut members = HashMap::new();
         let imported: HashSet<_> = (self.sources.iter().flat_map(|it| &it.proto.dependency))
@@ -67,10 +82,10 @@ impl<'a> Run<'a> {
                     .iter()
                     .any(|it| it.full_name == name)
             };
-            if !taken_over.contains(&key) && (!is_imported || is_service()) {
+            if !later.own.contains(&key) && (!is_imported || is_service()) {
                 roots.push(key.clone());
             }
-            let Some(&other) = theirs.get(&key) else {
+            let Some(&other) = later.in_output.get(&key) else {
                 continue;
             };
             if ours.proto == other.proto && ours.mirror == other.mirror {
@@ -78,7 +93,7 @@ impl<'a> Run<'a> {
             }
             let (old, new) = members
                 .entry((ours.name(), other.name()))
-                .or_insert_with(|| (self.members(ours), output.members(other)));
+                .or_insert_with(|| (self.members(ours), later.output.members(other)));
             let old = old.iter().filter(|it| is_within(&it.full_name, &name));
             let lost: Vec<_> = old.filter(|it| !new.contains(it)).collect();
             if !lost.is_empty() {

@@ -9,7 +9,7 @@ use crate::output::{Cache, GeneratedFile};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-use crate::redeclared::{Redeclared, Run};
+use crate::redeclared::{Later, Redeclared, Run};
 use crate::union::union;
 
 /// Decoded descriptors and valid parameters.
@@ -58,14 +58,18 @@ impl Unit {
         }
     }
 
-    /// Returns the declarations that differ in `output`, which is `later` or the result of its
-    /// merge.
-    pub fn redeclared_by(&self, later: &Self, output: &Self) -> Vec<Redeclared> {
-        let [earlier, later, output] = [self, later, output].map(|unit| Run {
-            sources: &unit.sources,
-            parameters: &unit.parameters,
-        });
-        earlier.redeclared_by(later, output)
+    /// Returns a function that finds the declarations of an earlier unit that differ in `output`,
+    /// which is `self` or the result of its merge.
+    pub fn redeclarations<'a>(&'a self, output: &'a Self) -> impl Fn(&Self) -> Vec<Redeclared> {
+        let later = Later::new(self.run(), output.run());
+        move |earlier| earlier.run().redeclared_by(&later)
+    }
+
+    fn run(&self) -> Run<'_> {
+        Run {
+            sources: &self.sources,
+            parameters: &self.parameters,
+        }
     }
 
     /// Generates the unit's files, sorted by name.
