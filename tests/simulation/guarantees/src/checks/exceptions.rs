@@ -28,7 +28,8 @@ exceptions! {
     Limits: "A [limit](limits.md) is reached",
     Skipping: "A replica is [overloaded]",
     NodeRemoved: "A node is removed",
-    NotAwaited: "A call starts during `Manager::shutdown`, or has streamed replies",
+    NotAwaited: "A call has streamed replies, or starts during `Manager::shutdown`",
+    SharedServer: "[Two nodes for one server], as with stale DNS",
     Retry: "[Retries]",
     RetryBudget: "[A retry budget][Retries]",
     Thrifty: "[Thrifty and hedged calls]",
@@ -39,9 +40,8 @@ exceptions! {
     PlainGrpc: "[Plain gRPC and uploads]",
     MessageStream: "[Multicast streams over plain gRPC]",
     AgedConnection: "[Connection ageing]",
-    SharedServer: "[Two nodes for one server]",
     Legacy: "[Go peers and `legacy_protocol()`]",
-    FullBacklog: "[Streams without credit]",
+    FullBacklog: "[Go, `legacy_protocol()` or releases up to 856d98c]",
 }
 
 /// The guarantees that the row of each exception lists.
