@@ -135,11 +135,11 @@ impl Builder {
         let descriptors = input.descriptors()?;
         self.watch(&imports(&descriptors, &includes));
 
-        let call = Arc::new(Call::new(&input, descriptors, &self.parameters)?);
+        let call = Arc::new(Call::new(input, descriptors, &self.parameters)?);
         merge::warn(&call);
         merge::write_code(&out_dir, &call)?;
         match &self.descriptor_set_out {
-            Some(file) => merge::write_descriptor_set(&out_dir.join(file), &call),
+            Some(file) => merge::write_descriptor_set(&out_dir, file, &call),
             None => Ok(()),
         }
     }

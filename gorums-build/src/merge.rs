@@ -4,10 +4,9 @@
 //! A package has one output file, and so do the include file and the descriptor set. If two calls
 //! write to one file, the second generates it from the descriptors of both.
 //!
-//! Build scripts rely on the output of the releases: ab29a1e never merged, and 856d98c merged only
-//! to save an item. A merge therefore has two steps. The first *restores* the calls that 856d98c
-//! would, with all their files. The second adds the calls whose output is intact, so that the result
-//! equals that of one call.
+//! Build scripts rely on the output of the releases. ab29a1e never merged. 856d98c merged only to
+//! save an item, if one compiler run accepted both inputs, and then wrote all files of both calls. A
+//! merge therefore has two steps: see [`Step`].
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -27,10 +26,9 @@ use crate::source::{Descriptors, Input, declared_names, encode_set};
 pub(crate) struct Call {
     /// The position among the calls of this process.
     number: usize,
+    input: Input,
     /// The location of each proto on disk.
     paths: Vec<PathBuf>,
-    /// The descriptor set that the call reads instead of compiling the protos.
-    descriptor_set: Option<PathBuf>,
     descriptors: Descriptors,
     unit: Unit,
     /// The files that this call writes if it is not merged.
@@ -46,14 +44,23 @@ const CONFLICT: &str =
 /// Calls by their numbers.
 type Calls = BTreeMap<usize, Arc<Call>>;
 
+/// A step of a merge.
+#[derive(Clone, Copy, PartialEq)]
+enum Step {
+    /// Adds the calls that would lose an item. This brings back their moved or overwritten files.
+    Restore,
+    /// Adds the other calls whose files would change, so that the output equals that of one call.
+    /// Their output must be intact.
+    Complete,
+}
+
 /// The record of an output file.
-#[derive(Default)]
 struct Written {
     /// The calls that the file covers.
     calls: Calls,
     /// The numbers of the calls to restore if the file would lose an item.
     to_restore: Vec<usize>,
-    /// The generated code, before any edits by the build script. Empty for a descriptor set.
+    /// The generated code, before any edits by the build script.
     code: String,
 }
 
@@ -65,7 +72,7 @@ fn writers() -> MutexGuard<'static, BTreeMap<PathBuf, Written>> {
 
 impl Call {
     pub(crate) fn new(
-        input: &Input,
+        input: Input,
         descriptors: Descriptors,
         parameters: &Parameters,
     ) -> Result<Self, Error> {
@@ -74,7 +81,7 @@ impl Call {
             number: CALLS.fetch_add(1, Ordering::Relaxed),
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
             paths: input.paths(),
-            descriptor_set: input.descriptor_set.clone(),
+            input,
             descriptors,
             outputs: OnceLock::new(),
             is_displaced: AtomicBool::new(false),
@@ -85,12 +92,27 @@ impl Call {
     /// purpose.
     fn supersedes(&self, earlier: &Self) -> bool {
         let (names, earlier_names) = (&self.descriptors.names, &earlier.descriptors.names);
-        self.descriptor_set == earlier.descriptor_set
+        self.input.descriptor_set == earlier.input.descriptor_set
             && if earlier.paths.is_empty() {
                 earlier_names.iter().all(|name| names.contains(name))
             } else {
                 earlier.paths.iter().all(|path| self.paths.contains(path))
             }
+    }
+
+    /// Returns whether one compiler run accepts the protos of both calls.
+    fn compiles_with(&self, earlier: &Self) -> bool {
+        let join = |first: &[PathBuf], second: &[PathBuf]| {
+            let added = second.iter().filter(|it| !first.contains(it));
+            first.iter().chain(added).cloned().collect()
+        };
+        let both = Input {
+            protos: join(&self.paths, &earlier.paths),
+            includes: join(&self.input.includes, &earlier.input.includes),
+            ..self.input.clone()
+        };
+        let sets = [&self.input.descriptor_set, &earlier.input.descriptor_set];
+        sets == [&None; 2] && both.descriptors().is_ok()
     }
 }
 
@@ -112,13 +134,13 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         overwritten: BTreeMap::new(),
     };
     // A merge can add files that belong to yet another call.
-    while merge.absorb(merge.calls_to_restore()) {}
+    while merge.absorb(Step::Restore) {}
     if merge.costs_a_service(own) {
         merge.undo(files);
     }
     let restored = names(&merge.files);
     let to_restore: Vec<_> = merge.merged.keys().copied().chain([call.number]).collect();
-    while merge.absorb_intact_calls() {}
+    while merge.absorb(Step::Complete) {}
     merge.check()?.iter().for_each(output::warn);
     let displaced = merge.displaced_calls();
     merge.spare_earlier_files(own, &restored);
@@ -172,28 +194,21 @@ impl Merge<'_> {
         self.writers.get(&self.directory.join(name))
     }
 
-    /// Returns the calls to restore for the files that would lose an item.
-    fn calls_to_restore(&self) -> Calls {
-        let changes = self.changes();
-        let losses = changes.filter(|(file, old, _)| lost_item(old, &file.content).is_some());
-        let calls = losses.flat_map(|(file, _, mut calls)| {
-            let written = self.written(&file.name);
-            calls.retain(|number, _| written.is_some_and(|it| it.to_restore.contains(number)));
-            calls
-        });
-        calls.collect()
-    }
-
-    /// Like [`absorb`](Self::absorb), for the intact calls whose files would change.
-    fn absorb_intact_calls(&mut self) -> bool {
-        let calls: Calls = self.changes().flat_map(|(_, _, calls)| calls).collect();
-        for (number, earlier) in &calls {
-            if !self.merged.contains_key(number) && !self.is_intact(earlier) {
-                let reason = || "a part of its output has been moved or overwritten".to_owned();
-                self.overwritten.entry(*number).or_insert_with(reason);
+    /// Returns the earlier calls that `step` has yet to try.
+    fn candidates(&self, step: Step) -> Calls {
+        let mut candidates = Calls::new();
+        for (file, old, mut calls) in self.changes() {
+            calls.retain(|it, _| {
+                !self.merged.contains_key(it) && !self.overwritten.contains_key(it)
+            });
+            if step == Step::Restore && !calls.is_empty() {
+                let loses_item = lost_item(&old, &file.content).is_some();
+                let written = self.written(&file.name).filter(|_| loses_item);
+                calls.retain(|number, _| written.is_some_and(|it| it.to_restore.contains(number)));
             }
+            candidates.extend(calls);
         }
-        self.absorb(calls)
+        candidates
     }
 
     /// Returns whether each file of `earlier` still exists and covers it.
@@ -205,16 +220,16 @@ impl Merge<'_> {
         })
     }
 
-    /// Merges `calls`, as far as possible. Returns `false` if all of them have been tried before.
-    fn absorb(&mut self, mut calls: Calls) -> bool {
-        calls.retain(|it, _| !self.merged.contains_key(it) && !self.overwritten.contains_key(it));
+    /// Merges the candidates of `step`, as far as possible. Returns `false` if there are none.
+    fn absorb(&mut self, step: Step) -> bool {
+        let mut calls = self.candidates(step);
         if calls.is_empty() {
             return false;
         }
         let call = self.call;
         let redeclared = call.unit.redeclarations(&call.unit);
         for (&number, earlier) in &calls {
-            let obstacle = self.obstacle(earlier, &redeclared);
+            let obstacle = self.obstacle(earlier, step, &redeclared);
             self.overwritten
                 .extend(obstacle.map(|reason| (number, reason.to_owned())));
         }
@@ -264,6 +279,7 @@ impl Merge<'_> {
     fn obstacle(
         &self,
         earlier: &Call,
+        step: Step,
         redeclared: impl Fn(&Unit) -> Vec<Redeclared>,
     ) -> Option<&'static str> {
         if earlier.unit.parameters() != self.call.unit.parameters() {
@@ -271,6 +287,10 @@ impl Merge<'_> {
         }
         if earlier.is_displaced.load(Ordering::Relaxed) {
             return Some(CONFLICT);
+        }
+        let is_restorable = || step == Step::Restore && self.call.compiles_with(earlier);
+        if !self.is_intact(earlier) && !is_restorable() {
+            return Some("a part of the earlier output has been moved or overwritten");
         }
         // Two versions of one package, for example. The build script may have copied the first
         // one's code elsewhere.
@@ -397,25 +417,40 @@ impl Merge<'_> {
     }
 }
 
-/// Writes the descriptors of `call` to `path`, after those of the earlier calls that wrote there.
-pub(crate) fn write_descriptor_set(path: &Path, call: &Arc<Call>) -> Result<(), Error> {
-    let mut writers = writers();
-    // Only an existing file has a canonical path.
-    let earlier = path.canonicalize().ok().and_then(|it| writers.remove(&it));
-    let mut written = earlier.unwrap_or_default();
-    let calls = &mut written.calls;
-    calls.retain(|_, earlier| !call.supersedes(earlier));
-    calls.insert(call.number, Arc::clone(call));
-    let files = union(calls).unwrap_or_else(|name| {
+/// Writes the descriptors of `call` to `file` in `out_dir`, after those of the earlier calls that
+/// wrote there with the same `out_dir`.
+pub(crate) fn write_descriptor_set(
+    out_dir: &Path,
+    file: &Path,
+    call: &Arc<Call>,
+) -> Result<(), Error> {
+    /// The `out_dir` and the calls of each set.
+    static SETS: Mutex<BTreeMap<PathBuf, (PathBuf, Calls)>> = Mutex::new(BTreeMap::new());
+    let mut sets = SETS.lock().unwrap_or_else(PoisonError::into_inner);
+    let path = out_dir.join(file);
+    let out_dir = out_dir.canonicalize().map_err(Error::io(out_dir))?;
+    let warn = |reason: &str| {
         output::warn(format!(
-            "{} covers only the last compile_protos call, because an earlier one has another `{name}`; give each call \
+            "{} covers only the last compile_protos call, because an earlier one has another {reason}; give each call \
              its own Builder::descriptor_set_out",
             path.display()
         ));
+    };
+    // Only an existing file has a canonical path.
+    let earlier = path.canonicalize().ok().and_then(|it| sets.remove(&it));
+    let (earlier_out_dir, mut calls) = earlier.unwrap_or_default();
+    calls.retain(|_, earlier| !call.supersedes(earlier));
+    if !calls.is_empty() && earlier_out_dir != out_dir {
+        warn("out_dir");
+        calls.clear();
+    }
+    calls.insert(call.number, Arc::clone(call));
+    let files = union(&calls).unwrap_or_else(|name| {
+        warn(&format!("`{name}`"));
         call.descriptors.files.clone()
     });
-    output::write_file(path, &encode_set(files))?;
-    writers.extend(path.canonicalize().map(|it| (it, written)));
+    output::write_file(&path, &encode_set(files))?;
+    sets.extend(path.canonicalize().map(|it| (it, (out_dir, calls))));
     Ok(())
 }
 

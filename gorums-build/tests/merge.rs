@@ -315,6 +315,37 @@ fn restored_call_gets_back_the_files_that_its_code_needs() {
 }
 
 #[test]
+fn call_is_not_restored_if_one_call_cannot_have_both_inputs() {
+    let project = Project::new(&[
+        ("a/api.proto", USES_ID),
+        ("a/types.proto", "package p; message Id { bytes data = 1; }"),
+        ("b/api.proto", "package x; message More {}"),
+    ]);
+    let (a, set) = (project.path("a/api.proto"), project.path("sets/set"));
+    let writer = project.builder("", "sets").descriptor_set_out(&set);
+    writer.compile_protos(&[a], &[project.path("a")]).unwrap();
+    for reads_set in [false, true] {
+        if reads_set {
+            let reader = project.builder("", "out").descriptor_set(&set);
+            reader.compile_protos(&["api.proto"], &[""; 0]).unwrap();
+        } else {
+            project.compile("", "a/api.proto").unwrap();
+        }
+        compile_all(
+            &project,
+            &[("bytes=.", "a/types.proto"), ("", "b/api.proto")],
+        )
+        .unwrap();
+        let has = |item| project.all_code().contains(item);
+        assert_eq!(
+            ["::Bytes", "struct M "].map(has),
+            [true, false],
+            "{reads_set}"
+        );
+    }
+}
+
+#[test]
 fn call_is_not_restored_at_the_cost_of_a_service() {
     let service = "package p; message Tag {} service S { rpc Get(Tag) returns (Tag); }";
     let project = Project::new(&[
@@ -668,17 +699,21 @@ fn descriptor_set_declares_no_type_twice() {
 }
 
 #[test]
-fn descriptor_set_covers_calls_that_spell_its_path_differently() {
+fn descriptor_set_covers_the_calls_with_one_out_dir() {
     let project = Project::new(&[("a.proto", "message A {}"), ("b.proto", "message B {}")]);
     let compile = |out_dir, set, protos: &[&str]| {
         let builder = project.builder("", out_dir).descriptor_set_out(set);
         builder.compile_protos(protos, &[project.0.path()]).unwrap();
         fs::read(project.path(out_dir).join(set)).unwrap()
     };
-    compile("a", "../set", &["a.proto"]);
+    compile("out", "set", &["a.proto"]);
     assert_eq!(
-        compile("b", "../set", &["b.proto"]),
-        compile("one", "set", &["a.proto", "b.proto"])
+        compile("out", "../out/set", &["b.proto"]),
+        compile("both", "set", &["a.proto", "b.proto"])
+    );
+    assert_eq!(
+        compile("other", "../out/set", &["b.proto"]),
+        compile("last", "set", &["b.proto"])
     );
 }
 
