@@ -1,48 +1,23 @@
-//! Keeps one `compile_protos` call from overwriting the output of an earlier call in the same
-//! process.
-//!
-//! A package has one output file, and so do the include file and the descriptor set. If two calls
-//! write to one file, the second generates it from the descriptors of both.
+//! Writes the code of a call, merged with that of earlier calls.
 //!
 //! Build scripts rely on the output of the releases. ab29a1e never merged. 856d98c merged only to
 //! save an item, if one compiler run accepted both inputs, and then wrote all files of both calls. A
 //! merge therefore has two steps: see [`Step`].
 
-use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::{fs, mem, thread};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{fs, mem};
 
-use protoc_gen_gorums_rs::{Coverage, GeneratedFile, Parameters, Redeclared, Unit};
+use protoc_gen_gorums_rs::{GeneratedFile, Redeclared, Unit};
 
+use super::{Call, Calls};
 use crate::error::Error;
 use crate::output;
-use crate::source::{Descriptors, Input, declared_names, encode_set};
-
-/// A compiled `compile_protos` call.
-#[derive(Debug)]
-pub(crate) struct Call {
-    /// The position among the calls of this process.
-    number: usize,
-    input: Input,
-    /// The location of each proto on disk.
-    paths: Vec<PathBuf>,
-    descriptors: Descriptors,
-    unit: Unit,
-    /// The files that this call writes if it is not merged.
-    outputs: OnceLock<HashSet<String>>,
-    /// Whether a conflicting call has overwritten a part of the output. A merge would bring the
-    /// conflict back.
-    is_displaced: AtomicBool,
-}
 
 const CONFLICT: &str =
     "they declare a type differently, so only separate directories or another name can keep both";
-
-/// Calls by their numbers.
-type Calls = BTreeMap<usize, Arc<Call>>;
 
 /// A step of a merge.
 #[derive(Clone, Copy, PartialEq)]
@@ -68,52 +43,6 @@ struct Written {
 fn writers() -> MutexGuard<'static, BTreeMap<PathBuf, Written>> {
     static WRITERS: Mutex<BTreeMap<PathBuf, Written>> = Mutex::new(BTreeMap::new());
     WRITERS.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-impl Call {
-    pub(crate) fn new(
-        input: Input,
-        descriptors: Descriptors,
-        parameters: &Parameters,
-    ) -> Result<Self, Error> {
-        static CALLS: AtomicUsize = AtomicUsize::new(0);
-        Ok(Self {
-            number: CALLS.fetch_add(1, Ordering::Relaxed),
-            unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
-            paths: input.paths(),
-            input,
-            descriptors,
-            outputs: OnceLock::new(),
-            is_displaced: AtomicBool::new(false),
-        })
-    }
-
-    /// Returns whether this call has all the inputs of `earlier`, and so replaces its output on
-    /// purpose.
-    fn supersedes(&self, earlier: &Self) -> bool {
-        let (names, earlier_names) = (&self.descriptors.names, &earlier.descriptors.names);
-        self.input.descriptor_set == earlier.input.descriptor_set
-            && if earlier.paths.is_empty() {
-                earlier_names.iter().all(|name| names.contains(name))
-            } else {
-                earlier.paths.iter().all(|path| self.paths.contains(path))
-            }
-    }
-
-    /// Returns whether one compiler run accepts the protos of both calls.
-    fn compiles_with(&self, earlier: &Self) -> bool {
-        let join = |first: &[PathBuf], second: &[PathBuf]| {
-            let added = second.iter().filter(|it| !first.contains(it));
-            first.iter().chain(added).cloned().collect()
-        };
-        let both = Input {
-            protos: join(&self.paths, &earlier.paths),
-            includes: join(&self.input.includes, &earlier.input.includes),
-            ..self.input.clone()
-        };
-        let sets = [&self.input.descriptor_set, &earlier.input.descriptor_set];
-        sets == [&None; 2] && both.descriptors().is_ok()
-    }
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose files it would overwrite.
@@ -414,86 +343,6 @@ impl Merge<'_> {
             (self.directory.join(&file.name), written)
         });
         covered.collect()
-    }
-}
-
-/// Writes the descriptors of `call` to `file` in `out_dir`, after those of the earlier calls that
-/// wrote there with the same `out_dir`.
-pub(crate) fn write_descriptor_set(
-    out_dir: &Path,
-    file: &Path,
-    call: &Arc<Call>,
-) -> Result<(), Error> {
-    /// The `out_dir` and the calls of each set.
-    static SETS: Mutex<BTreeMap<PathBuf, (PathBuf, Calls)>> = Mutex::new(BTreeMap::new());
-    let mut sets = SETS.lock().unwrap_or_else(PoisonError::into_inner);
-    let path = out_dir.join(file);
-    let out_dir = out_dir.canonicalize().map_err(Error::io(out_dir))?;
-    let warn = |reason: &str| {
-        output::warn(format!(
-            "{} covers only the last compile_protos call, because an earlier one has another {reason}; give each call \
-             its own Builder::descriptor_set_out",
-            path.display()
-        ));
-    };
-    // Only an existing file has a canonical path.
-    let earlier = path.canonicalize().ok().and_then(|it| sets.remove(&it));
-    let (earlier_out_dir, mut calls) = earlier.unwrap_or_default();
-    calls.retain(|_, earlier| !call.supersedes(earlier));
-    if !calls.is_empty() && earlier_out_dir != out_dir {
-        warn("out_dir");
-        calls.clear();
-    }
-    calls.insert(call.number, Arc::clone(call));
-    let files = union(&calls).unwrap_or_else(|name| {
-        warn(&format!("`{name}`"));
-        call.descriptors.files.clone()
-    });
-    output::write_file(&path, &encode_set(files))?;
-    sets.extend(path.canonicalize().map(|it| (it, (out_dir, calls))));
-    Ok(())
-}
-
-/// Returns the encoded files of all `calls`, or the name of a file or type that the set would have
-/// twice.
-fn union(calls: &Calls) -> Result<Vec<Vec<u8>>, String> {
-    let (mut files, mut known, mut types) = (Vec::new(), HashMap::new(), HashSet::new());
-    for Descriptors { names, files: own } in calls.values().map(|call| &call.descriptors) {
-        for (name, file) in names.iter().zip(own) {
-            match known.insert(name, file) {
-                Some(other) if other == file => continue,
-                Some(_) => return Err(name.clone()),
-                None => files.push(file.clone()),
-            }
-            if let Some(name) = declared_names(file).find(|it| !types.insert(it.clone())) {
-                return Err(name);
-            }
-        }
-    }
-    Ok(files)
-}
-
-/// Prints the warnings about `call`. The main thread does so when it ends, because only then is the
-/// whole input known.
-pub(crate) fn warn(call: &Arc<Call>) {
-    struct Pending(RefCell<Vec<Arc<Call>>>);
-
-    impl Drop for Pending {
-        fn drop(&mut self) {
-            let units: Vec<_> = self.0.get_mut().iter().map(|call| &call.unit).collect();
-            Unit::warnings(&units, Coverage::Whole)
-                .iter()
-                .for_each(output::warn);
-        }
-    }
-
-    thread_local!(static PENDING: Pending = const { Pending(RefCell::new(Vec::new())) });
-    let defer = |pending: &Pending| pending.0.borrow_mut().push(Arc::clone(call));
-    // Another thread may not end before the process does.
-    if thread::current().name() != Some("main") || PENDING.try_with(defer).is_err() {
-        Unit::warnings(&[&call.unit], Coverage::Part)
-            .iter()
-            .for_each(output::warn);
     }
 }
 

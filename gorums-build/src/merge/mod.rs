@@ -1,0 +1,113 @@
+//! Keeps one `compile_protos` call from overwriting the output of an earlier call in the same
+//! process.
+//!
+//! A package has one output file, and so do the include file and the descriptor set. If two calls
+//! write to one file, the second generates it from the descriptors of both.
+
+mod code;
+mod descriptor_set;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, HashSet};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread;
+
+use protoc_gen_gorums_rs::{Coverage, Parameters, Unit};
+
+pub(crate) use self::code::write_code;
+pub(crate) use self::descriptor_set::write_descriptor_set;
+use crate::error::Error;
+use crate::output;
+use crate::source::{Descriptors, Input};
+
+/// A compiled `compile_protos` call.
+#[derive(Debug)]
+pub(crate) struct Call {
+    /// The position among the calls of this process.
+    number: usize,
+    input: Input,
+    /// The location of each proto on disk.
+    paths: Vec<PathBuf>,
+    descriptors: Descriptors,
+    unit: Unit,
+    /// The files that this call writes if it is not merged.
+    outputs: OnceLock<HashSet<String>>,
+    /// Whether a conflicting call has overwritten a part of the output. A merge would bring the
+    /// conflict back.
+    is_displaced: AtomicBool,
+}
+
+/// Calls by their numbers.
+type Calls = BTreeMap<usize, Arc<Call>>;
+
+impl Call {
+    pub(crate) fn new(
+        input: Input,
+        descriptors: Descriptors,
+        parameters: &Parameters,
+    ) -> Result<Self, Error> {
+        static CALLS: AtomicUsize = AtomicUsize::new(0);
+        Ok(Self {
+            number: CALLS.fetch_add(1, Ordering::Relaxed),
+            unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
+            paths: input.paths(),
+            input,
+            descriptors,
+            outputs: OnceLock::new(),
+            is_displaced: AtomicBool::new(false),
+        })
+    }
+
+    /// Returns whether this call has all the inputs of `earlier`, and so replaces its output on
+    /// purpose.
+    fn supersedes(&self, earlier: &Self) -> bool {
+        let (names, earlier_names) = (&self.descriptors.names, &earlier.descriptors.names);
+        self.input.descriptor_set == earlier.input.descriptor_set
+            && if earlier.paths.is_empty() {
+                earlier_names.iter().all(|name| names.contains(name))
+            } else {
+                earlier.paths.iter().all(|path| self.paths.contains(path))
+            }
+    }
+
+    /// Returns whether one compiler run accepts the protos of both calls.
+    fn compiles_with(&self, earlier: &Self) -> bool {
+        let join = |first: &[PathBuf], second: &[PathBuf]| {
+            let added = second.iter().filter(|it| !first.contains(it));
+            first.iter().chain(added).cloned().collect()
+        };
+        let both = Input {
+            protos: join(&self.paths, &earlier.paths),
+            includes: join(&self.input.includes, &earlier.input.includes),
+            ..self.input.clone()
+        };
+        let sets = [&self.input.descriptor_set, &earlier.input.descriptor_set];
+        sets == [&None; 2] && both.descriptors().is_ok()
+    }
+}
+
+/// Prints the warnings about `call`. The main thread does so when it ends, because only then is the
+/// whole input known.
+pub(crate) fn warn(call: &Arc<Call>) {
+    struct Pending(RefCell<Vec<Arc<Call>>>);
+
+    impl Drop for Pending {
+        fn drop(&mut self) {
+            let units: Vec<_> = self.0.get_mut().iter().map(|call| &call.unit).collect();
+            Unit::warnings(&units, Coverage::Whole)
+                .iter()
+                .for_each(output::warn);
+        }
+    }
+
+    thread_local!(static PENDING: Pending = const { Pending(RefCell::new(Vec::new())) });
+    let defer = |pending: &Pending| pending.0.borrow_mut().push(Arc::clone(call));
+    // Another thread may not end before the process does.
+    if thread::current().name() != Some("main") || PENDING.try_with(defer).is_err() {
+        Unit::warnings(&[&call.unit], Coverage::Part)
+            .iter()
+            .for_each(output::warn);
+    }
+}
