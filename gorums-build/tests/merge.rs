@@ -520,6 +520,58 @@ fn output_that_the_script_has_moved_or_copied_is_not_merged() {
 }
 
 #[test]
+fn alternatives_are_not_merged_so_a_script_can_copy_each() {
+    for (second, a_extra, b_extra, reads_sets) in [
+        ("b/api.proto", "", "", false),
+        ("b/api.proto", "service S {}", "", false),
+        (
+            "b/other.proto",
+            "message Empty {}",
+            "message Empty {}",
+            false,
+        ),
+        ("b/other.proto", "", "", true),
+    ] {
+        let project = Project::new(&[
+            (
+                "a/api.proto",
+                &format!("package p; message A {{}} {a_extra}"),
+            ),
+            (second, &format!("package p; message B {{}} {b_extra}")),
+        ]);
+        for proto in ["a/api.proto", second].map(|it| project.path(it)) {
+            let (name, includes) = ([proto.file_name().unwrap()], [proto.parent().unwrap()]);
+            let mut builder = project.builder("", "out");
+            if reads_sets {
+                let set = proto.with_extension("set");
+                let writer = project.builder("", "sets").descriptor_set_out(&set);
+                writer.compile_protos(&name, &includes).unwrap();
+                builder = builder.descriptor_set(set);
+            }
+            builder.compile_protos(&name, &includes).unwrap();
+        }
+        let has = |item| project.code("p.rs").contains(item);
+        assert_eq!(
+            ["struct A ", "struct B "].map(has),
+            [false, true],
+            "{second} {a_extra}"
+        );
+    }
+}
+
+#[test]
+fn protos_of_one_name_are_merged_if_their_packages_differ() {
+    let project = Project::new(&[
+        ("a/api.proto", "package a; message M {}"),
+        ("b/api.proto", "package b; message M {}"),
+    ]);
+    let calls = ["a/api.proto", "b/api.proto"].map(|it| ("include_file=mod.rs", it));
+    compile_all(&project, &calls).unwrap();
+    let has = |item| project.code("mod.rs").contains(item);
+    assert_eq!(["mod a", "mod b"].map(has), [true, true]);
+}
+
+#[test]
 fn merge_keeps_the_scripts_edits_to_an_earlier_file() {
     for parameters in ["", "include_file=mod.rs"] {
         let project = Project::new(&[
@@ -741,10 +793,11 @@ fn build_script() {
 
     let project = Project::new(&[
         ("a.proto", A),
+        ("b.proto", "package p; import 'empty.proto';"),
         ("empty.proto", "package p; service A {}"),
         ("types.proto", NUMBER_ID),
     ]);
-    let calls = ["a.proto", "empty.proto"].map(|it| ("messages=false", it));
+    let calls = ["a.proto", "b.proto"].map(|it| ("messages=false", it));
     compile_all(&project, &calls).unwrap();
 }
 

@@ -214,6 +214,9 @@ impl Merge<'_> {
         if earlier.unit.parameters() != self.call.unit.parameters() {
             return Some("they have different parameters");
         }
+        if earlier.input.descriptor_set.is_some() || self.call.input.descriptor_set.is_some() {
+            return Some("one of them reads a descriptor set");
+        }
         if earlier.is_displaced.load(Ordering::Relaxed) {
             return Some(CONFLICT);
         }
@@ -227,7 +230,12 @@ impl Merge<'_> {
         let is_other_version =
             |it: &Redeclared| (is_same_proto || !it.is_imported) && !it.broken_files.is_empty();
         let redeclared = redeclared(&earlier.unit);
-        redeclared.iter().any(is_other_version).then_some(CONFLICT)
+        if redeclared.iter().any(is_other_version) {
+            return Some(CONFLICT);
+        }
+        let is_alternative = self.call.is_alternative_to(earlier);
+        is_alternative
+            .then_some("their protos have the same name and package, or a declaration in common")
     }
 
     /// Returns a warning for each loss. A loss is no error, because a program that uses a lost item

@@ -8,7 +8,7 @@ mod code;
 mod descriptor_set;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -20,7 +20,7 @@ pub(crate) use self::code::write_code;
 pub(crate) use self::descriptor_set::write_descriptor_set;
 use crate::error::Error;
 use crate::output;
-use crate::source::{Descriptors, Input};
+use crate::source::{Descriptors, Input, declared_names};
 
 /// A compiled `compile_protos` call.
 #[derive(Debug)]
@@ -31,6 +31,8 @@ pub(crate) struct Call {
     /// The location of each proto on disk.
     paths: Vec<PathBuf>,
     descriptors: Descriptors,
+    /// See [`listed_names`].
+    listed: HashMap<String, usize>,
     unit: Unit,
     /// The files that this call writes if it is not merged.
     outputs: OnceLock<HashSet<String>>,
@@ -49,10 +51,12 @@ impl Call {
         parameters: &Parameters,
     ) -> Result<Self, Error> {
         static CALLS: AtomicUsize = AtomicUsize::new(0);
+        let paths = input.paths();
         Ok(Self {
             number: CALLS.fetch_add(1, Ordering::Relaxed),
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
-            paths: input.paths(),
+            listed: listed_names(&paths, &descriptors),
+            paths,
             input,
             descriptors,
             outputs: OnceLock::new(),
@@ -72,6 +76,16 @@ impl Call {
             }
     }
 
+    /// Returns whether the calls compile alternatives instead of parts of a package, such as
+    /// `v1/api.proto` and `v2/api.proto`. A script then copies the output after each call.
+    fn is_alternative_to(&self, earlier: &Self) -> bool {
+        let (ours, theirs) = (&self.descriptors.files, &earlier.descriptors.files);
+        let clashes = self.listed.iter().any(|(name, &index)| {
+            (earlier.listed.get(name)).is_some_and(|&other| ours[index] != theirs[other])
+        });
+        clashes && !self.compiles_with(earlier)
+    }
+
     /// Returns whether one compiler run accepts the protos of both calls.
     fn compiles_with(&self, earlier: &Self) -> bool {
         let join = |first: &[PathBuf], second: &[PathBuf]| {
@@ -83,9 +97,24 @@ impl Call {
             includes: join(&self.input.includes, &earlier.input.includes),
             ..self.input.clone()
         };
-        let sets = [&self.input.descriptor_set, &earlier.input.descriptor_set];
-        sets == [&None; 2] && both.descriptors().is_ok()
+        both.descriptors().is_ok()
     }
+}
+
+/// Returns the declarations and the package-qualified name of each proto in `paths`, with its index
+/// in `descriptors`.
+fn listed_names(paths: &[PathBuf], descriptors: &Descriptors) -> HashMap<String, usize> {
+    let mut listed = HashMap::new();
+    for (index, name) in descriptors.names.iter().enumerate() {
+        if paths.iter().any(|path| path.ends_with(name)) {
+            for declared in declared_names(&descriptors.files[index]) {
+                let (package, _) = declared.rsplit_once('.').unwrap_or_default();
+                listed.insert(format!("{package}/{name}"), index);
+                listed.insert(declared, index);
+            }
+        }
+    }
+    listed
 }
 
 /// Prints the warnings about `call`. The main thread does so when it ends, because only then is the
