@@ -560,15 +560,21 @@ fn alternatives_are_not_merged_so_a_script_can_copy_each() {
 }
 
 #[test]
-fn protos_of_one_name_are_merged_if_their_packages_differ() {
-    let project = Project::new(&[
-        ("a/api.proto", "package a; message M {}"),
-        ("b/api.proto", "package b; message M {}"),
-    ]);
-    let calls = ["a/api.proto", "b/api.proto"].map(|it| ("include_file=mod.rs", it));
-    compile_all(&project, &calls).unwrap();
-    let has = |item| project.code("mod.rs").contains(item);
-    assert_eq!(["mod a", "mod b"].map(has), [true, true]);
+fn protos_of_one_name_are_alternatives_whatever_they_declare() {
+    const IMPORT: &str = "import public 'types.proto';";
+    let (a, b) = ("package a; message M {}", "package b; message M {}");
+    for (a_api, b_api) in [(a, b), (IMPORT, IMPORT)] {
+        let project = Project::new(&[
+            ("a/api.proto", a_api),
+            ("a/types.proto", a),
+            ("b/api.proto", b_api),
+            ("b/types.proto", b),
+        ]);
+        let calls = ["a/api.proto", "b/api.proto"].map(|it| ("include_file=mod.rs", it));
+        compile_all(&project, &calls).unwrap();
+        let has = |item| project.code("mod.rs").contains(item);
+        assert_eq!(["mod a", "mod b"].map(has), [false, true], "{a_api}");
+    }
 }
 
 #[test]

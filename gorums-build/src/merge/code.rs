@@ -234,8 +234,7 @@ impl Merge<'_> {
             return Some(CONFLICT);
         }
         let is_alternative = self.call.is_alternative_to(earlier);
-        is_alternative
-            .then_some("their protos have the same name and package, or a declaration in common")
+        is_alternative.then_some("their protos have an import name or a declaration in common")
     }
 
     /// Returns a warning for each loss. A loss is no error, because a program that uses a lost item

@@ -8,7 +8,7 @@ mod code;
 mod descriptor_set;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -32,7 +32,7 @@ pub(crate) struct Call {
     paths: Vec<PathBuf>,
     descriptors: Descriptors,
     /// See [`listed_names`].
-    listed: HashMap<String, usize>,
+    listed: HashSet<String>,
     unit: Unit,
     /// The files that this call writes if it is not merged.
     outputs: OnceLock<HashSet<String>>,
@@ -76,14 +76,10 @@ impl Call {
             }
     }
 
-    /// Returns whether the calls compile alternatives instead of parts of a package, such as
-    /// `v1/api.proto` and `v2/api.proto`. A script then copies the output after each call.
+    /// Returns whether the calls compile alternatives, such as `v1/api.proto` and `v2/api.proto`.
+    /// Scripts copy the output after each such call, because no release has merged them.
     fn is_alternative_to(&self, earlier: &Self) -> bool {
-        let (ours, theirs) = (&self.descriptors.files, &earlier.descriptors.files);
-        let clashes = self.listed.iter().any(|(name, &index)| {
-            (earlier.listed.get(name)).is_some_and(|&other| ours[index] != theirs[other])
-        });
-        clashes && !self.compiles_with(earlier)
+        !self.listed.is_disjoint(&earlier.listed) && !self.compiles_with(earlier)
     }
 
     /// Returns whether one compiler run accepts the protos of both calls.
@@ -101,20 +97,12 @@ impl Call {
     }
 }
 
-/// Returns the declarations and the package-qualified name of each proto in `paths`, with its index
-/// in `descriptors`.
-fn listed_names(paths: &[PathBuf], descriptors: &Descriptors) -> HashMap<String, usize> {
-    let mut listed = HashMap::new();
-    for (index, name) in descriptors.names.iter().enumerate() {
-        if paths.iter().any(|path| path.ends_with(name)) {
-            for declared in declared_names(&descriptors.files[index]) {
-                let (package, _) = declared.rsplit_once('.').unwrap_or_default();
-                listed.insert(format!("{package}/{name}"), index);
-                listed.insert(declared, index);
-            }
-        }
-    }
-    listed
+/// Returns the import names of the protos at `paths`, and the full names that they declare.
+fn listed_names(paths: &[PathBuf], descriptors: &Descriptors) -> HashSet<String> {
+    let files = descriptors.names.iter().zip(&descriptors.files);
+    let listed = files.filter(|(name, _)| paths.iter().any(|path| path.ends_with(name)));
+    let names = listed.flat_map(|(name, file)| declared_names(file).chain([name.clone()]));
+    names.collect()
 }
 
 /// Prints the warnings about `call`. The main thread does so when it ends, because only then is the
