@@ -578,6 +578,49 @@ fn protos_of_one_name_are_alternatives_whatever_they_declare() {
 }
 
 #[test]
+fn file_is_overwritten_as_a_whole_if_one_of_its_calls_cannot_be_merged() {
+    let project = Project::new(&[
+        ("s/s.proto", "package p; message S {}"),
+        ("a/api.proto", "package p; message A {}"),
+        ("a/same.proto", "package q; import 's.proto';"),
+        ("a/s.proto", "package p; message S {}"),
+        ("b/api.proto", "package p; message B {}"),
+    ]);
+    for between in [("", "a/api.proto"), ("bytes=.", "a/same.proto")] {
+        compile_all(&project, &[("", "s/s.proto"), between, ("", "b/api.proto")]).unwrap();
+        let has = |item| project.code("p.rs").contains(item);
+        assert_eq!(
+            ["struct S ", "struct B "].map(has),
+            [false, true],
+            "{between:?}"
+        );
+    }
+}
+
+#[test]
+fn proto_that_both_calls_list_is_no_alternative_to_itself() {
+    let project = Project::new(&[
+        ("c/common.proto", "package p; message Common {}"),
+        ("a/a.proto", A),
+        ("a/types.proto", NUMBER_ID),
+        (
+            "b/b.proto",
+            "package p; import 'types.proto'; message B { Tag tag = 1; }",
+        ),
+        ("b/types.proto", "package p; message Tag {}"),
+    ]);
+    for (proto, directory) in [("a.proto", "a"), ("b.proto", "b")] {
+        let includes = [directory, "c"].map(|it| project.path(it));
+        let builder = project.builder("", "out");
+        builder
+            .compile_protos(&[proto, "common.proto"], &includes)
+            .unwrap();
+    }
+    let has = |item| project.code("p.rs").contains(item);
+    assert_eq!(["a_gorums", "struct B "].map(has), [true, true]);
+}
+
+#[test]
 fn merge_keeps_the_scripts_edits_to_an_earlier_file() {
     for parameters in ["", "include_file=mod.rs"] {
         let project = Project::new(&[

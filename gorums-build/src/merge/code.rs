@@ -127,13 +127,22 @@ impl Merge<'_> {
     fn candidates(&self, step: Step) -> Calls {
         let mut candidates = Calls::new();
         for (file, old, mut calls) in self.changes() {
+            let to_restore = self
+                .written(&file.name)
+                .map_or(&[][..], |it| &it.to_restore);
+            // A file keeps all of its items, or is overwritten as a whole.
+            if to_restore
+                .iter()
+                .any(|it| self.overwritten.contains_key(it))
+            {
+                continue;
+            }
             calls.retain(|it, _| {
                 !self.merged.contains_key(it) && !self.overwritten.contains_key(it)
             });
             if step == Step::Restore && !calls.is_empty() {
                 let loses_item = lost_item(&old, &file.content).is_some();
-                let written = self.written(&file.name).filter(|_| loses_item);
-                calls.retain(|number, _| written.is_some_and(|it| it.to_restore.contains(number)));
+                calls.retain(|number, _| loses_item && to_restore.contains(number));
             }
             candidates.extend(calls);
         }
@@ -151,7 +160,7 @@ impl Merge<'_> {
 
     /// Merges the candidates of `step`, as far as possible. Returns `false` if there are none.
     fn absorb(&mut self, step: Step) -> bool {
-        let mut calls = self.candidates(step);
+        let calls = self.candidates(step);
         if calls.is_empty() {
             return false;
         }
@@ -162,8 +171,8 @@ impl Merge<'_> {
             self.overwritten
                 .extend(obstacle.map(|reason| (number, reason.to_owned())));
         }
-        calls.retain(|number, _| !self.overwritten.contains_key(number));
-        if calls.is_empty() {
+        // An obstacle can rule out other candidates.
+        if self.overwrites(&calls) {
             return true;
         }
         let mut all = self.merged.clone();

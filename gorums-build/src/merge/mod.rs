@@ -8,7 +8,7 @@ mod code;
 mod descriptor_set;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -32,7 +32,7 @@ pub(crate) struct Call {
     paths: Vec<PathBuf>,
     descriptors: Descriptors,
     /// See [`listed_names`].
-    listed: HashSet<String>,
+    listed: HashMap<String, (PathBuf, String)>,
     unit: Unit,
     /// The files that this call writes if it is not merged.
     outputs: OnceLock<HashSet<String>>,
@@ -79,7 +79,8 @@ impl Call {
     /// Returns whether the calls compile alternatives, such as `v1/api.proto` and `v2/api.proto`.
     /// Scripts copy the output after each such call, because no release has merged them.
     fn is_alternative_to(&self, earlier: &Self) -> bool {
-        !self.listed.is_disjoint(&earlier.listed) && !self.compiles_with(earlier)
+        let clashes = |(name, proto)| earlier.listed.get(name).is_some_and(|it| it != proto);
+        self.listed.iter().any(clashes) && !self.compiles_with(earlier)
     }
 
     /// Returns whether one compiler run accepts the protos of both calls.
@@ -97,12 +98,19 @@ impl Call {
     }
 }
 
-/// Returns the import names of the protos at `paths`, and the full names that they declare.
-fn listed_names(paths: &[PathBuf], descriptors: &Descriptors) -> HashSet<String> {
-    let files = descriptors.names.iter().zip(&descriptors.files);
-    let listed = files.filter(|(name, _)| paths.iter().any(|path| path.ends_with(name)));
-    let names = listed.flat_map(|(name, file)| declared_names(file).chain([name.clone()]));
-    names.collect()
+/// Maps the import names and declarations of the protos at `paths` to their path and import name.
+fn listed_names(
+    paths: &[PathBuf],
+    descriptors: &Descriptors,
+) -> HashMap<String, (PathBuf, String)> {
+    let mut listed = HashMap::new();
+    for (name, file) in descriptors.names.iter().zip(&descriptors.files) {
+        if let Some(path) = paths.iter().find(|path| path.ends_with(name)) {
+            let names = declared_names(file).chain([name.clone()]);
+            listed.extend(names.map(|it| (it, (path.clone(), name.clone()))));
+        }
+    }
+    listed
 }
 
 /// Prints the warnings about `call`. The main thread does so when it ends, because only then is the
