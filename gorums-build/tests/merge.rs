@@ -610,7 +610,7 @@ fn proto_that_both_calls_list_is_no_alternative_to_itself() {
         ("b/types.proto", "package p; message Tag {}"),
     ]);
     for (proto, directory) in [("a.proto", "a"), ("b.proto", "b")] {
-        let includes = [directory, "c"].map(|it| project.path(it));
+        let includes = [directory, &format!("{directory}/../c")].map(|it| project.path(it));
         let builder = project.builder("", "out");
         builder
             .compile_protos(&[proto, "common.proto"], &includes)

@@ -106,6 +106,7 @@ fn listed_names(
     let mut listed = HashMap::new();
     for (name, file) in descriptors.names.iter().zip(&descriptors.files) {
         if let Some(path) = paths.iter().find(|path| path.ends_with(name)) {
+            let path = path.canonicalize().unwrap_or_else(|_| path.clone());
             let names = declared_names(file).chain([name.clone()]);
             listed.extend(names.map(|it| (it, (path.clone(), name.clone()))));
         }
