@@ -28,7 +28,7 @@ const NO_INCLUDE_FILES: &str = "protoc cannot find its include files; install th
                                 remove protoc from the PATH to use the built-in compiler";
 
 /// The compiled .proto files, including all imports.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Descriptors {
     /// Each file's `FileDescriptorProto`, encoded.
     pub(crate) files: Vec<Vec<u8>>,
@@ -226,24 +226,6 @@ fn decode(set: Vec<u8>) -> Result<Descriptors, DecodeError> {
     Ok(Descriptors { files, names })
 }
 
-/// Returns the full names that the encoded `file` declares at its top level.
-pub(crate) fn declared_names(file: &[u8]) -> impl Iterator<Item = String> {
-    let FileOutline {
-        package,
-        message_type,
-        enum_type,
-        service,
-        extension,
-    } = FileOutline::decode(file).unwrap_or_default();
-    // The values of an enum are siblings of the enum.
-    let enums = enum_type
-        .into_iter()
-        .flat_map(|EnumOutline { name, value }| value.into_iter().chain([Named { name }]));
-    let all = [message_type, service, extension].into_iter().flatten();
-    let all = all.chain(enums);
-    all.map(move |it| format!("{package}.{}", it.name))
-}
-
 /// Returns the encoded `FileDescriptorSet` of the encoded `files`.
 pub(crate) fn encode_set(files: Vec<Vec<u8>>) -> Vec<u8> {
     FileSet { file: files }.encode_to_vec()
@@ -256,33 +238,9 @@ struct FileSet {
     file: Vec<Vec<u8>>,
 }
 
-/// `google.protobuf.FileDescriptorProto`, reduced to the names of its declarations.
-#[derive(Message)]
-struct FileOutline {
-    #[prost(string, tag = "2")]
-    package: String,
-    #[prost(message, repeated, tag = "4")]
-    message_type: Vec<Named>,
-    #[prost(message, repeated, tag = "5")]
-    enum_type: Vec<EnumOutline>,
-    #[prost(message, repeated, tag = "6")]
-    service: Vec<Named>,
-    #[prost(message, repeated, tag = "7")]
-    extension: Vec<Named>,
-}
-
-/// `google.protobuf.EnumDescriptorProto`, reduced to names.
-#[derive(Message)]
-struct EnumOutline {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(message, repeated, tag = "2")]
-    value: Vec<Named>,
-}
-
 /// Any descriptor, reduced to its name. The generator reports errors in the other fields.
 #[derive(Message)]
-struct Named {
+pub(crate) struct Named {
     #[prost(string, tag = "1")]
-    name: String,
+    pub(crate) name: String,
 }

@@ -163,34 +163,45 @@ fn two_declarations_of_one_name_are_refused() {
 }
 
 #[test]
-fn each_call_resolves_its_own_imports() {
-    let own_options = "package gorums; import 'google/protobuf/descriptor.proto';
-        extend google.protobuf.MethodOptions { string lane = 50000; }";
-    let service = |name: &str, lane: &str| {
-        format!(
-            "package p; import 'types.proto'; import 'gorums.proto';
-             service {name} {{ rpc Get(Id) returns (Only{name}) {{ option (gorums.lane) = '{lane}'; }} }}"
-        )
-    };
-    let types = |name: &str| format!("{NUMBER_ID}\n// About {name}.\nmessage Only{name} {{}}");
-    let project = Project::new(&[
-        ("a/a.proto", &service("A", "first")),
-        ("a/types.proto", &types("A")),
-        ("b/b.proto", &service("B", "second")),
-        ("b/types.proto", &types("B")),
-        ("b/gorums.proto", own_options),
-    ]);
-    project.compile("", "a/a.proto").unwrap();
-    project.compile("", "b/b.proto").unwrap();
-    let code = project.code("p.rs");
-    for expected in [
-        "pub struct Id ",
-        "/// About A.",
-        "/// About B.",
-        r#"with_lane("first")"#,
-        r#"with_lane("second")"#,
-    ] {
-        assert_eq!(code.matches(expected).count(), 1, "{expected}: {code}");
+fn call_never_gets_another_wire_type_from_a_shadowed_import() {
+    // A package, its declarations, and the encoding of `Id` in prost's attributes.
+    const TYPES: [(&str, &str, &str); 7] = [
+        ("p", "message Id { uint64 n = 1; }", "uint64, tag = \"1\""),
+        ("p", "message Id { uint64 n = 2; }", "uint64, tag = \"2\""),
+        ("p", "message Id { string n = 1; }", "string, tag = \"1\""),
+        (
+            "p",
+            "message Id { uint64 n = 1; } message More {}",
+            "uint64, tag = \"1\"",
+        ),
+        ("p", "enum Id { ZERO = 0; }", "enumeration"),
+        ("p.a", "message Id { float n = 1; }", "float, tag = \"1\""),
+        ("p.a", "message Id { bool n = 1; }", "bool, tag = \"1\""),
+    ];
+    for (ours, theirs) in TYPES.iter().flat_map(|it| TYPES.map(|other| (it, other))) {
+        let types = |(package, body, _): &(_, _, _)| format!("package {package}; {body}");
+        let project = Project::new(&[
+            (
+                "a/a.proto",
+                "package p.a; import 'types.proto'; message Uses { Id id = 9; }",
+            ),
+            ("a/types.proto", &types(ours)),
+            (
+                "b/b.proto",
+                "package p.a; import 'types.proto'; message Other {}",
+            ),
+            ("b/types.proto", &types(&theirs)),
+        ]);
+        project.compile("", "a/a.proto").unwrap();
+        let before = project.all_code();
+        let is_merged = project.compile("", "b/b.proto").is_ok();
+        assert_eq!(is_merged, ours.2 == theirs.2, "{ours:?} {theirs:?}");
+        let code = project.all_code();
+        assert_eq!(code == before, !is_merged);
+        assert!(
+            code.contains("struct Uses") && code.contains(ours.2),
+            "{code}"
+        );
     }
 }
 
@@ -560,6 +571,48 @@ fn alternatives_are_not_merged_so_a_script_can_copy_each() {
 }
 
 #[test]
+fn calls_are_not_merged_if_one_call_cannot_compile_their_protos() {
+    let (uses_id, uses_tag) = (
+        "import 'types.proto'; message Uses { ids.Id id = 1; }",
+        "import 'types.proto'; message Uses { tags.Tag tag = 1; }",
+    );
+    for (a, b, [a_root, b_root]) in [
+        // Two files with one name.
+        (uses_id, uses_tag, ["a", "b"]),
+        // One file with two names.
+        (
+            "import 'types.proto';",
+            "import 'a/types.proto';",
+            ["a", ""],
+        ),
+        // The remaining calls have one include directory.
+        ("message inner {}", "import 'inner.proto';", ["", ""]),
+        ("import 'a/types.proto';", "import 'copy.proto';", ["", ""]),
+    ] {
+        let project = Project::new(&[
+            ("a/a.proto", &format!("package a; {a} message A {{}}")),
+            ("a/types.proto", "package ids; message Id {}"),
+            ("b/b.proto", &format!("package b; {b} message B {{}}")),
+            ("b/types.proto", "package tags; message Tag {}"),
+            ("inner.proto", "package a.inner; message Inner {}"),
+            ("copy.proto", "package ids; message Id {}"),
+        ]);
+        let compile = |out_dir, proto, root| {
+            let builder = project.builder("include_file=mod.rs", out_dir);
+            let (protos, includes) = ([project.path(proto)], [project.path(root)]);
+            builder.compile_protos(&protos, &includes).unwrap();
+            fs::read_to_string(project.path(out_dir).join("mod.rs")).unwrap()
+        };
+        compile("both", "a/a.proto", a_root);
+        assert_eq!(
+            compile("both", "b/b.proto", b_root),
+            compile("last", "b/b.proto", b_root),
+            "{a}"
+        );
+    }
+}
+
+#[test]
 fn protos_of_one_name_are_alternatives_whatever_they_declare() {
     const IMPORT: &str = "import public 'types.proto';";
     let (a, b) = ("package a; message M {}", "package b; message M {}");
@@ -598,29 +651,6 @@ fn file_is_overwritten_as_a_whole_if_one_of_its_calls_cannot_be_merged() {
 }
 
 #[test]
-fn proto_that_both_calls_list_is_no_alternative_to_itself() {
-    let project = Project::new(&[
-        ("c/common.proto", "package p; message Common {}"),
-        ("a/a.proto", A),
-        ("a/types.proto", NUMBER_ID),
-        (
-            "b/b.proto",
-            "package p; import 'types.proto'; message B { Tag tag = 1; }",
-        ),
-        ("b/types.proto", "package p; message Tag {}"),
-    ]);
-    for (proto, directory) in [("a.proto", "a"), ("b.proto", "b")] {
-        let includes = [directory, &format!("{directory}/../c")].map(|it| project.path(it));
-        let builder = project.builder("", "out");
-        builder
-            .compile_protos(&[proto, "common.proto"], &includes)
-            .unwrap();
-    }
-    let has = |item| project.code("p.rs").contains(item);
-    assert_eq!(["a_gorums", "struct B "].map(has), [true, true]);
-}
-
-#[test]
 fn merge_keeps_the_scripts_edits_to_an_earlier_file() {
     for parameters in ["", "include_file=mod.rs"] {
         let project = Project::new(&[
@@ -641,31 +671,29 @@ fn merge_keeps_the_scripts_edits_to_an_earlier_file() {
 }
 
 #[test]
-fn unused_import_is_dropped_if_the_later_call_rules_it_out() {
-    const LATER: &str = "enum E { X = 0; } message Id {} service Kv {}";
-    for earlier in [
-        "enum E { X = 0; Y = 1; } message Id {} message Unused { optional E e = 1 [default = Y]; }",
-        "message Id { enum Kind { K = 0; } } message Unused { optional Id.Kind kind = 1; }",
-        "message Id { message Part {} } message Unused { map<bool, Id.Part> parts = 1; }",
-        "message Id {} message E {} message Unused { optional E e = 1; }",
-        "message Id {} message e {} message Unused { optional e it = 1; }",
-        "message Id {} message e {} message Unused { optional e it = 1; } service KV {}",
-    ] {
-        let project = Project::new(&[("a/a.proto", A), ("b/b.proto", B)]);
-        let earlier =
-            format!("message UnusedToo {{ optional Unused it = 1; }} {earlier} message Kept {{}}");
-        for (name, types) in [("a/types.proto", &*earlier), ("b/types.proto", LATER)] {
-            let proto = format!("syntax = 'proto2'; package p; {types}");
-            fs::write(project.path(name), proto).unwrap();
-        }
-        compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]).unwrap();
-        let has = |item| project.code("p.rs").contains(item);
-        assert_eq!(
-            ["a_gorums", "b_gorums", "struct Kept", "Unused"].map(has),
-            [true, true, true, false],
-            "{earlier}"
-        );
-    }
+fn calls_with_shadowed_imports_give_the_output_of_one() {
+    let project = Project::new(&[
+        ("a/a.proto", A),
+        (
+            "a/types.proto",
+            "package p; import 'old.proto'; message Id {} message Unused { old.Old old = 1; }",
+        ),
+        ("a/old.proto", "package old; message Old {}"),
+        ("b/b.proto", B),
+        ("b/types.proto", NUMBER_ID),
+    ]);
+    let parameters = "include_file=mod.rs";
+    compile_all(
+        &project,
+        &[(parameters, "a/a.proto"), (parameters, "b/b.proto")],
+    )
+    .unwrap();
+    let includes = ["b", "a"].map(|it| project.path(it));
+    let one = project.builder(parameters, "one");
+    one.compile_protos(&["a.proto", "b.proto"], &includes)
+        .unwrap();
+    fs::remove_file(project.path("out/old.rs")).unwrap();
+    assert!(files(&project.path("out")) == files(&project.path("one")));
 }
 
 #[test]
@@ -687,62 +715,27 @@ fn merge_drops_nothing_from_a_package_of_the_earlier_call() {
     }
 }
 
-#[test]
-fn types_that_are_not_generated_do_not_defeat_a_merge() {
-    const NAMESAKES: &str = "message Id {} message ID {}";
-    const USES_KIND: &str = "message Id { enum Kind { K = 0; } } message U { Id.Kind kind = 1; }";
-    for (parameters, earlier, later) in [
-        ("extern_path=.p.ID=crate::Old", NAMESAKES, ""),
-        ("messages=false", NAMESAKES, ""),
-        ("extern_path=.p.Id=crate::Id", USES_KIND, "message Id {}"),
-    ] {
-        let b =
-            "package p; import 'types.proto'; message M {} service B { rpc Get(M) returns (M); }";
-        let project = Project::new(&[
-            ("a/a.proto", A),
-            ("a/types.proto", &format!("package p; {earlier}")),
-            ("b/b.proto", b),
-            ("b/types.proto", &format!("package p; {later}")),
-        ]);
-        let calls = [(parameters, "a/a.proto"), (parameters, "b/b.proto")];
-        compile_all(&project, &calls).unwrap();
-        let has = ["mod a_gorums", "mod b_gorums"].map(|it| project.all_code().contains(it));
-        assert_eq!(has, [true, true], "{parameters}");
-    }
+/// Compiles `x.proto` and edits its code. Then compiles another `Id`, with which `M` is no longer
+/// `Copy`.
+fn outdate_an_edited_file(parameters: &str) -> Project {
+    let id = "package p; message Id { uint64 number = 1; string text = 2; }";
+    let project = Project::new(&[
+        ("a/x.proto", USES_ID),
+        ("a/types.proto", NUMBER_ID),
+        ("b/types.proto", id),
+    ]);
+    project.compile(parameters, "a/x.proto").unwrap();
+    fs::write(project.path("out/x.rs"), "// Edited.").unwrap();
+    project.compile(parameters, "b/types.proto").unwrap();
+    project
 }
 
 #[test]
 fn outdated_edited_file_is_regenerated_only_if_the_merge_saves_an_item() {
     for (parameters, is_regenerated) in [("", false), ("include_file=mod.rs", true)] {
-        let project = Project::new(&[("x.proto", USES_ID), ("types.proto", NUMBER_ID)]);
-        project.compile(parameters, "x.proto").unwrap();
-        fs::write(project.path("out/x.rs"), "// Edited.").unwrap();
-        let id = "package p; message Id { uint64 number = 1; string text = 2; }";
-        project.write("ids.proto", id);
-        project.compile(parameters, "ids.proto").unwrap();
+        let project = outdate_an_edited_file(parameters);
         assert_eq!(project.code("x.rs") != "// Edited.", is_regenerated);
     }
-}
-
-#[test]
-fn outdated_edited_file_is_regenerated_by_a_later_merge() {
-    let project = Project::new(&[
-        ("x.proto", USES_ID),
-        ("y.proto", "package y; import 'x.proto'; message Y {}"),
-        ("types.proto", NUMBER_ID),
-        (
-            "ids.proto",
-            "package p; message Id { uint64 number = 1; string text = 2; }",
-        ),
-        (
-            "more.proto",
-            "package y; import 'ids.proto'; message More {}",
-        ),
-    ]);
-    project.compile("", "y.proto").unwrap();
-    fs::write(project.path("out/x.rs"), "// Edited.").unwrap();
-    compile_all(&project, &[("", "ids.proto"), ("", "more.proto")]).unwrap();
-    assert!(project.code("x.rs").contains("struct M "));
 }
 
 #[test]
@@ -797,6 +790,18 @@ fn descriptor_set_declares_no_type_twice() {
         compile("enums", "shape.proto", ""),
         compile("shape", "shape.proto", "")
     );
+    for name in ["first", "second"] {
+        let extension = format!(
+            "package {name}; import 'google/protobuf/descriptor.proto';
+             message M {{ extend google.protobuf.MethodOptions {{ bool flag = 50000; }} }}"
+        );
+        project.write(&format!("{name}.proto"), &extension);
+    }
+    compile("extensions", "first.proto", "");
+    assert_eq!(
+        compile("extensions", "second.proto", ""),
+        compile("second", "second.proto", "")
+    );
 }
 
 #[test]
@@ -832,44 +837,60 @@ fn build_script() {
     project.compile("", "b.proto").unwrap();
     project.compile("bytes=.q.Later.data", "c.proto").unwrap();
 
-    // `M` is no longer `Copy` once `Id` has a string.
-    let project = Project::new(&[("x.proto", USES_ID), ("types.proto", NUMBER_ID)]);
-    project.compile("", "x.proto").unwrap();
-    fs::write(project.path("out/x.rs"), "// Edited.").unwrap();
-    let id = "package p; message Id { uint64 number = 1; string text = 2; }";
-    project.write("ids.proto", id);
-    project.compile("", "ids.proto").unwrap();
+    outdate_an_edited_file("include_file=mod.rs");
 
     let project = Project::new(&[
-        ("a.proto", A),
-        ("b.proto", "package p; import 'empty.proto';"),
-        ("empty.proto", "package p; service A {}"),
-        ("types.proto", NUMBER_ID),
+        ("a/a.proto", A),
+        ("a/types.proto", NUMBER_ID),
+        ("b/b.proto", B),
+        ("b/types.proto", "package p; message Id {}"),
     ]);
-    let calls = ["a.proto", "b.proto"].map(|it| ("messages=false", it));
-    compile_all(&project, &calls).unwrap();
+    compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]).unwrap();
 }
 
-#[test]
-fn warnings_reach_cargo_and_cover_all_calls() {
+/// Runs `script` as a build script, in a child process that repeats `test`. Returns its output, or
+/// `None` in the child.
+fn in_child(test: &str, script: fn(), protoc_include: Option<&Path>) -> Option<String> {
     const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
     if std::env::var_os(CHILD).is_some() {
         // The test harness does not run tests on the main thread.
         let main = thread::Builder::new().name("main".to_owned());
-        main.spawn(build_script).unwrap().join().unwrap();
-        return;
+        main.spawn(script).unwrap().join().unwrap();
+        return None;
     }
     let output = Command::new(std::env::current_exe().unwrap())
-        .args([
-            "--exact",
-            "warnings_reach_cargo_and_cover_all_calls",
-            "--nocapture",
-        ])
+        .args(["--exact", test, "--nocapture"])
         .envs([(CHILD, "1"), ("OUT_DIR", "unused")])
+        .envs(protoc_include.map(|it| ("PROTOC_INCLUDE", it)))
         .output()
         .unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(stdout.contains("1 passed"), "{output:?}");
+    Some(stdout)
+}
+
+#[test]
+fn earlier_call_does_not_shadow_protoc_include() {
+    let script = || {
+        let project = Project::new(&[
+            ("a/a.proto", "package p; message M {}"),
+            ("a/types.proto", NUMBER_ID),
+            ("b/b.proto", B),
+        ]);
+        let result = compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
+        assert!(matches!(result, Err(Error::Overwrite { .. })), "{result:?}");
+    };
+    let shared = Project::new(&[("types.proto", TEXT_ID)]);
+    let test = "earlier_call_does_not_shadow_protoc_include";
+    in_child(test, script, Some(shared.0.path()));
+}
+
+#[test]
+fn warnings_reach_cargo_and_cover_all_calls() {
+    let test = "warnings_reach_cargo_and_cover_all_calls";
+    let Some(stdout) = in_child(test, build_script, None) else {
+        return;
+    };
     let warnings: Vec<_> = stdout.split("cargo:warning=").skip(1).collect();
     assert_eq!(warnings.len(), 4, "{stdout}");
     assert!(
@@ -877,7 +898,7 @@ fn warnings_reach_cargo_and_cover_all_calls() {
         "{stdout}"
     );
     assert!(warnings[1].contains("x.rs was edited"), "{stdout}");
-    assert!(warnings[2].contains("changes `p.A`"), "{stdout}");
+    assert!(warnings[2].contains("changes `p.Id`"), "{stdout}");
     assert!(
         warnings[3].contains("`.p.Mesage` matches no bytes field"),
         "{stdout}"

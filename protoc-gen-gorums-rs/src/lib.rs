@@ -37,7 +37,6 @@ mod problems;
 mod redeclared;
 #[cfg(test)]
 mod testing;
-mod union;
 mod unit;
 
 pub use descriptor::split_descriptor_set;

@@ -21,8 +21,6 @@ pub struct Redeclared {
     pub name: String,
     /// The output file.
     pub file: String,
-    /// Whether the earlier run has it from an import.
-    pub is_imported: bool,
     /// The output files in which code of the earlier run would send the wrong type. Empty if the
     /// encoding stays the same.
     pub broken_files: Vec<String>,
@@ -44,9 +42,10 @@ pub(crate) struct Later<'a> {
 }
 
 impl<'a> Later<'a> {
-    pub(crate) fn new(run: Run<'_>, output: Run<'a>) -> Self {
+    pub(crate) fn new(run: Option<Run<'_>>, output: Run<'a>) -> Self {
+        let own = run.into_iter().flat_map(Run::declarations);
         Self {
-            own: run.declarations().map(|(key, _)| key).collect(),
+            own: own.map(|(key, _)| key).collect(),
             output,
             in_output: output.declarations().collect(),
         }
@@ -98,12 +97,12 @@ impl<'a> Run<'a> {
             let lost: Vec<_> = old.filter(|it| !new.contains(it)).collect();
             if !lost.is_empty() {
                 let is_compatible = !lost.iter().any(|it| it.conflicts_with(new));
-                changed.push((name, file, is_imported, is_compatible));
+                changed.push((name, file, is_compatible));
             }
         }
         let users = OnceCell::new();
         let redeclared = changed.into_iter();
-        let redeclared = redeclared.map(|(name, file, is_imported, is_compatible)| {
+        let redeclared = redeclared.map(|(name, file, is_compatible)| {
             let affected = reachable((!is_compatible).then_some(&*name), |used| {
                 let users = users.get_or_init(|| self.users()).get(used);
                 users.into_iter().flatten().map(String::as_str)
@@ -114,7 +113,6 @@ impl<'a> Run<'a> {
                 broken_files: broken.map(|(_, file)| file.clone()).collect(),
                 name,
                 file,
-                is_imported,
             }
         });
         redeclared.collect()
@@ -133,8 +131,16 @@ impl<'a> Run<'a> {
                 services: Vec::new(),
             };
             let file = file_name(&package, self.parameters);
-            let declarations = source.generated_declarations(self.parameters).into_iter();
-            declarations.map(move |(name, _)| ((name, file.clone()), source))
+            let types = (source
+                .element()
+                .messages()
+                .into_iter()
+                .map(|it| it.full_name))
+            .chain(source.element().enums().into_iter().map(|it| it.full_name))
+            .filter(move |name| self.parameters.messages && !self.parameters.is_extern(name));
+            let services = source.element().services().into_iter();
+            let names = types.chain(services.map(|it| it.full_name));
+            names.map(move |name| ((name, file.clone()), source))
         })
     }
 

@@ -10,7 +10,6 @@ use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
 use crate::redeclared::{Later, Redeclared, Run};
-use crate::union::union;
 
 /// Decoded descriptors and valid parameters.
 #[derive(Debug)]
@@ -46,22 +45,16 @@ impl Unit {
         &self.parameters
     }
 
-    /// Returns a unit with the files of `earlier` and `self` and the parameters of `self`. It
-    /// reuses the code that they have generated, so their parameters must be equal.
-    #[must_use]
-    pub fn merge(&self, earlier: &[&Self]) -> Self {
-        let units = || earlier.iter().copied().chain([self]);
-        Self {
-            sources: union(units().rev().map(|unit| &unit.sources), &self.parameters),
-            parameters: self.parameters.clone(),
-            cache: Cache::union(units().map(|unit| &unit.cache)),
-        }
+    /// Speeds up [`generate`](Self::generate) with the code that `others` have generated. Their
+    /// parameters must equal those of this unit.
+    pub fn reuse_code(&mut self, others: [&Self; 2]) {
+        self.cache = Cache::union(others.into_iter().map(|unit| &unit.cache));
     }
 
-    /// Returns a function that finds the declarations of an earlier unit that differ in `output`,
-    /// which is `self` or the result of its merge.
-    pub fn redeclarations<'a>(&'a self, output: &'a Self) -> impl Fn(&Self) -> Vec<Redeclared> {
-        let later = Later::new(self.run(), output.run());
+    /// Returns a function that finds the declarations of another unit that differ in this one. The
+    /// declarations of `replacement` do not count as that unit's code.
+    pub fn redeclarations(&self, replacement: Option<&Self>) -> impl Fn(&Self) -> Vec<Redeclared> {
+        let later = Later::new(replacement.map(Self::run), self.run());
         move |earlier| earlier.run().redeclared_by(&later)
     }
 

@@ -2,16 +2,15 @@
 //! process.
 //!
 //! A package has one output file, and so do the include file and the descriptor set. If two calls
-//! write to one file, the second generates it from the descriptors of both.
+//! write to one file, the second generates it from the protos of both.
 
 mod code;
 mod descriptor_set;
+mod symbols;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::thread;
 
 use protoc_gen_gorums_rs::{Coverage, Parameters, Unit};
@@ -20,47 +19,28 @@ pub(crate) use self::code::write_code;
 pub(crate) use self::descriptor_set::write_descriptor_set;
 use crate::error::Error;
 use crate::output;
-use crate::source::{Descriptors, Input, declared_names};
+use crate::source::{Descriptors, Input};
 
 /// A compiled `compile_protos` call.
 #[derive(Debug)]
 pub(crate) struct Call {
-    /// The position among the calls of this process.
-    number: usize,
+    /// The input, with each proto as its location on disk.
     input: Input,
-    /// The location of each proto on disk.
-    paths: Vec<PathBuf>,
     descriptors: Descriptors,
-    /// See [`listed_names`].
-    listed: HashMap<String, (PathBuf, String)>,
     unit: Unit,
-    /// The files that this call writes if it is not merged.
-    outputs: OnceLock<HashSet<String>>,
-    /// Whether a conflicting call has overwritten a part of the output. A merge would bring the
-    /// conflict back.
-    is_displaced: AtomicBool,
 }
-
-/// Calls by their numbers.
-type Calls = BTreeMap<usize, Arc<Call>>;
 
 impl Call {
     pub(crate) fn new(
-        input: Input,
+        mut input: Input,
         descriptors: Descriptors,
         parameters: &Parameters,
     ) -> Result<Self, Error> {
-        static CALLS: AtomicUsize = AtomicUsize::new(0);
-        let paths = input.paths();
+        input.protos = input.paths();
         Ok(Self {
-            number: CALLS.fetch_add(1, Ordering::Relaxed),
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
-            listed: listed_names(&paths, &descriptors),
-            paths,
             input,
             descriptors,
-            outputs: OnceLock::new(),
-            is_displaced: AtomicBool::new(false),
         })
     }
 
@@ -68,50 +48,48 @@ impl Call {
     /// purpose.
     fn supersedes(&self, earlier: &Self) -> bool {
         let (names, earlier_names) = (&self.descriptors.names, &earlier.descriptors.names);
+        let (protos, earlier_protos) = (&self.input.protos, &earlier.input.protos);
         self.input.descriptor_set == earlier.input.descriptor_set
-            && if earlier.paths.is_empty() {
+            && if earlier_protos.is_empty() {
                 earlier_names.iter().all(|name| names.contains(name))
             } else {
-                earlier.paths.iter().all(|path| self.paths.contains(path))
+                earlier_protos.iter().all(|path| protos.contains(path))
             }
     }
 
-    /// Returns whether the calls compile alternatives, such as `v1/api.proto` and `v2/api.proto`.
-    /// Scripts copy the output after each such call, because no release has merged them.
-    fn is_alternative_to(&self, earlier: &Self) -> bool {
-        let clashes = |(name, proto)| earlier.listed.get(name).is_some_and(|it| it != proto);
-        self.listed.iter().any(clashes) && !self.compiles_with(earlier)
-    }
-
-    /// Returns whether one compiler run accepts the protos of both calls.
-    fn compiles_with(&self, earlier: &Self) -> bool {
-        let join = |first: &[PathBuf], second: &[PathBuf]| {
-            let added = second.iter().filter(|it| !first.contains(it));
-            first.iter().chain(added).cloned().collect()
+    /// Returns one call with the protos and include directories of both, or the reason why there is
+    /// none. Of two imports with one name, it has that of `self`.
+    fn merge(&self, earlier: &Self) -> Result<Self, String> {
+        let (ours, theirs) = (&self.input, &earlier.input);
+        if self.unit.parameters() != earlier.unit.parameters() {
+            return Err("they have different parameters".to_owned());
+        }
+        if ours.descriptor_set.is_some() || theirs.descriptor_set.is_some() {
+            return Err("one of them reads a descriptor set".to_owned());
+        }
+        let input = Input {
+            protos: union(&ours.protos, &theirs.protos),
+            includes: union(&ours.includes, &theirs.includes),
+            ..ours.clone()
         };
-        let both = Input {
-            protos: join(&self.paths, &earlier.paths),
-            includes: join(&self.input.includes, &earlier.input.includes),
-            ..self.input.clone()
+        // Compiling is slow, and has a known result if both calls resolve names alike.
+        let is_alike = ours.includes == theirs.includes && ours.compiler == theirs.compiler;
+        let known = is_alike.then(|| symbols::union([&self.descriptors, &earlier.descriptors]));
+        let descriptors = match known {
+            Some(Ok(descriptors)) => descriptors,
+            _ => (input.descriptors())
+                .map_err(|error| format!("one call cannot compile the protos of both: {error}"))?,
         };
-        both.descriptors().is_ok()
+        let mut merged = Self::new(input, descriptors, self.unit.parameters())
+            .map_err(|error| error.to_string())?;
+        merged.unit.reuse_code([&self.unit, &earlier.unit]);
+        Ok(merged)
     }
 }
 
-/// Maps the import names and declarations of the protos at `paths` to their path and import name.
-fn listed_names(
-    paths: &[PathBuf],
-    descriptors: &Descriptors,
-) -> HashMap<String, (PathBuf, String)> {
-    let mut listed = HashMap::new();
-    for (name, file) in descriptors.names.iter().zip(&descriptors.files) {
-        if let Some(path) = paths.iter().find(|path| path.ends_with(name)) {
-            let path = path.canonicalize().unwrap_or_else(|_| path.clone());
-            let names = declared_names(file).chain([name.clone()]);
-            listed.extend(names.map(|it| (it, (path.clone(), name.clone()))));
-        }
-    }
-    listed
+fn union(first: &[PathBuf], second: &[PathBuf]) -> Vec<PathBuf> {
+    let added = second.iter().filter(|path| !first.contains(path));
+    first.iter().chain(added).cloned().collect()
 }
 
 /// Prints the warnings about `call`. The main thread does so when it ends, because only then is the

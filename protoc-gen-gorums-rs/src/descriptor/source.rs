@@ -37,22 +37,6 @@ impl Source {
         Element::file(&self.proto)
     }
 
-    /// Returns the full name and the path of each message, enum and service at the top level of the
-    /// file.
-    pub(crate) fn declarations(&self) -> Vec<(String, Vec<i32>)> {
-        let file = self.element();
-        let messages = file
-            .messages()
-            .into_iter()
-            .map(|it| (it.full_name, it.path));
-        let enums = file.enums().into_iter().map(|it| (it.full_name, it.path));
-        let services = file
-            .services()
-            .into_iter()
-            .map(|it| (it.full_name, it.path));
-        messages.chain(enums).chain(services).collect()
-    }
-
     /// Creates a problem located at `element`.
     pub(crate) fn problem_of<T>(
         &self,

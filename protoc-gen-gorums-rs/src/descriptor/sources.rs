@@ -56,15 +56,14 @@ impl Sources {
             })
             .collect();
         problems.into_result()?;
-        Ok(Self::new(sources, to_generate.iter().cloned().collect()))
-    }
-
-    pub(crate) fn new(files: Vec<Source>, to_generate: HashSet<String>) -> Self {
-        Self { files, to_generate }
+        Ok(Self {
+            files: sources,
+            to_generate: to_generate.iter().cloned().collect(),
+        })
     }
 
     /// Returns whether `file` is among the files to generate.
-    pub(crate) fn is_requested(&self, file: &Source) -> bool {
+    fn is_requested(&self, file: &Source) -> bool {
         self.to_generate.contains(file.name())
     }
 
