@@ -78,7 +78,7 @@ impl Call {
         let descriptors = match known {
             Some(Ok(descriptors)) => descriptors,
             _ => (input.descriptors())
-                .map_err(|error| format!("one call cannot compile the protos of both: {error}"))?,
+                .map_err(|error| format!("with the inputs of both, {error}"))?,
         };
         let mut merged = Self::new(input, descriptors, self.unit.parameters())
             .map_err(|error| error.to_string())?;
