@@ -263,6 +263,91 @@ fn later_declaration_wins_if_the_earlier_call_is_unharmed() {
 }
 
 #[test]
+fn changed_type_is_refused_only_if_its_encoding_changes() {
+    // `x.proto` uses `Id` and `Outer.Kind`.
+    const OUTER: &str = "message Outer { enum Kind { K = 0; } }";
+    let id = |body: &str| format!("message Id {{ {body} }} {OUTER}");
+    let meta = |name: &str, body: &str| {
+        id(&format!(
+            "{name} meta = 1; message {name} {{ {name} next = 1; {body} }}"
+        ))
+    };
+    let outer = |body: &str| format!("message Id {{}} message Outer {{ {body} }}");
+    for (first, second, is_accepted) in [
+        (
+            id("map<bool, bool> a = 1;"),
+            id("map<bool, bool> b = 1;"),
+            true,
+        ),
+        (
+            id("map<bool, bool> a = 1;"),
+            id("map<bool, float> b = 1;"),
+            false,
+        ),
+        (meta("Old", "bool b = 2;"), meta("New", "bool b = 2;"), true),
+        (
+            meta("Old", "bool b = 2;"),
+            meta("New", "bool b = 3;"),
+            false,
+        ),
+        (
+            meta("Old", "bool b = 2;"),
+            meta("Old", "float b = 2;"),
+            false,
+        ),
+        (
+            id("message Unused { bool b = 1; }"),
+            id("message Unused { float b = 1; }"),
+            true,
+        ),
+        (
+            outer("enum Kind { K = 0; } bool b = 1;"),
+            outer("enum Kind { K = 0; } float b = 1;"),
+            true,
+        ),
+        (
+            outer("enum Kind { K = 0; L = 1; }"),
+            outer("enum Kind { K = 0; L = 2; }"),
+            false,
+        ),
+        (id("uint32 n = 1;"), id("uint64 n = 1;"), true),
+        (id("uint64 n = 1;"), id("uint32 n = 1;"), false),
+        (id("int32 n = 1;"), id("sint64 n = 1;"), false),
+    ] {
+        for parameters in ["", "include_file=mod.rs"] {
+            let user = "package x; import 'types.proto';
+                message M { p.Id id = 1; p.Outer.Kind kind = 2; }";
+            let project = Project::new(&[
+                ("a/x.proto", user),
+                ("a/types.proto", &format!("package p; {first}")),
+                ("b/types.proto", &format!("package p; {second}")),
+            ]);
+            let calls = ["a/x.proto", "b/types.proto"].map(|it| (parameters, it));
+            let result = compile_all(&project, &calls);
+            assert_eq!(result.is_ok(), is_accepted, "{first} {second} {result:?}");
+        }
+    }
+}
+
+#[test]
+fn file_that_a_call_does_not_import_shadows_nothing() {
+    for order in [
+        ["a/user.proto", "b/other.proto"],
+        ["b/other.proto", "a/user.proto"],
+    ] {
+        let project = Project::new(&[
+            ("a/user.proto", USES_ID),
+            ("a/types.proto", NUMBER_ID),
+            ("b/other.proto", "package y; message N {}"),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        compile_all(&project, &order.map(|it| ("include_file=mod.rs", it))).unwrap();
+        assert_eq!(project.code("mod.rs").matches("include!").count(), 3);
+        assert!(project.code("p.rs").contains("pub number: u64"));
+    }
+}
+
+#[test]
 fn unchanged_file_keeps_protecting_its_first_call() {
     let user =
         |package| format!("package {package}; import 'types.proto'; message M {{ p.Id id = 1; }}");
@@ -870,19 +955,26 @@ fn in_child(test: &str, script: fn(), protoc_include: Option<&Path>) -> Option<S
 }
 
 #[test]
-fn earlier_call_does_not_shadow_protoc_include() {
+fn earlier_call_does_not_silently_shadow_protoc_include() {
     let script = || {
-        let project = Project::new(&[
-            ("a/a.proto", "package p; message M {}"),
-            ("a/types.proto", NUMBER_ID),
-            ("b/b.proto", B),
-        ]);
-        let result = compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
-        assert!(matches!(result, Err(Error::Overwrite { .. })), "{result:?}");
+        let without_field = "package p; message Id {}";
+        for (a, types, is_accepted) in [
+            ("package p; message M {}", NUMBER_ID, true),
+            (A, NUMBER_ID, false),
+            (A, without_field, true),
+        ] {
+            let protos = [("a/a.proto", a), ("a/types.proto", types), ("b/b.proto", B)];
+            let project = Project::new(&protos);
+            let result = compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
+            assert_eq!(result.is_ok(), is_accepted, "{result:?}");
+            assert_eq!(project.code("p.rs").contains("pub text"), a != A);
+        }
     };
     let shared = Project::new(&[("types.proto", TEXT_ID)]);
-    let test = "earlier_call_does_not_shadow_protoc_include";
-    in_child(test, script, Some(shared.0.path()));
+    let test = "earlier_call_does_not_silently_shadow_protoc_include";
+    if let Some(stdout) = in_child(test, script, Some(shared.0.path())) {
+        assert_eq!(stdout.matches("changes `p.Id`").count(), 1, "{stdout}");
+    }
 }
 
 #[test]

@@ -1,17 +1,27 @@
 //! Finds the declarations of one compiler run that a later run replaces with different ones.
 
 use std::cell::OnceCell;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-use prost_types::field_descriptor_proto::Label;
+use prost_types::field_descriptor_proto::{Label, Type};
+use prost_types::{FieldDescriptorProto, MethodDescriptorProto};
 
-use crate::descriptor::{Element, Source, Sources, WELL_KNOWN};
+use crate::descriptor::{Element, Sources, WELL_KNOWN};
 use crate::graph::reachable;
 use crate::lower::{Aliases, lower};
 use crate::model::Package;
 use crate::output::file_name;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
+
+/// Pairs of types in which the second decodes every value of the first.
+const WIDENINGS: [(Type, Type); 5] = [
+    (Type::Int32, Type::Int64),
+    (Type::Uint32, Type::Int64),
+    (Type::Uint32, Type::Uint64),
+    (Type::Sint32, Type::Sint64),
+    (Type::String, Type::Bytes),
+];
 
 /// A message, enum or service that a later run writes to the same file, without some of its members
 /// or with other ones.
@@ -27,206 +37,211 @@ pub struct Redeclared {
 }
 
 /// The input of a compiler run.
-#[derive(Clone, Copy)]
 pub(crate) struct Run<'a> {
-    pub(crate) sources: &'a Sources,
-    pub(crate) parameters: &'a Parameters,
+    sources: &'a Sources,
+    parameters: &'a Parameters,
+    declarations: OnceCell<Declarations>,
 }
 
-/// The declarations of a later run, by full name and output file.
-pub(crate) struct Later<'a> {
-    own: HashSet<(String, String)>,
-    /// The later run, merged with any earlier ones.
-    output: Run<'a>,
-    in_output: HashMap<(String, String), &'a Source>,
-}
+/// Messages, enums and services by their full names, including nested ones.
+type Declarations = BTreeMap<String, Declaration>;
 
-impl<'a> Later<'a> {
-    pub(crate) fn new(run: Option<Run<'_>>, output: Run<'a>) -> Self {
-        let own = run.into_iter().flat_map(Run::declarations);
-        Self {
-            own: own.map(|(key, _)| key).collect(),
-            output,
-            in_output: output.declarations().collect(),
-        }
-    }
+struct Declaration {
+    /// The output file, if the run generates code for the declaration.
+    file: Option<String>,
+    /// Whether the program is likely to use it. Most of an import is unused, but any service may be
+    /// called.
+    is_used: bool,
+    members: Vec<Member>,
 }
 
 /// A field, enum value or method.
-#[derive(PartialEq)]
+#[derive(Default, PartialEq)]
 struct Member {
-    full_name: String,
-    /// The number of a field or value, or the name of a method, after the name of its parent.
-    key: String,
-    encoding: String,
+    name: String,
+    /// `None` for a method.
+    number: Option<i32>,
+    field_type: Option<Type>,
+    /// Whether the field is repeated, or whether the request and the reply are streams.
+    is_repeated: [bool; 2],
+    /// The full names of the field's type, or of the request and the reply.
+    references: Vec<String>,
     /// The properties that do not decide whether a peer can decode the member.
     details: String,
 }
 
 impl<'a> Run<'a> {
-    /// Returns the declarations of this run that differ in the output of `later`.
-    pub(crate) fn redeclared_by(self, later: &Later<'_>) -> Vec<Redeclared> {
-        let (mut roots, mut changed) = (Vec::new(), Vec::new());
-        let mut members = HashMap::new();
-        let imported: HashSet<_> = (self.sources.iter().flat_map(|it| &it.proto.dependency))
-            .map(String::as_str)
-            .collect();
-        for ((name, file), ours) in self.declarations() {
-            let is_imported = imported.contains(ours.name());
-            let key = (name.clone(), file.clone());
-            // Most of an import is unused, but any service may be called.
-            let is_service = || {
-                ours.element()
-                    .services()
-                    .iter()
-                    .any(|it| it.full_name == name)
-            };
-            if !later.own.contains(&key) && (!is_imported || is_service()) {
-                roots.push(key.clone());
-            }
-            let Some(&other) = later.in_output.get(&key) else {
-                continue;
-            };
-            if ours.proto == other.proto && ours.mirror == other.mirror {
-                continue;
-            }
-            let (old, new) = members
-                .entry((ours.name(), other.name()))
-                .or_insert_with(|| (self.members(ours), later.output.members(other)));
-            let old = old.iter().filter(|it| is_within(&it.full_name, &name));
-            let lost: Vec<_> = old.filter(|it| !new.contains(it)).collect();
-            if !lost.is_empty() {
-                let is_compatible = !lost.iter().any(|it| it.conflicts_with(new));
-                changed.push((name, file, is_compatible));
+    pub(crate) fn new(sources: &'a Sources, parameters: &'a Parameters) -> Self {
+        Self {
+            sources,
+            parameters,
+            declarations: OnceCell::new(),
+        }
+    }
+
+    /// Returns the declarations of this run that differ in `output`. The code that `replacement`
+    /// generates too does not count as broken.
+    pub(crate) fn redeclared_by(
+        &self,
+        output: &Run<'_>,
+        replacement: Option<&Run<'_>>,
+    ) -> Vec<Redeclared> {
+        if self.is_part_of(output) {
+            return Vec::new();
+        }
+        let ours = self.declarations();
+        let mut users = HashMap::<&str, Vec<&str>>::new();
+        for (name, declaration) in ours {
+            for used in declaration.members.iter().flat_map(|it| &it.references) {
+                users.entry(used).or_default().push(name);
             }
         }
-        let users = OnceCell::new();
-        let redeclared = changed.into_iter();
-        let redeclared = redeclared.map(|(name, file, is_compatible)| {
-            let affected = reachable((!is_compatible).then_some(&*name), |used| {
-                let users = users.get_or_init(|| self.users()).get(used);
-                users.into_iter().flatten().map(String::as_str)
-            });
-            let affected: HashSet<_> = affected.into_iter().flat_map(scopes).collect();
-            let broken = roots.iter().filter(|(root, _)| affected.contains(&**root));
-            Redeclared {
-                broken_files: broken.map(|(_, file)| file.clone()).collect(),
-                name,
-                file,
+        let file_at_risk = |name: &str| {
+            let declaration = ours.get(name).filter(|it| it.is_used)?;
+            let file = declaration.file.as_ref()?;
+            let is_replaced = replacement.is_some_and(|it| it.generated(name, file).is_some());
+            (!is_replaced).then(|| file.clone())
+        };
+        let redeclared = ours.iter().filter_map(|(name, old)| {
+            let file = old.file.clone()?;
+            let new = output.generated(name, &file)?;
+            if old.members.iter().all(|it| new.members.contains(it)) {
+                return None;
             }
+            let conflict = conflicts(name, ours, output.declarations()).then_some(&**name);
+            let affected = reachable(conflict, |it| users.get(it).into_iter().flatten().copied());
+            Some(Redeclared {
+                name: name.clone(),
+                file,
+                broken_files: affected.into_iter().filter_map(file_at_risk).collect(),
+            })
         });
         redeclared.collect()
     }
 
-    /// Returns the full name, output file and source of each top-level declaration that the run
-    /// generates.
-    fn declarations(self) -> impl Iterator<Item = ((String, String), &'a Source)> {
-        let sources = self.sources.iter();
-        // Compilers differ in their copies of the well-known types.
-        let sources = sources.filter(|it| it.package() != WELL_KNOWN);
-        sources.flat_map(move |source| {
-            let package = Package {
-                name: source.package().to_owned(),
-                files: Vec::new(),
-                services: Vec::new(),
-            };
-            let file = file_name(&package, self.parameters);
-            let types = (source
-                .element()
-                .messages()
-                .into_iter()
-                .map(|it| it.full_name))
-            .chain(source.element().enums().into_iter().map(|it| it.full_name))
-            .filter(move |name| self.parameters.messages && !self.parameters.is_extern(name));
-            let services = source.element().services().into_iter();
-            let names = types.chain(services.map(|it| it.full_name));
-            names.map(move |name| ((name, file.clone()), source))
+    /// Returns whether `other` has all files of this run, unchanged.
+    fn is_part_of(&self, other: &Run<'_>) -> bool {
+        self.sources.iter().all(|ours| {
+            let namesake = other.sources.iter().find(|it| it.name() == ours.name());
+            namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
         })
     }
 
-    fn members(self, source: &Source) -> Vec<Member> {
-        let aliases = Aliases::new(self.sources);
-        let lowered = lower(source, &aliases, &mut Problems::default());
-        let (file, mut members) = (Element::file(&lowered), Vec::new());
-        for message in file.all_messages() {
-            members.extend(message.fields().into_iter().map(|field| {
-                let it = field.proto;
-                let is_repeated = it.label() == Label::Repeated;
-                Member {
-                    full_name: field.full_name,
-                    key: format!("{} {}", message.full_name, it.number()),
-                    encoding: format!("{:?}", (it.r#type, &it.type_name, is_repeated)),
-                    details: format!(
-                        "{:?}",
-                        (it.label, it.oneof_index.is_some(), &it.default_value)
-                    ),
-                }
-            }));
-        }
-        for parent in file.all_enums() {
-            members.extend(parent.values().into_iter().map(|value| Member {
-                key: format!("{} {}", parent.full_name, value.proto.number()),
-                full_name: value.full_name,
-                encoding: String::new(),
-                details: String::new(),
-            }));
-        }
-        for method in file.services().iter().flat_map(|it| it.methods()) {
-            let it = method.proto;
-            let streams = (it.client_streaming(), it.server_streaming());
-            members.push(Member {
-                key: method.full_name.clone(),
-                full_name: method.full_name,
-                encoding: format!("{:?}", (&it.input_type, &it.output_type, streams)),
-                details: String::new(),
-            });
-        }
-        members
+    /// Returns the declaration `name`, if this run writes its code to `file`.
+    fn generated(&self, name: &str, file: &str) -> Option<&Declaration> {
+        let declaration = self.declarations().get(name);
+        declaration.filter(|it| it.file.as_deref() == Some(file))
     }
 
-    /// Returns, for each type, the messages and services that refer to it or its nested types.
-    fn users(self) -> HashMap<&'a str, Vec<String>> {
-        let mut references = Vec::new();
-        for file in self.sources.iter().map(Source::element) {
-            for message in file.all_messages() {
-                let types = message.proto.field.iter().map(|it| it.type_name());
-                references.extend(types.map(|to| (message.full_name.clone(), to)));
-            }
-            for service in file.services() {
-                let methods = service.proto.method.iter();
-                let types = methods.flat_map(|it| [it.input_type(), it.output_type()]);
-                references.extend(types.map(|to| (service.full_name.clone(), to)));
-            }
-        }
-        let mut users = HashMap::<_, Vec<_>>::new();
-        for (from, to) in references {
-            for scope in scopes(to.trim_start_matches('.')) {
-                users.entry(scope).or_default().push(from.clone());
-            }
-        }
-        users
+    fn declarations(&self) -> &Declarations {
+        (self.declarations).get_or_init(|| declarations(self.sources, self.parameters))
     }
+}
+
+fn declarations(sources: &Sources, parameters: &Parameters) -> Declarations {
+    let aliases = Aliases::new(sources);
+    let imports = sources.iter().flat_map(|it| &it.proto.dependency);
+    let imported: HashSet<_> = imports.map(String::as_str).collect();
+    let mut all = Declarations::new();
+    // Compilers differ in their copies of the well-known types.
+    for source in sources.iter().filter(|it| it.package() != WELL_KNOWN) {
+        let package = Package {
+            name: source.package().to_owned(),
+            files: Vec::new(),
+            services: Vec::new(),
+        };
+        let file = file_name(&package, parameters);
+        let mut add = |name: String, is_service: bool, members| {
+            let is_generated = is_service || (parameters.messages && !parameters.is_extern(&name));
+            let declaration = Declaration {
+                file: is_generated.then(|| file.clone()),
+                is_used: is_service || !imported.contains(source.name()),
+                members,
+            };
+            all.insert(name, declaration);
+        };
+        let lowered = lower(source, &aliases, &mut Problems::default());
+        let root = Element::file(&lowered);
+        for message in root.all_messages() {
+            let fields = message.proto.field.iter().map(Member::field);
+            add(message.full_name, false, fields.collect());
+        }
+        for parent in root.all_enums() {
+            let values = parent.proto.value.iter().map(|value| Member {
+                name: value.name().to_owned(),
+                number: value.number,
+                ..Member::default()
+            });
+            add(parent.full_name, false, values.collect());
+        }
+        for service in root.services() {
+            let methods = service.proto.method.iter().map(Member::method);
+            add(service.full_name, true, methods.collect());
+        }
+    }
+    all
+}
+
+/// Returns whether a member of the declaration `name` is encoded differently in `old` and `new`.
+/// Type names are not on the wire, so a renamed type is compared by its members.
+fn conflicts(name: &str, old: &Declarations, new: &Declarations) -> bool {
+    let successors = |(old_name, new_name): (&str, &str)| {
+        let (members, others) = (&old.get(old_name)?.members, &new.get(new_name)?.members);
+        Some((members.iter()).filter_map(|it| Some((it, it.successor(others)?))))
+    };
+    let pairs = reachable([(name, name)], |pair| {
+        let members = successors(pair).into_iter().flatten();
+        let types = members.flat_map(|(old, new)| old.references.iter().zip(&new.references));
+        types.filter_map(|(old, new)| (old != new).then_some((&**old, &**new)))
+    });
+    let mut members = pairs.into_iter().map(successors);
+    members.any(|it| it.is_none_or(|mut it| it.any(|(old, new)| !new.decodes(old))))
 }
 
 impl Member {
-    /// Returns whether one of `others` has this member's name or number, but differs on the wire. A
-    /// member that is merely missing or renamed is no conflict, because code that uses it fails to
-    /// compile.
-    fn conflicts_with(&self, others: &[Self]) -> bool {
-        let namesake = others.iter().find(|it| it.full_name == self.full_name);
-        let successor = namesake.or_else(|| others.iter().find(|it| it.key == self.key));
-        successor.is_some_and(|it| it.key != self.key || it.encoding != self.encoding)
+    fn field(field: &FieldDescriptorProto) -> Self {
+        let details = (
+            field.label,
+            field.oneof_index.is_some(),
+            &field.default_value,
+        );
+        Self {
+            name: field.name().to_owned(),
+            number: field.number,
+            field_type: Some(field.r#type()),
+            is_repeated: [field.label() == Label::Repeated, false],
+            references: full_names(&field.type_name),
+            details: format!("{details:?}"),
+        }
+    }
+
+    fn method(method: &MethodDescriptorProto) -> Self {
+        Self {
+            name: method.name().to_owned(),
+            is_repeated: [method.client_streaming(), method.server_streaming()],
+            references: full_names(method.input_type.iter().chain(&method.output_type)),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the one of `others` with this member's name, or else with its number. A missing
+    /// member is no conflict, because code that uses it fails to compile.
+    fn successor<'a>(&self, others: &'a [Self]) -> Option<&'a Self> {
+        let has_number = |it: &&Self| self.number.is_some() && it.number == self.number;
+        let namesake = others.iter().find(|it| it.name == self.name);
+        namesake.or_else(|| others.iter().find(has_number))
+    }
+
+    /// Returns whether this member decodes what `old` encodes, apart from their references.
+    fn decodes(&self, old: &Self) -> bool {
+        let types = old.field_type.zip(self.field_type);
+        (self.number, self.is_repeated) == (old.number, old.is_repeated)
+            && (self.field_type == old.field_type
+                || types.is_some_and(|it| WIDENINGS.contains(&it)))
     }
 }
 
-/// Returns `name` and the names of its parents.
-fn scopes(name: &str) -> impl Iterator<Item = &str> {
-    let parents = name.match_indices('.').map(|(end, _)| &name[..end]);
-    parents.chain([name])
-}
-
-/// Returns whether `name` is `parent` or lies inside it.
-fn is_within(name: &str, parent: &str) -> bool {
-    let rest = name.strip_prefix(parent);
-    rest.is_some_and(|it| it.is_empty() || it.starts_with('.'))
+fn full_names<'a>(type_names: impl IntoIterator<Item = &'a String>) -> Vec<String> {
+    let names = type_names.into_iter().map(|it| it.trim_start_matches('.'));
+    names.map(str::to_owned).collect()
 }

@@ -9,7 +9,7 @@ use crate::output::{Cache, GeneratedFile};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-use crate::redeclared::{Later, Redeclared, Run};
+use crate::redeclared::{Redeclared, Run};
 
 /// Decoded descriptors and valid parameters.
 #[derive(Debug)]
@@ -54,15 +54,12 @@ impl Unit {
     /// Returns a function that finds the declarations of another unit that differ in this one. The
     /// declarations of `replacement` do not count as that unit's code.
     pub fn redeclarations(&self, replacement: Option<&Self>) -> impl Fn(&Self) -> Vec<Redeclared> {
-        let later = Later::new(replacement.map(Self::run), self.run());
-        move |earlier| earlier.run().redeclared_by(&later)
+        let (output, replacement) = (self.run(), replacement.map(Self::run));
+        move |other| other.run().redeclared_by(&output, replacement.as_ref())
     }
 
     fn run(&self) -> Run<'_> {
-        Run {
-            sources: &self.sources,
-            parameters: &self.parameters,
-        }
+        Run::new(&self.sources, &self.parameters)
     }
 
     /// Generates the unit's files, sorted by name.

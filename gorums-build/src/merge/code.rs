@@ -210,7 +210,7 @@ impl<'a> Output<'a> {
         records.collect()
     }
 
-    /// Returns a warning for each declaration of an earlier call that changes.
+    /// Returns a warning for each declaration of a call that changes.
     ///
     /// # Errors
     ///
@@ -220,28 +220,30 @@ impl<'a> Output<'a> {
         let changed: HashSet<_> = changes.iter().map(|it| &it.file.name).collect();
         let earlier = changes.iter().flat_map(|it| self.earlier_calls(it.written));
         let redeclared = self.source.unit.redeclarations(Some(&self.call.unit));
-        let (mut warnings, mut reported) = (Vec::new(), HashSet::new());
+        let mut found = Vec::new();
         for earlier in distinct(earlier) {
+            let all = redeclared(&earlier.unit).into_iter();
+            let new = all.filter(|it| changed.contains(&it.file));
+            found.extend(new.map(|it| (Arc::clone(&earlier), it)));
+        }
+        // The imports of a merged call can shadow `PROTOC_INCLUDE`.
+        let own = self.source.unit.redeclarations(None)(&self.call.unit);
+        found.extend(own.into_iter().map(|it| (Arc::clone(self.call), it)));
+
+        let (mut warnings, mut reported) = (Vec::new(), HashSet::new());
+        for (call, redeclared) in found {
             let survives = |name: &String| {
                 let path = self.directory.join(name);
                 let written = records.get(&path).or_else(|| self.written.get(&path));
-                written.is_some_and(|it| it.calls.iter().any(|it| Arc::ptr_eq(it, &earlier)))
+                written.is_some_and(|it| it.calls.iter().any(|it| Arc::ptr_eq(it, &call)))
             };
-            let redeclared = redeclared(&earlier.unit).into_iter();
-            for redeclared in redeclared.filter(|it| changed.contains(&it.file)) {
-                let problem = self.overwrite(&redeclared.file, &redeclared.name, CONFLICT);
-                if redeclared.broken_files.iter().any(survives) {
-                    return Err(problem);
-                }
-                warnings.extend(reported.insert(redeclared.name).then_some(problem));
+            let problem = self.overwrite(&redeclared.file, &redeclared.name, CONFLICT);
+            if redeclared.broken_files.iter().any(survives) {
+                return Err(problem);
             }
+            warnings.extend(reported.insert(redeclared.name).then_some(problem));
         }
-        // The include directories of a merged call can shadow `PROTOC_INCLUDE`.
-        let own = self.source.unit.redeclarations(None)(&self.call.unit);
-        match own.iter().find(|it| !it.broken_files.is_empty()) {
-            Some(broken) => Err(self.overwrite(&broken.file, &broken.name, CONFLICT)),
-            None => Ok(warnings),
-        }
+        Ok(warnings)
     }
 
     fn overwrite(&self, file: &str, item: &str, reason: &str) -> Error {

@@ -58,7 +58,7 @@ impl Call {
     }
 
     /// Returns one call with the protos and include directories of both, or the reason why there is
-    /// none. Of two imports with one name, it has that of `self`.
+    /// none. Each call keeps its own imports, unless they clash with the other's.
     fn merge(&self, earlier: &Self) -> Result<Self, String> {
         let (ours, theirs) = (&self.input, &earlier.input);
         if self.unit.parameters() != earlier.unit.parameters() {
@@ -72,13 +72,19 @@ impl Call {
             includes: union(&ours.includes, &theirs.includes),
             ..ours.clone()
         };
-        // Compiling is slow, and has a known result if both calls resolve names alike.
-        let is_alike = ours.includes == theirs.includes && ours.compiler == theirs.compiler;
-        let known = is_alike.then(|| symbols::union([&self.descriptors, &earlier.descriptors]));
-        let descriptors = match known {
-            Some(Ok(descriptors)) => descriptors,
-            _ => (input.descriptors())
-                .map_err(|error| format!("with the inputs of both, {error}"))?,
+        let compile = || {
+            let descriptors = input.descriptors();
+            descriptors.map_err(|error| format!("with the inputs of both, {error}"))
+        };
+        let descriptors = match symbols::union([&self.descriptors, &earlier.descriptors]) {
+            Ok(descriptors) => {
+                // Compiling is slow, and succeeds if both calls resolve names alike.
+                if ours.includes != theirs.includes || ours.compiler != theirs.compiler {
+                    compile()?;
+                }
+                descriptors
+            }
+            Err(_) => compile()?,
         };
         let mut merged = Self::new(input, descriptors, self.unit.parameters())
             .map_err(|error| error.to_string())?;
