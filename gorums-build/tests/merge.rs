@@ -176,7 +176,7 @@ fn call_never_gets_another_wire_type_from_a_shadowed_import() {
         ),
         ("p", "enum Id { ZERO = 0; }", "enumeration"),
         ("p.a", "message Id { float n = 1; }", "float, tag = \"1\""),
-        ("p.a", "message Id { bool n = 1; }", "bool, tag = \"1\""),
+        ("p.a", "message Id { double n = 1; }", "double, tag = \"1\""),
     ];
     for (ours, theirs) in TYPES.iter().flat_map(|it| TYPES.map(|other| (it, other))) {
         let types = |(package, body, _): &(_, _, _)| format!("package {package}; {body}");
@@ -272,6 +272,10 @@ fn changed_type_is_refused_only_if_its_encoding_changes() {
             "{name} meta = 1; message {name} {{ {name} next = 1; {body} }}"
         ))
     };
+    let part = |seconds: &str, rest: &str| {
+        id(&format!("message Part {{ {seconds} seconds = 1; }} {rest}"))
+    };
+    let types = |body: &str| format!("package p; import 'google/protobuf/duration.proto'; {body}");
     let outer = |body: &str| format!("message Id {{}} message Outer {{ {body} }}");
     for (first, second, is_accepted) in [
         (
@@ -310,6 +314,30 @@ fn changed_type_is_refused_only_if_its_encoding_changes() {
             outer("enum Kind { K = 0; L = 2; }"),
             false,
         ),
+        (id("int32 n = 1;"), id("Outer.Kind n = 1;"), true),
+        (id("Outer.Kind n = 1;"), id("int32 n = 1;"), true),
+        (id("Outer n = 1;"), id("bytes n = 1;"), true),
+        (id("bytes n = 1;"), id("Outer n = 1;"), false),
+        (
+            part("int64", "Part p = 1;"),
+            id("google.protobuf.Duration p = 1;"),
+            true,
+        ),
+        (
+            part("float", "Part p = 1;"),
+            id("google.protobuf.Duration p = 1;"),
+            false,
+        ),
+        (
+            part("float", "Part p = 1;"),
+            part("int64", "reserved 1;"),
+            true,
+        ),
+        (
+            part("float", "Part p = 1;"),
+            part("int64", "Part q = 1;"),
+            false,
+        ),
         (id("uint32 n = 1;"), id("uint64 n = 1;"), true),
         (id("uint64 n = 1;"), id("uint32 n = 1;"), false),
         (id("int32 n = 1;"), id("sint64 n = 1;"), false),
@@ -319,8 +347,8 @@ fn changed_type_is_refused_only_if_its_encoding_changes() {
                 message M { p.Id id = 1; p.Outer.Kind kind = 2; }";
             let project = Project::new(&[
                 ("a/x.proto", user),
-                ("a/types.proto", &format!("package p; {first}")),
-                ("b/types.proto", &format!("package p; {second}")),
+                ("a/types.proto", &types(&first)),
+                ("b/types.proto", &types(&second)),
             ]);
             let calls = ["a/x.proto", "b/types.proto"].map(|it| (parameters, it));
             let result = compile_all(&project, &calls);

@@ -6,22 +6,13 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{FieldDescriptorProto, MethodDescriptorProto};
 
-use crate::descriptor::{Element, Sources, WELL_KNOWN};
+use crate::descriptor::{Element, Sources, WELL_KNOWN, decodable_types};
 use crate::graph::reachable;
 use crate::lower::{Aliases, lower};
 use crate::model::Package;
 use crate::output::file_name;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
-
-/// Pairs of types in which the second decodes every value of the first.
-const WIDENINGS: [(Type, Type); 5] = [
-    (Type::Int32, Type::Int64),
-    (Type::Uint32, Type::Int64),
-    (Type::Uint32, Type::Uint64),
-    (Type::Sint32, Type::Sint64),
-    (Type::String, Type::Bytes),
-];
 
 /// A message, enum or service that a later run writes to the same file, without some of its members
 /// or with other ones.
@@ -70,6 +61,14 @@ struct Member {
     details: String,
 }
 
+/// The differences between two versions of a declaration.
+struct Comparison<'a> {
+    /// Whether the new version cannot decode a member of the old one.
+    has_conflict: bool,
+    /// The types that both versions use for one member.
+    references: Vec<&'a str>,
+}
+
 impl<'a> Run<'a> {
     pub(crate) fn new(sources: &'a Sources, parameters: &'a Parameters) -> Self {
         Self {
@@ -90,9 +89,11 @@ impl<'a> Run<'a> {
             return Vec::new();
         }
         let ours = self.declarations();
-        let mut users = HashMap::<&str, Vec<&str>>::new();
-        for (name, declaration) in ours {
-            for used in declaration.members.iter().flat_map(|it| &it.references) {
+        let (mut users, mut conflicts) = (HashMap::<&str, Vec<&str>>::new(), HashSet::new());
+        for name in ours.keys() {
+            let comparison = self.compare(name, output);
+            conflicts.extend(comparison.has_conflict.then_some(&**name));
+            for used in comparison.references {
                 users.entry(used).or_default().push(name);
             }
         }
@@ -108,7 +109,7 @@ impl<'a> Run<'a> {
             if old.members.iter().all(|it| new.members.contains(it)) {
                 return None;
             }
-            let conflict = conflicts(name, ours, output.declarations()).then_some(&**name);
+            let conflict = conflicts.get(&**name).copied();
             let affected = reachable(conflict, |it| users.get(it).into_iter().flatten().copied());
             Some(Redeclared {
                 name: name.clone(),
@@ -117,6 +118,39 @@ impl<'a> Run<'a> {
             })
         });
         redeclared.collect()
+    }
+
+    /// Compares the declaration `name` with the one that the program has once `output` is written.
+    /// Type names are not on the wire, so a renamed type counts as a part of the declaration.
+    fn compare<'b>(&'b self, name: &'b str, output: &'b Run<'_>) -> Comparison<'b> {
+        let members = |(old_name, new_name): (&str, &str)| {
+            let old = self.declarations().get(old_name)?;
+            let new = if old_name == new_name {
+                let file = old.file.as_deref();
+                file.and_then(|it| output.generated(old_name, it))
+                    .unwrap_or(old)
+            } else {
+                output.declarations().get(new_name)?
+            };
+            Some((old.members.iter()).filter_map(|it| Some((it, it.successor(&new.members)?))))
+        };
+        let members = |pair| members(pair).into_iter().flatten();
+        let references = |pair| {
+            let names =
+                members(pair).flat_map(|(old, new)| old.references.iter().zip(&new.references));
+            names.map(|(old, new)| (&**old, &**new))
+        };
+        let parts = reachable([(name, name)], |pair| {
+            references(pair).filter(|(old, new)| old != new)
+        });
+        let all_references = parts.iter().copied().flat_map(references);
+        Comparison {
+            has_conflict: (parts.iter().copied().flat_map(members))
+                .any(|(old, new)| !new.decodes(old)),
+            references: all_references
+                .filter_map(|(old, new)| (old == new).then_some(old))
+                .collect(),
+        }
     }
 
     /// Returns whether `other` has all files of this run, unchanged.
@@ -143,8 +177,9 @@ fn declarations(sources: &Sources, parameters: &Parameters) -> Declarations {
     let imports = sources.iter().flat_map(|it| &it.proto.dependency);
     let imported: HashSet<_> = imports.map(String::as_str).collect();
     let mut all = Declarations::new();
-    // Compilers differ in their copies of the well-known types.
-    for source in sources.iter().filter(|it| it.package() != WELL_KNOWN) {
+    for source in sources.iter() {
+        // Compilers differ in their copies of the well-known types, so changes to them do not count.
+        let has_messages = parameters.messages && source.package() != WELL_KNOWN;
         let package = Package {
             name: source.package().to_owned(),
             files: Vec::new(),
@@ -152,7 +187,7 @@ fn declarations(sources: &Sources, parameters: &Parameters) -> Declarations {
         };
         let file = file_name(&package, parameters);
         let mut add = |name: String, is_service: bool, members| {
-            let is_generated = is_service || (parameters.messages && !parameters.is_extern(&name));
+            let is_generated = is_service || (has_messages && !parameters.is_extern(&name));
             let declaration = Declaration {
                 file: is_generated.then(|| file.clone()),
                 is_used: is_service || !imported.contains(source.name()),
@@ -180,22 +215,6 @@ fn declarations(sources: &Sources, parameters: &Parameters) -> Declarations {
         }
     }
     all
-}
-
-/// Returns whether a member of the declaration `name` is encoded differently in `old` and `new`.
-/// Type names are not on the wire, so a renamed type is compared by its members.
-fn conflicts(name: &str, old: &Declarations, new: &Declarations) -> bool {
-    let successors = |(old_name, new_name): (&str, &str)| {
-        let (members, others) = (&old.get(old_name)?.members, &new.get(new_name)?.members);
-        Some((members.iter()).filter_map(|it| Some((it, it.successor(others)?))))
-    };
-    let pairs = reachable([(name, name)], |pair| {
-        let members = successors(pair).into_iter().flatten();
-        let types = members.flat_map(|(old, new)| old.references.iter().zip(&new.references));
-        types.filter_map(|(old, new)| (old != new).then_some((&**old, &**new)))
-    });
-    let mut members = pairs.into_iter().map(successors);
-    members.any(|it| it.is_none_or(|mut it| it.any(|(old, new)| !new.decodes(old))))
 }
 
 impl Member {
@@ -236,8 +255,7 @@ impl Member {
     fn decodes(&self, old: &Self) -> bool {
         let types = old.field_type.zip(self.field_type);
         (self.number, self.is_repeated) == (old.number, old.is_repeated)
-            && (self.field_type == old.field_type
-                || types.is_some_and(|it| WIDENINGS.contains(&it)))
+            && types.is_none_or(|(old, new)| decodable_types(new).contains(&old))
     }
 }
 

@@ -6,7 +6,7 @@
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto};
 
-use crate::descriptor::{Sources, is_map_entry};
+use crate::descriptor::{Sources, decodable_types, is_map_entry};
 use crate::names;
 use crate::parameters::{Parameters, matches};
 use crate::problem::Problem;
@@ -29,8 +29,8 @@ pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut P
                     other = other.or_else(|| {
                         matches(path, &message.full_name).then(|| message.full_name.clone())
                     });
-                } else if !is_wrapper(message.proto, types) && is_used(sources, path) {
-                    problems.push(source.problem_of(message, data_loss(rust, types)));
+                } else if !is_wrapper(message.proto, &types) && is_used(sources, path) {
+                    problems.push(source.problem_of(message, data_loss(rust, &types)));
                 }
             }
             other = other.or_else(|| {
@@ -62,7 +62,7 @@ fn is_used(sources: &Sources, path: &str) -> bool {
 
 /// Returns the types of field that the Rust type holds without loss, or `None` if it is not a
 /// primitive of prost's.
-fn field_types(rust: &str) -> Option<&'static [Type]> {
+fn field_types(rust: &str) -> Option<Vec<Type>> {
     let rust = rust.replace(' ', "");
     let name = match rust.strip_suffix('>').and_then(|it| it.split_once('<')) {
         None => standard_name(&rust)?,
@@ -72,33 +72,19 @@ fn field_types(rust: &str) -> Option<&'static [Type]> {
             _ => return None,
         },
     };
-    Some(match name {
-        "()" => &[],
-        "bool" => &[Type::Bool],
-        "f32" => &[Type::Float],
-        "f64" => &[Type::Double],
-        "i32" => &[Type::Int32, Type::Uint32, Type::Enum, Type::Bool],
-        "u32" => &[Type::Uint32, Type::Int32, Type::Enum, Type::Bool],
-        "i64" => &[
-            Type::Int64,
-            Type::Uint64,
-            Type::Int32,
-            Type::Uint32,
-            Type::Enum,
-            Type::Bool,
-        ],
-        "u64" => &[
-            Type::Uint64,
-            Type::Int64,
-            Type::Int32,
-            Type::Uint32,
-            Type::Enum,
-            Type::Bool,
-        ],
-        "String" => &[Type::String],
-        "Bytes" => &[Type::Bytes, Type::String, Type::Message],
+    Some(decodable_types(match name {
+        "()" => return Some(Vec::new()),
+        "bool" => Type::Bool,
+        "f32" => Type::Float,
+        "f64" => Type::Double,
+        "i32" => Type::Int32,
+        "u32" => Type::Uint32,
+        "i64" => Type::Int64,
+        "u64" => Type::Uint64,
+        "String" => Type::String,
+        "Bytes" => Type::Bytes,
         _ => return None,
-    })
+    }))
 }
 
 /// Returns the name of a type without its module, or `None` if it is from one of the user's crates.

@@ -117,6 +117,21 @@ pub(crate) fn is_map_entry(message: &DescriptorProto) -> bool {
     options.is_some_and(MessageOptions::map_entry)
 }
 
+/// Returns the types whose encoding a field of type `target` decodes without loss, `target` first.
+pub(crate) fn decodable_types(target: Type) -> Vec<Type> {
+    use Type::{Bool, Enum, Int32, Int64, Uint32, Uint64};
+    let others: &[Type] = match target {
+        Int32 | Uint32 | Enum => &[Int32, Uint32, Enum, Bool],
+        Int64 | Uint64 => &[Int64, Uint64, Int32, Uint32, Enum, Bool],
+        Type::Sint64 => &[Type::Sint32],
+        Type::Fixed32 | Type::Sfixed32 => &[Type::Fixed32, Type::Sfixed32],
+        Type::Fixed64 | Type::Sfixed64 => &[Type::Fixed64, Type::Sfixed64],
+        Type::Bytes => &[Type::String, Type::Message],
+        _ => &[],
+    };
+    [&[target], others].concat()
+}
+
 /// Returns whether `field` is in a real oneof, not the synthetic oneof of a proto3 `optional`
 /// field.
 pub(crate) fn in_oneof(field: &FieldDescriptorProto) -> bool {

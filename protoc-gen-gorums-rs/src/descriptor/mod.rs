@@ -7,7 +7,7 @@ pub(crate) mod mirror;
 mod source;
 mod sources;
 
-pub(crate) use element::{Element, embedded_message, in_oneof, is_map_entry};
+pub(crate) use element::{Element, decodable_types, embedded_message, in_oneof, is_map_entry};
 pub(crate) use fields::{Value, read as read_fields};
 pub(crate) use source::{Source, qualified};
 pub use sources::split_descriptor_set;
