@@ -204,6 +204,8 @@ fn only_wrappers_map_to_primitive_types() {
         ("u64", "repeated uint64 n = 1;", false),
         ("u64", "required uint64 n = 1;", false),
         ("u64", "optional uint64 n = 1 [default = 7];", false),
+        ("i32", "optional FromZero k = 1;", true),
+        ("i32", "optional FromFive k = 1;", false),
         ("u64", "oneof o { uint64 n = 1; }", false),
         ("u32", "optional uint64 n = 1;", false),
         ("i64", "optional sint64 n = 1;", false),
@@ -223,7 +225,8 @@ fn only_wrappers_map_to_primitive_types() {
             false,
         ),
     ] {
-        let proto = format!("message W {{ {fields} }} message M {{ optional W w = 1; }}");
+        let enums = "enum FromZero { A = 0; } enum FromFive { B = 5; C = 0; }";
+        let proto = format!("{enums} message W {{ {fields} }} message M {{ optional W w = 1; }}");
         let builder = protox().parameters(Parameters::new().extern_path(".p.W", rust));
         match Project::new()
             .proto("a.proto", proto)

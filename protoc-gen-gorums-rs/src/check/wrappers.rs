@@ -6,7 +6,8 @@
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto};
 
-use crate::descriptor::{Sources, decodable_types, is_map_entry};
+use crate::descriptor::{Element, Sources, decodable_types, is_map_entry};
+use crate::lower::{Aliases, lower};
 use crate::names;
 use crate::parameters::{Parameters, matches};
 use crate::problem::Problem;
@@ -20,16 +21,15 @@ pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut P
         };
         let mut other = None;
         for source in sources.iter() {
-            let (messages, enums) = (
-                source.element().all_messages(),
-                source.element().all_enums(),
-            );
+            let lowered = lower(source, &Aliases::default(), &mut Problems::default());
+            let file = Element::file(&lowered);
+            let (messages, enums) = (file.all_messages(), file.all_enums());
             for message in messages.iter().filter(|it| !is_map_entry(it.proto)) {
                 if message.full_name != path[1..] {
                     other = other.or_else(|| {
                         matches(path, &message.full_name).then(|| message.full_name.clone())
                     });
-                } else if !is_wrapper(message.proto, &types) && is_used(sources, path) {
+                } else if !is_wrapper(message.proto, &types, sources) && is_used(sources, path) {
                     problems.push(source.problem_of(message, data_loss(rust, &types)));
                 }
             }
@@ -104,15 +104,23 @@ fn standard_name(path: &str) -> Option<&str> {
     rest.rsplit("::").next().filter(|_| CRATES.contains(&krate))
 }
 
-fn is_wrapper(message: &DescriptorProto, types: &[Type]) -> bool {
+fn is_wrapper(message: &DescriptorProto, types: &[Type], sources: &Sources) -> bool {
     let is_value = |field: &FieldDescriptorProto| {
         field.number() == 1
             && types.contains(&field.r#type())
             && field.label() == Label::Optional
             && field.oneof_index.is_none()
-            && field.default_value.is_none()
+            && !has_default(field, sources)
     };
     message.field.iter().all(is_value)
+}
+
+/// Returns whether `field` has an explicit default, or is an enum whose first value is not zero.
+fn has_default(field: &FieldDescriptorProto, sources: &Sources) -> bool {
+    let name = field.type_name().trim_start_matches('.');
+    let mut enums = sources.iter().flat_map(|it| it.element().all_enums());
+    let first = (enums.find(|it| it.full_name == name)).and_then(|it| it.proto.value.first());
+    field.default_value.is_some() || first.is_some_and(|it| it.number() != 0)
 }
 
 fn data_loss(rust: &str, types: &[Type]) -> String {
@@ -132,4 +140,55 @@ fn data_loss(rust: &str, types: &[Type]) -> String {
         "parameter `extern_path`: `{rust}` would lose data, because it only fits a message {shape}; map the message \
          to a type of your own that implements `prost::Message`"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use prost::Message;
+
+    use super::*;
+    use crate::descriptor::mirror::{self, FeatureSet};
+    use crate::testing;
+
+    #[test]
+    fn edition_features_count_for_the_shape() {
+        let of_type = |name, type_name: &str| FieldDescriptorProto {
+            type_name: Some(type_name.to_owned()),
+            ..testing::field(name, Type::Message)
+        };
+        let mut file = testing::file("a.proto", "", &[]);
+        file.syntax = Some("editions".to_owned());
+        file.message_type = vec![
+            testing::message("W", vec![of_type("inner", ".Inner")]),
+            testing::message("M", vec![of_type("w", ".W")]),
+        ];
+        let parameters = Parameters::new().extern_path(".W", "::prost::bytes::Bytes");
+        // The second presence is `LEGACY_REQUIRED`, and the second encoding `DELIMITED`.
+        for (presence, encoding, is_accepted) in [(1, 1, true), (3, 1, false), (1, 2, false)] {
+            let features = FeatureSet {
+                field_presence: Some(presence),
+                message_encoding: Some(encoding),
+                ..Default::default()
+            };
+            let edition = mirror::File {
+                edition: 1000,
+                options: Some(mirror::FileOptions {
+                    features: Some(features),
+                }),
+                ..Default::default()
+            };
+            let encoded = [file.encode_to_vec(), edition.encode_to_vec()].concat();
+            let mut problems = Problems::default();
+            check(
+                &Sources::decode(&[encoded], &[]).unwrap(),
+                &parameters,
+                &mut problems,
+            );
+            assert_eq!(
+                problems.into_result().is_ok(),
+                is_accepted,
+                "{presence} {encoding}"
+            );
+        }
+    }
 }
