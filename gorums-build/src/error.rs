@@ -88,7 +88,7 @@ pub enum Error {
     /// name.
     #[error(
         "overwriting {} drops or changes `{item}`, which an earlier compile_protos call generated; pass all files of a package \
-         in one call, or give each call its own Builder::out_dir. The calls cannot be merged: {reason}",
+         in one call, or give each call its own Builder::out_dir. The calls cannot be merged without loss: {reason}",
         path.display()
     )]
     Overwrite {

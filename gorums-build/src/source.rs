@@ -57,6 +57,13 @@ impl Input {
         }
     }
 
+    /// Returns the content of each file in `names` that the include directories have.
+    pub(crate) fn read(&self, names: &[String]) -> Vec<Option<Vec<u8>>> {
+        let includes = borrowed(&self.includes);
+        let read = |name: &String| fs::read(below(&includes, name.as_ref())?).ok();
+        names.iter().map(read).collect()
+    }
+
     /// Returns the location of each proto on disk.
     pub(crate) fn paths(&self) -> Vec<PathBuf> {
         let includes = borrowed(&self.includes);

@@ -338,6 +338,8 @@ fn changed_type_is_refused_only_if_its_encoding_changes() {
             part("int64", "Part q = 1;"),
             false,
         ),
+        (id("string s = 1;"), id("repeated string s = 1;"), true),
+        (id("repeated string s = 1;"), id("string s = 1;"), false),
         (id("uint32 n = 1;"), id("uint64 n = 1;"), true),
         (id("uint64 n = 1;"), id("uint32 n = 1;"), false),
         (id("int32 n = 1;"), id("sint64 n = 1;"), false),
@@ -726,6 +728,18 @@ fn calls_are_not_merged_if_one_call_cannot_compile_their_protos() {
 }
 
 #[test]
+fn call_is_not_merged_once_its_files_are_gone() {
+    for removed in ["a.proto", "types.proto"] {
+        let b = "package p; message Other {}";
+        let project = Project::new(&[("a.proto", A), ("types.proto", NUMBER_ID), ("b.proto", b)]);
+        project.compile("", "a.proto").unwrap();
+        fs::remove_file(project.path(removed)).unwrap();
+        project.compile("", "b.proto").unwrap();
+        assert!(!project.code("p.rs").contains("a_gorums"), "{removed}");
+    }
+}
+
+#[test]
 fn protos_of_one_name_are_alternatives_whatever_they_declare() {
     const IMPORT: &str = "import public 'types.proto';";
     let (a, b) = ("package a; message M {}", "package b; message M {}");
@@ -951,6 +965,16 @@ fn build_script() {
     project.compile("bytes=.q.Later.data", "c.proto").unwrap();
 
     outdate_an_edited_file("include_file=mod.rs");
+
+    // A single call's descriptor set gets no warning, whatever it holds.
+    let extension = "import 'google/protobuf/descriptor.proto';
+        extend google.protobuf.MethodOptions { bool flag = 50000; }";
+    let [x, y] = ["x", "y"].map(|it| format!("package {it}; {extension}"));
+    let project = Project::new(&[("x.proto", &x), ("y.proto", &y)]);
+    let builder = project.builder("", "out").descriptor_set_out("set");
+    builder
+        .compile_protos(&["x.proto", "y.proto"], &[project.0.path()])
+        .unwrap();
 
     let project = Project::new(&[
         ("a/a.proto", A),

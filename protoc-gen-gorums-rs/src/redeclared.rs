@@ -254,7 +254,13 @@ impl Member {
     /// Returns whether this member decodes what `old` encodes, apart from their references.
     fn decodes(&self, old: &Self) -> bool {
         let types = old.field_type.zip(self.field_type);
-        (self.number, self.is_repeated) == (old.number, old.is_repeated)
+        // A repeated field that cannot be packed encodes one value like a singular field.
+        let is_unpacked = matches!(
+            self.field_type,
+            Some(Type::String | Type::Bytes | Type::Message | Type::Group)
+        );
+        self.number == old.number
+            && (self.is_repeated == old.is_repeated || (is_unpacked && self.is_repeated[0]))
             && types.is_none_or(|(old, new)| decodable_types(new).contains(&old))
     }
 }

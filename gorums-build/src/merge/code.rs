@@ -1,7 +1,7 @@
 //! Writes the code of a call, merged with that of earlier calls.
 //!
 //! Build scripts copy, edit and include these files, so more items can break them as well as fewer.
-//! Calls are therefore merged exactly where 856d98c merged them: to save an item, if one call could
+//! Calls are therefore merged only where 856d98c merged them: to save an item, if one call could
 //! replace both. That release failed if a service was lost. In that case nothing is merged, as in
 //! ab29a1e.
 

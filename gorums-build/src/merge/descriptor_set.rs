@@ -39,11 +39,15 @@ pub(crate) fn write_descriptor_set(
         calls.clear();
     }
     calls.push(Arc::clone(call));
-    let all = symbols::union(calls.iter().map(|it| &it.descriptors));
-    let descriptors = all.unwrap_or_else(|name| {
-        warn(&format!("`{name}`"));
-        call.descriptors.clone()
-    });
+    let descriptors = match symbols::union(calls.iter().map(|it| &it.descriptors)) {
+        Ok(all) => all,
+        Err(name) => {
+            if calls.len() > 1 {
+                warn(&format!("`{name}`"));
+            }
+            call.descriptors.clone()
+        }
+    };
     output::write_file(&path, &encode_set(descriptors.files))?;
     sets.extend(path.canonicalize().map(|it| (it, (out_dir, calls))));
     Ok(())

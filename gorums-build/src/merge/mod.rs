@@ -27,6 +27,8 @@ pub(crate) struct Call {
     /// The input, with each proto as its location on disk.
     input: Input,
     descriptors: Descriptors,
+    /// The text of the compiled files, at the time of the call.
+    texts: Vec<Option<Vec<u8>>>,
     unit: Unit,
 }
 
@@ -39,6 +41,7 @@ impl Call {
         input.protos = input.paths();
         Ok(Self {
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
+            texts: input.read(&descriptors.names),
             input,
             descriptors,
         })
@@ -78,8 +81,11 @@ impl Call {
         };
         let descriptors = match symbols::union([&self.descriptors, &earlier.descriptors]) {
             Ok(descriptors) => {
-                // Compiling is slow, and succeeds if both calls resolve names alike.
-                if ours.includes != theirs.includes || ours.compiler != theirs.compiler {
+                // Compiling is slow, and succeeds if it would read the same files again.
+                let is_known = (&ours.includes, &ours.compiler)
+                    == (&theirs.includes, &theirs.compiler)
+                    && input.read(&earlier.descriptors.names) == earlier.texts;
+                if !is_known {
                     compile()?;
                 }
                 descriptors
