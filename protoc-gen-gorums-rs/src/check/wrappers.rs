@@ -153,6 +153,7 @@ mod tests {
     #[test]
     fn edition_features_count_for_the_shape() {
         let of_type = |name, type_name: &str| FieldDescriptorProto {
+            number: Some(1),
             type_name: Some(type_name.to_owned()),
             ..testing::field(name, Type::Message)
         };
