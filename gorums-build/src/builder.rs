@@ -136,7 +136,7 @@ impl Builder {
         let descriptors = input.descriptors()?;
         self.watch(&imports(&descriptors, &includes));
 
-        let call = Arc::new(Call::new(input, descriptors, &self.parameters)?);
+        let call = Arc::new(Call::new(input.located(), descriptors, &self.parameters)?);
         merge::warn(&call);
         merge::write_code(&out_dir, &call)?;
         match &self.descriptor_set_out {

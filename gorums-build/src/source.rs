@@ -64,13 +64,14 @@ impl Input {
         names.iter().map(read).collect()
     }
 
-    /// Returns the location of each proto on disk.
-    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+    /// Replaces each proto with its location on disk.
+    pub(crate) fn located(self) -> Self {
         let includes = borrowed(&self.includes);
-        self.protos
-            .iter()
-            .map(|proto| located(proto, &includes))
-            .collect()
+        let protos = self.protos.iter().map(|proto| located(proto, &includes));
+        Self {
+            protos: protos.collect(),
+            ..self
+        }
     }
 }
 

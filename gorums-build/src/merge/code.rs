@@ -94,10 +94,12 @@ impl<'a> Output<'a> {
         let losses = 'scan: loop {
             let mut losses: Vec<(Loss<'_>, String)> = Vec::new();
             for loss in merged.losses() {
-                let source = &loss.written.source;
-                let failed =
-                    (losses.iter()).find(|(it, _)| Arc::ptr_eq(&it.written.source, source));
-                match failed.map_or_else(|| merged.with(loss.written), |(_, it)| Err(it.clone())) {
+                let is_same = |it: &Loss<'_>| Arc::ptr_eq(&it.written.source, &loss.written.source);
+                let result = match losses.iter().find(|(it, _)| is_same(it)) {
+                    Some((_, reason)) => Err(reason.clone()),
+                    None => merged.with(loss.written),
+                };
+                match result {
                     Ok(both) => {
                         merged = both;
                         continue 'scan;

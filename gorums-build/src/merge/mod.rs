@@ -24,7 +24,7 @@ use crate::source::{Descriptors, Input};
 /// A compiled `compile_protos` call.
 #[derive(Debug)]
 pub(crate) struct Call {
-    /// The input, with each proto as its location on disk.
+    /// The input, [located](Input::located).
     input: Input,
     descriptors: Descriptors,
     /// The text of the compiled files, at the time of the call.
@@ -34,11 +34,10 @@ pub(crate) struct Call {
 
 impl Call {
     pub(crate) fn new(
-        mut input: Input,
+        input: Input,
         descriptors: Descriptors,
         parameters: &Parameters,
     ) -> Result<Self, Error> {
-        input.protos = input.paths();
         Ok(Self {
             unit: Unit::new(&descriptors.files, &descriptors.names, parameters)?,
             texts: input.read(&descriptors.names),
