@@ -91,10 +91,10 @@ impl Builder {
     /// Compiles `protos` and their imports, and writes one Rust file per package. Imports are
     /// resolved against the `includes` directories. Unchanged output files are not rewritten.
     ///
-    /// If this call would drop an item that an earlier call in this process wrote, the output covers
-    /// both calls. That requires equal parameters, and .proto files that one call could compile.
-    /// Otherwise, this call overwrites the file with a warning. Warnings about the parameters are
-    /// printed when the program ends, because a path may match in a later call.
+    /// If this call would drop an item that an earlier call in this process wrote, the output
+    /// covers both calls. That requires equal parameters, and .proto files that one call could
+    /// compile. Otherwise, this call overwrites the file with a warning. Warnings about the
+    /// parameters are printed when the program ends, because a path may match in a later call.
     ///
     /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo
     /// only watches `protos` and `includes`.

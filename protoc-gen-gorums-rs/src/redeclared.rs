@@ -178,7 +178,7 @@ fn declarations(sources: &Sources, parameters: &Parameters) -> Declarations {
     let imported: HashSet<_> = imports.map(String::as_str).collect();
     let mut all = Declarations::new();
     for source in sources.iter() {
-        // Compilers differ in their copies of the well-known types, so changes to them do not count.
+        // Compilers differ in their copies of the well-known types, so their changes do not count.
         let has_messages = parameters.messages && source.package() != WELL_KNOWN;
         let package = Package {
             name: source.package().to_owned(),

@@ -157,8 +157,8 @@ impl<'a> Output<'a> {
         Some((self.written.get(&path)?, fs::read_to_string(&path).ok()?))
     }
 
-    /// Returns whether `file` only comes with a merge, and is up to date apart from any edits by the
-    /// script.
+    /// Returns whether `file` only comes with a merge, and is up to date apart from any edits by
+    /// the script.
     fn is_spared(&self, file: &GeneratedFile) -> bool {
         let is_current = |(written, _): (&Written, _)| written.code == file.content;
         !self.is_own(file) && self.existing(file).is_some_and(is_current)
