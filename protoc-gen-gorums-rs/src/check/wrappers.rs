@@ -110,17 +110,27 @@ fn is_wrapper(message: &DescriptorProto, types: &[Type], sources: &Sources) -> b
             && types.contains(&field.r#type())
             && field.label() == Label::Optional
             && field.oneof_index.is_none()
-            && !has_default(field, sources)
+            && defaults_to_zero(field, sources)
     };
     message.field.iter().all(is_value)
 }
 
-/// Returns whether `field` has an explicit default, or is an enum whose first value is not zero.
-fn has_default(field: &FieldDescriptorProto, sources: &Sources) -> bool {
-    let name = field.type_name().trim_start_matches('.');
-    let mut enums = sources.iter().flat_map(|it| it.element().all_enums());
-    let first = (enums.find(|it| it.full_name == name)).and_then(|it| it.proto.value.first());
-    field.default_value.is_some() || first.is_some_and(|it| it.number() != 0)
+/// Returns whether the lowered `field` reads as zero if it is absent.
+fn defaults_to_zero(field: &FieldDescriptorProto, sources: &Sources) -> bool {
+    let default = field.default_value.as_deref();
+    match field.r#type() {
+        Type::Enum => {
+            let name = field.type_name().trim_start_matches('.');
+            let enums = sources.iter().flat_map(|it| it.element().all_enums());
+            let mut values =
+                (enums.filter(|it| it.full_name == name)).flat_map(|it| &it.proto.value);
+            // The first value is the implicit default.
+            let value = values.find(|it| default.is_none_or(|name| it.name() == name));
+            value.is_none_or(|it| it.number() == 0)
+        }
+        Type::String | Type::Bytes => default.is_none_or(str::is_empty),
+        _ => matches!(default, None | Some("0" | "0.0" | "false")),
+    }
 }
 
 fn data_loss(rust: &str, types: &[Type]) -> String {
@@ -131,7 +141,7 @@ fn data_loss(rust: &str, types: &[Type]) -> String {
                 .trim_start_matches("TYPE_")
                 .to_lowercase();
             format!(
-                "with the single field `{name} value = 1` (no `required`, default, oneof or proto3 `optional`)"
+                "with the single field `{name} value = 1` (no `required`, nonzero default, oneof or proto3 `optional`)"
             )
         }
         None => "without fields".to_owned(),
