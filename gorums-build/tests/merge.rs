@@ -596,6 +596,35 @@ fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
 }
 
 #[test]
+fn replaced_service_does_not_stop_a_third_call() {
+    const API: &str =
+        "package api; import 'types.proto'; service S { rpc Get(p.Id) returns (p.Id); }";
+    // Two listed versions of `api.proto` overwrite each other, and two imported ones are merged.
+    for (first, second) in [
+        ("v1/api.proto", "v2/api.proto"),
+        ("v1/a.proto", "v2/b.proto"),
+    ] {
+        for parameters in ["", "include_file=mod.rs"] {
+            let project = Project::new(&[
+                ("v1/api.proto", API),
+                ("v1/a.proto", "package a; import 'api.proto'; message M {}"),
+                ("v1/types.proto", NUMBER_ID),
+                ("v2/api.proto", API),
+                ("v2/b.proto", "package b; import 'api.proto'; message M {}"),
+                ("v2/types.proto", TEXT_ID),
+                (
+                    "v2/tag.proto",
+                    "package p; import 'types.proto'; message Tag {}",
+                ),
+            ]);
+            let calls = [first, second, "v2/tag.proto"].map(|it| (parameters, it));
+            compile_all(&project, &calls).unwrap();
+            assert!(project.code("p.rs").contains("pub text"));
+        }
+    }
+}
+
+#[test]
 fn third_call_does_not_restore_a_service_with_another_request() {
     let service = |field: &str, name: &str| {
         format!(

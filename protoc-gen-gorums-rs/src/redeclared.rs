@@ -1,6 +1,5 @@
 //! Finds the declarations of one compiler run that a later run replaces with different ones.
 
-use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use prost_types::field_descriptor_proto::{Label, Type};
@@ -22,21 +21,16 @@ pub struct Redeclared {
     pub name: String,
     /// The output file.
     pub file: String,
-    /// The output files in which code of the earlier run would send the wrong type. Empty if the
-    /// encoding stays the same.
-    pub broken_files: Vec<String>,
+    /// The full names and output files of the earlier run's services and messages that would send
+    /// the wrong type. Empty if the encoding stays the same.
+    pub broken: Vec<(String, String)>,
 }
 
-/// The input of a compiler run.
-pub(crate) struct Run<'a> {
-    sources: &'a Sources,
-    parameters: &'a Parameters,
-    declarations: OnceCell<Declarations>,
-}
+/// The messages, enums and services of a compiler run by their full names, including nested ones.
+#[derive(Debug)]
+pub(crate) struct Declarations(BTreeMap<String, Declaration>);
 
-/// Messages, enums and services by their full names, including nested ones.
-type Declarations = BTreeMap<String, Declaration>;
-
+#[derive(Debug)]
 struct Declaration {
     /// The output file, if the run generates code for the declaration.
     file: Option<String>,
@@ -47,7 +41,7 @@ struct Declaration {
 }
 
 /// A field, enum value or method.
-#[derive(Default, PartialEq)]
+#[derive(Debug, Default, PartialEq)]
 struct Member {
     name: String,
     /// `None` for a method.
@@ -69,41 +63,67 @@ struct Comparison<'a> {
     references: Vec<&'a str>,
 }
 
-impl<'a> Run<'a> {
-    pub(crate) fn new(sources: &'a Sources, parameters: &'a Parameters) -> Self {
-        Self {
-            sources,
-            parameters,
-            declarations: OnceCell::new(),
+impl Declarations {
+    pub(crate) fn new(sources: &Sources, parameters: &Parameters) -> Self {
+        let aliases = Aliases::new(sources);
+        let imports = sources.iter().flat_map(|it| &it.proto.dependency);
+        let imported: HashSet<_> = imports.map(String::as_str).collect();
+        let mut all = BTreeMap::new();
+        for source in sources.iter() {
+            // Compilers differ in their copies of the well-known types, so their changes do not count.
+            let has_messages = parameters.messages && source.package() != WELL_KNOWN;
+            let package = Package {
+                name: source.package().to_owned(),
+                files: Vec::new(),
+                services: Vec::new(),
+            };
+            let file = file_name(&package, parameters);
+            let mut add = |name: String, is_service: bool, members| {
+                let is_generated = is_service || (has_messages && !parameters.is_extern(&name));
+                let declaration = Declaration {
+                    file: is_generated.then(|| file.clone()),
+                    is_used: is_service || !imported.contains(source.name()),
+                    members,
+                };
+                all.insert(name, declaration);
+            };
+            let lowered = lower(source, &aliases, &mut Problems::default());
+            let root = Element::file(&lowered);
+            for message in root.all_messages() {
+                let fields = message.proto.field.iter().map(Member::field);
+                add(message.full_name, false, fields.collect());
+            }
+            for parent in root.all_enums() {
+                let values = parent.proto.value.iter().map(|value| Member {
+                    name: value.name().to_owned(),
+                    number: value.number,
+                    ..Member::default()
+                });
+                add(parent.full_name, false, values.collect());
+            }
+            for service in root.services() {
+                let methods = service.proto.method.iter().map(Member::method);
+                add(service.full_name, true, methods.collect());
+            }
         }
+        Self(all)
     }
 
-    /// Returns the declarations of this run that differ in `output`. The code that `replacement`
-    /// generates too does not count as broken.
-    pub(crate) fn redeclared_by(
-        &self,
-        output: &Run<'_>,
-        replacement: Option<&Run<'_>>,
-    ) -> Vec<Redeclared> {
-        if self.is_part_of(output) {
-            return Vec::new();
-        }
-        let ours = self.declarations();
+    /// Returns the declarations that differ in `output`.
+    pub(crate) fn redeclared_by(&self, output: &Self) -> Vec<Redeclared> {
         let (mut users, mut conflicts) = (HashMap::<&str, Vec<&str>>::new(), HashSet::new());
-        for name in ours.keys() {
+        for name in self.0.keys() {
             let comparison = self.compare(name, output);
             conflicts.extend(comparison.has_conflict.then_some(&**name));
             for used in comparison.references {
                 users.entry(used).or_default().push(name);
             }
         }
-        let file_at_risk = |name: &str| {
-            let declaration = ours.get(name).filter(|it| it.is_used)?;
-            let file = declaration.file.as_ref()?;
-            let is_replaced = replacement.is_some_and(|it| it.generated(name, file).is_some());
-            (!is_replaced).then(|| file.clone())
+        let if_used = |name: &str| {
+            let declaration = self.0.get(name).filter(|it| it.is_used)?;
+            Some((name.to_owned(), declaration.file.clone()?))
         };
-        let redeclared = ours.iter().filter_map(|(name, old)| {
+        let redeclared = self.0.iter().filter_map(|(name, old)| {
             let file = old.file.clone()?;
             let new = output.generated(name, &file)?;
             if old.members.iter().all(|it| new.members.contains(it)) {
@@ -114,7 +134,7 @@ impl<'a> Run<'a> {
             Some(Redeclared {
                 name: name.clone(),
                 file,
-                broken_files: affected.into_iter().filter_map(file_at_risk).collect(),
+                broken: affected.into_iter().filter_map(if_used).collect(),
             })
         });
         redeclared.collect()
@@ -122,15 +142,15 @@ impl<'a> Run<'a> {
 
     /// Compares the declaration `name` with the one that the program has once `output` is written.
     /// Type names are not on the wire, so a renamed type counts as a part of the declaration.
-    fn compare<'b>(&'b self, name: &'b str, output: &'b Run<'_>) -> Comparison<'b> {
+    fn compare<'b>(&'b self, name: &'b str, output: &'b Self) -> Comparison<'b> {
         let members = |(old_name, new_name): (&str, &str)| {
-            let old = self.declarations().get(old_name)?;
+            let old = self.0.get(old_name)?;
             let new = if old_name == new_name {
                 let file = old.file.as_deref();
                 file.and_then(|it| output.generated(old_name, it))
                     .unwrap_or(old)
             } else {
-                output.declarations().get(new_name)?
+                output.0.get(new_name)?
             };
             Some((old.members.iter()).filter_map(|it| Some((it, it.successor(&new.members)?))))
         };
@@ -153,68 +173,16 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Returns whether `other` has all files of this run, unchanged.
-    fn is_part_of(&self, other: &Run<'_>) -> bool {
-        self.sources.iter().all(|ours| {
-            let namesake = other.sources.iter().find(|it| it.name() == ours.name());
-            namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
-        })
+    /// Returns whether the run writes the code of the declaration `name` to `file`.
+    pub(crate) fn generates(&self, name: &str, file: &str) -> bool {
+        self.generated(name, file).is_some()
     }
 
-    /// Returns the declaration `name`, if this run writes its code to `file`.
     fn generated(&self, name: &str, file: &str) -> Option<&Declaration> {
-        let declaration = self.declarations().get(name);
-        declaration.filter(|it| it.file.as_deref() == Some(file))
+        self.0
+            .get(name)
+            .filter(|it| it.file.as_deref() == Some(file))
     }
-
-    fn declarations(&self) -> &Declarations {
-        (self.declarations).get_or_init(|| declarations(self.sources, self.parameters))
-    }
-}
-
-fn declarations(sources: &Sources, parameters: &Parameters) -> Declarations {
-    let aliases = Aliases::new(sources);
-    let imports = sources.iter().flat_map(|it| &it.proto.dependency);
-    let imported: HashSet<_> = imports.map(String::as_str).collect();
-    let mut all = Declarations::new();
-    for source in sources.iter() {
-        // Compilers differ in their copies of the well-known types, so their changes do not count.
-        let has_messages = parameters.messages && source.package() != WELL_KNOWN;
-        let package = Package {
-            name: source.package().to_owned(),
-            files: Vec::new(),
-            services: Vec::new(),
-        };
-        let file = file_name(&package, parameters);
-        let mut add = |name: String, is_service: bool, members| {
-            let is_generated = is_service || (has_messages && !parameters.is_extern(&name));
-            let declaration = Declaration {
-                file: is_generated.then(|| file.clone()),
-                is_used: is_service || !imported.contains(source.name()),
-                members,
-            };
-            all.insert(name, declaration);
-        };
-        let lowered = lower(source, &aliases, &mut Problems::default());
-        let root = Element::file(&lowered);
-        for message in root.all_messages() {
-            let fields = message.proto.field.iter().map(Member::field);
-            add(message.full_name, false, fields.collect());
-        }
-        for parent in root.all_enums() {
-            let values = parent.proto.value.iter().map(|value| Member {
-                name: value.name().to_owned(),
-                number: value.number,
-                ..Member::default()
-            });
-            add(parent.full_name, false, values.collect());
-        }
-        for service in root.services() {
-            let methods = service.proto.method.iter().map(Member::method);
-            add(service.full_name, true, methods.collect());
-        }
-    }
-    all
 }
 
 impl Member {

@@ -1,6 +1,7 @@
 //! Units of generation, which `gorums-build` merges when several of its calls write to one file.
 
 use std::collections::HashSet;
+use std::sync::OnceLock;
 
 use crate::check::{Coverage, check_paths, empty_input};
 use crate::descriptor::{Source, Sources};
@@ -9,7 +10,7 @@ use crate::output::{Cache, GeneratedFile};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-use crate::redeclared::{Redeclared, Run};
+use crate::redeclared::{Declarations, Redeclared};
 
 /// Decoded descriptors and valid parameters.
 #[derive(Debug)]
@@ -17,6 +18,7 @@ pub struct Unit {
     sources: Sources,
     parameters: Parameters,
     cache: Cache,
+    declarations: OnceLock<Declarations>,
 }
 
 impl Unit {
@@ -37,6 +39,7 @@ impl Unit {
             sources: Sources::decode(files, files_to_generate)?,
             parameters: parameters.clone(),
             cache: Cache::default(),
+            declarations: OnceLock::new(),
         })
     }
 
@@ -51,15 +54,25 @@ impl Unit {
         self.cache = Cache::union(others.into_iter().map(|unit| &unit.cache));
     }
 
-    /// Returns a function that finds the declarations of another unit that differ in this one. The
-    /// declarations of `replacement` do not count as that unit's code.
-    pub fn redeclarations(&self, replacement: Option<&Self>) -> impl Fn(&Self) -> Vec<Redeclared> {
-        let (output, replacement) = (self.run(), replacement.map(Self::run));
-        move |other| other.run().redeclared_by(&output, replacement.as_ref())
+    /// Returns the declarations of this unit that differ in `output`.
+    pub fn redeclared_by(&self, output: &Self) -> Vec<Redeclared> {
+        let is_unchanged = |ours: &Source| {
+            let namesake = output.sources.iter().find(|it| it.name() == ours.name());
+            namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
+        };
+        if self.sources.iter().all(is_unchanged) {
+            return Vec::new();
+        }
+        self.declarations().redeclared_by(output.declarations())
     }
 
-    fn run(&self) -> Run<'_> {
-        Run::new(&self.sources, &self.parameters)
+    /// Returns whether this unit writes the message, enum or service `name` to `file`.
+    pub fn generates(&self, name: &str, file: &str) -> bool {
+        self.declarations().generates(name, file)
+    }
+
+    fn declarations(&self) -> &Declarations {
+        (self.declarations).get_or_init(|| Declarations::new(&self.sources, &self.parameters))
     }
 
     /// Generates the unit's files, sorted by name.

@@ -25,7 +25,7 @@ const SHADOWED: &str =
 struct Written {
     /// The call that generated the file. It may be the result of a merge.
     source: Arc<Call>,
-    /// The script's calls whose items the file has.
+    /// The script's calls whose items the file has. An item comes from the first call that has it.
     calls: Vec<Arc<Call>>,
     /// The generated code, before any edits by the script.
     code: String,
@@ -221,29 +221,25 @@ impl<'a> Output<'a> {
         let changes: Vec<_> = self.changes().collect();
         let changed: HashSet<_> = changes.iter().map(|it| &it.file.name).collect();
         let earlier = changes.iter().flat_map(|it| self.earlier_calls(it.written));
-        let redeclared = self.source.unit.redeclarations(Some(&self.call.unit));
-        let mut found = Vec::new();
-        for earlier in distinct(earlier) {
-            let all = redeclared(&earlier.unit).into_iter();
-            let new = all.filter(|it| changed.contains(&it.file));
-            found.extend(new.map(|it| (Arc::clone(&earlier), it)));
-        }
-        // The imports of a merged call can shadow `PROTOC_INCLUDE`.
-        let own = self.source.unit.redeclarations(None)(&self.call.unit);
-        found.extend(own.into_iter().map(|it| (Arc::clone(self.call), it)));
-
         let (mut warnings, mut reported) = (Vec::new(), HashSet::new());
-        for (call, redeclared) in found {
-            let survives = |name: &String| {
-                let path = self.directory.join(name);
+        // This call is affected too if the imports of a merged one shadow `PROTOC_INCLUDE`.
+        for call in distinct(earlier.chain([self.call])) {
+            let survives = |(name, file): &(String, String)| {
+                let path = self.directory.join(file);
                 let written = records.get(&path).or_else(|| self.written.get(&path));
-                written.is_some_and(|it| it.calls.iter().any(|it| Arc::ptr_eq(it, &call)))
+                let mut calls = written.into_iter().flat_map(|it| &it.calls);
+                let provider = calls.find(|it| it.unit.generates(name, file));
+                provider.is_some_and(|it| Arc::ptr_eq(it, &call))
             };
-            let problem = self.overwrite(&redeclared.file, &redeclared.name, CONFLICT);
-            if redeclared.broken_files.iter().any(survives) {
-                return Err(problem);
+            let mut all = call.unit.redeclared_by(&self.source.unit);
+            all.retain(|it| changed.contains(&it.file) || Arc::ptr_eq(&call, self.call));
+            for redeclared in all {
+                let problem = self.overwrite(&redeclared.file, &redeclared.name, CONFLICT);
+                if redeclared.broken.iter().any(survives) {
+                    return Err(problem);
+                }
+                warnings.extend(reported.insert(redeclared.name).then_some(problem));
             }
-            warnings.extend(reported.insert(redeclared.name).then_some(problem));
         }
         Ok(warnings)
     }
