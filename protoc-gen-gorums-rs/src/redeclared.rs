@@ -70,7 +70,7 @@ impl Declarations {
         let imported: HashSet<_> = imports.map(String::as_str).collect();
         let mut all = BTreeMap::new();
         for source in sources.iter() {
-            // Compilers differ in their copies of the well-known types, so their changes do not count.
+            // Changes to well-known types do not count, because compilers differ in their copies.
             let has_messages = parameters.messages && source.package() != WELL_KNOWN;
             let package = Package {
                 name: source.package().to_owned(),
