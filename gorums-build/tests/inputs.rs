@@ -258,9 +258,11 @@ fn only_wrappers_map_to_primitive_types() {
 
 #[test]
 fn unused_message_maps_to_any_primitive_type() {
-    let project =
-        Project::new().proto("a.proto", "message W { optional bool b = 1; } message M {}");
-    let builder = protox().parameters(Parameters::new().extern_path(".p.W", "()"));
+    let proto =
+        "message W { optional bool b = 1; } message M {} message Extern { optional W w = 1; }";
+    let project = Project::new().proto("a.proto", proto);
+    let parameters = Parameters::new().extern_path(".p.Extern", "crate::Extern");
+    let builder = protox().parameters(parameters.extern_path(".p.W", "()"));
     project.compile(builder, "a.proto").unwrap();
 }
 

@@ -29,7 +29,9 @@ pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut P
                     other = other.or_else(|| {
                         matches(path, &message.full_name).then(|| message.full_name.clone())
                     });
-                } else if !is_wrapper(message.proto, &types, sources) && is_used(sources, path) {
+                } else if !is_wrapper(message.proto, &types, sources)
+                    && is_used(sources, parameters, path)
+                {
                     problems.push(source.problem_of(message, data_loss(rust, &types)));
                 }
             }
@@ -49,10 +51,11 @@ pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut P
     }
 }
 
-/// Returns whether a field or method has the type `path`.
-fn is_used(sources: &Sources, path: &str) -> bool {
+/// Returns whether a method, or a field of a message that is not extern, has the type `path`.
+fn is_used(sources: &Sources, parameters: &Parameters, path: &str) -> bool {
     sources.iter().any(|source| {
-        let messages = source.element().all_messages();
+        let mut messages = source.element().all_messages();
+        messages.retain(|it| !parameters.is_extern(&it.full_name));
         let mut fields = messages.iter().flat_map(|it| &it.proto.field);
         let mut methods = source.proto.service.iter().flat_map(|it| &it.method);
         fields.any(|it| it.type_name() == path)
