@@ -102,8 +102,8 @@ impl Builder {
     /// # Errors
     ///
     /// Returns an error if a file cannot be read, compiled or written, or if an option or parameter
-    /// is invalid. Returns [`Error::Overwrite`] if two calls use different types of one name, and
-    /// one of them would send the wrong one.
+    /// is invalid. Returns [`Error::Overwrite`] if it finds that one of two calls would send the
+    /// other's type of the same name.
     pub fn compile_protos(
         &self,
         protos: &[impl AsRef<Path>],

@@ -494,6 +494,32 @@ fn call_is_not_restored_at_the_cost_of_a_service() {
 }
 
 #[test]
+fn nothing_is_merged_after_a_service_is_lost() {
+    let project = Project::new(&[
+        ("a.proto", A),
+        ("x.proto", USES_ID),
+        ("types.proto", NUMBER_ID),
+        (
+            "tag.proto",
+            "package p; import 'types.proto'; message Tag {}",
+        ),
+        ("more.proto", "package x; message More {}"),
+    ]);
+    let calls = [
+        ("bytes=.", "a.proto"),
+        ("", "x.proto"),
+        ("bytes=.", "tag.proto"),
+        ("", "more.proto"),
+    ];
+    compile_all(&project, &calls).unwrap();
+    let has = |item| project.all_code().contains(item);
+    assert_eq!(
+        ["struct Tag", "struct More", "struct M "].map(has),
+        [true, true, false]
+    );
+}
+
+#[test]
 fn overwritten_call_is_not_restored_if_it_would_lose_nothing_more() {
     let first = "package x; import 'types.proto'; import 'd.proto'; message M { p.Id id = 1; }";
     let project = Project::new(&[
@@ -625,16 +651,16 @@ fn replaced_service_does_not_stop_a_third_call() {
 }
 
 #[test]
-fn third_call_does_not_restore_a_service_with_another_request() {
-    let service = |field: &str, name: &str| {
+fn third_call_does_not_restore_a_message_with_another_field() {
+    let proto = |field: &str, name: &str| {
         format!(
             "package x; import 'types.proto'; message R {{ {field} n = 1; }}
-             service {name} {{ rpc Get(R) returns (p.Id); }}"
+             message {name} {{ R r = 1; p.Id id = 2; }}"
         )
     };
     let project = Project::new(&[
-        ("a.proto", &service("uint64", "A")),
-        ("b.proto", &service("string", "B")),
+        ("a.proto", &proto("uint64", "A")),
+        ("b.proto", &proto("string", "B")),
         ("types.proto", NUMBER_ID),
         ("tag.proto", "package p; message Tag {}"),
     ]);
@@ -642,7 +668,7 @@ fn third_call_does_not_restore_a_service_with_another_request() {
     compile_all(&project, &calls).unwrap();
     let has = |item| (project.code("x.rs") + &project.code("p.rs")).contains(item);
     assert_eq!(
-        ["a_gorums", "b_gorums", "struct Id", "struct Tag"].map(has),
+        ["struct A ", "struct B ", "struct Id", "struct Tag"].map(has),
         [false, true, true, true]
     );
 }

@@ -1,11 +1,11 @@
 //! Writes the code of a call, merged with that of earlier calls.
 //!
 //! Build scripts copy, edit and include these files, so more items can break them as well as fewer.
-//! Calls are therefore merged only where 856d98c merged them: to save an item, if one call could
-//! replace both. That release failed if a service was lost. In that case nothing is merged, as in
-//! ab29a1e.
+//! Calls are therefore merged as in 856d98c: only to save an item, and only if one call could
+//! replace both. That release failed if a service was lost. From such a call on, nothing is merged
+//! in its directory, as in ab29a1e.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -31,28 +31,58 @@ struct Written {
     code: String,
 }
 
+/// The output of this process so far.
+struct History {
+    written: BTreeMap<PathBuf, Written>,
+    /// The directories in which a service was lost.
+    unmerged: BTreeSet<PathBuf>,
+}
+
 /// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
 pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error> {
-    static WRITTEN: Mutex<BTreeMap<PathBuf, Written>> = Mutex::new(BTreeMap::new());
+    static HISTORY: Mutex<History> = Mutex::new(History {
+        written: BTreeMap::new(),
+        unmerged: BTreeSet::new(),
+    });
     let files = call.unit.generate()?;
     output::create_directory(directory)?;
     let directory = directory.canonicalize().map_err(Error::io(directory))?;
-    let mut written = WRITTEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut history = HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
+    let History { written, unmerged } = &mut *history;
     let own = Output {
         directory: &directory,
-        written: &written,
+        written,
         call,
         own_files: &files,
         source: Arc::clone(call),
         calls: vec![Arc::clone(call)],
         files: files.clone(),
     };
-    let (merged, mut warnings) = own.merge();
-    let records = merged.records();
-    warnings.extend(merged.check(&records)?);
-    warnings.iter().for_each(output::warn);
-    merged.write()?;
+    let unmerged_output = |reason: &str| {
+        let losses = own.losses().into_iter().map(|it| (it, reason.to_owned()));
+        (own.clone(), losses.collect())
+    };
+    let (mut result, mut losses) = if unmerged.contains(&directory) {
+        unmerged_output("an earlier call has dropped a service from this directory")
+    } else {
+        own.clone().merge()
+    };
+    let lost_service = losses.iter().find(|(loss, _)| is_service(&loss.item));
+    let loses_service = lost_service.is_some();
+    if let Some((service, reason)) = lost_service.filter(|_| result.is_merged()) {
+        let reason = format!("that would drop `{}`, because {reason}", service.item);
+        (result, losses) = unmerged_output(&reason);
+    }
+    let records = result.records();
+    let redeclared = result.check(&records)?;
+    // A loss is no error, because a program that uses the item fails to compile.
+    for (loss, reason) in losses {
+        output::warn(result.overwrite(&loss.file, &loss.item, &reason));
+    }
+    redeclared.iter().for_each(output::warn);
+    result.write()?;
     written.extend(records);
+    unmerged.extend(loses_service.then_some(directory));
     Ok(())
 }
 
@@ -86,39 +116,28 @@ struct Loss<'a> {
 }
 
 impl<'a> Output<'a> {
-    /// Merges the calls that would lose an item. Returns the result, and a warning for each
-    /// remaining loss. A loss is no error, because a program that uses the item fails to compile.
-    fn merge(self) -> (Self, Vec<Error>) {
-        let mut merged = self.clone();
+    /// Merges the calls that would lose an item. Returns the result, and each remaining loss with
+    /// its reason.
+    fn merge(mut self) -> (Self, Vec<(Loss<'a>, String)>) {
         // A merge can add files that belong to yet another call, so start over after each one.
-        let losses = 'scan: loop {
+        'scan: loop {
             let mut losses: Vec<(Loss<'_>, String)> = Vec::new();
-            for loss in merged.losses() {
+            for loss in self.losses() {
                 let is_same = |it: &Loss<'_>| Arc::ptr_eq(&it.written.source, &loss.written.source);
                 let result = match losses.iter().find(|(it, _)| is_same(it)) {
                     Some((_, reason)) => Err(reason.clone()),
-                    None => merged.with(loss.written),
+                    None => self.with(loss.written),
                 };
                 match result {
                     Ok(both) => {
-                        merged = both;
+                        self = both;
                         continue 'scan;
                     }
                     Err(reason) => losses.push((loss, reason)),
                 }
             }
-            break losses;
-        };
-        let warning = |loss: &Loss<'_>, reason| self.overwrite(&loss.file, &loss.item, reason);
-        let lost_service = losses.iter().find(|(loss, _)| is_service(&loss.item));
-        if let Some((service, reason)) = lost_service.filter(|_| merged.is_merged()) {
-            let reason = format!("that would drop `{}`, because {reason}", service.item);
-            let losses = self.losses();
-            let warnings = losses.iter().map(|it| warning(it, &reason)).collect();
-            return (self, warnings);
+            return (self, losses);
         }
-        let warnings = losses.iter().map(|(loss, reason)| warning(loss, reason));
-        (merged, warnings.collect())
     }
 
     /// Returns this output merged with the source of a file, or the reason why that fails.
