@@ -520,6 +520,28 @@ fn nothing_is_merged_after_a_service_is_lost() {
 }
 
 #[test]
+fn rereading_a_descriptor_set_is_a_repetition() {
+    let project = Project::new(&[
+        ("v1.proto", "package d; service Old {}"),
+        ("v2.proto", "package d; service New {}"),
+        ("a.proto", A),
+        ("b.proto", B),
+        ("types.proto", NUMBER_ID),
+    ]);
+    let set = project.path("set");
+    for version in ["v1", "v2"] {
+        let writer = project.builder("", version).descriptor_set_out(&set);
+        writer
+            .compile_protos(&[format!("{version}.proto")], &[project.0.path()])
+            .unwrap();
+        let reader = project.builder("", "out").descriptor_set(&set);
+        reader.compile_protos(&[""; 0], &[""; 0]).unwrap();
+    }
+    compile_all(&project, &[("", "a.proto"), ("", "b.proto")]).unwrap();
+    assert!(project.code("p.rs").contains("a_gorums"));
+}
+
+#[test]
 fn overwritten_call_is_not_restored_if_it_would_lose_nothing_more() {
     let first = "package x; import 'types.proto'; import 'd.proto'; message M { p.Id id = 1; }";
     let project = Project::new(&[

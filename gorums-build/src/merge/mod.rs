@@ -49,14 +49,9 @@ impl Call {
     /// Returns whether this call has all the inputs of `earlier`, and so replaces its output on
     /// purpose.
     fn supersedes(&self, earlier: &Self) -> bool {
-        let (names, earlier_names) = (&self.descriptors.names, &earlier.descriptors.names);
-        let (protos, earlier_protos) = (&self.input.protos, &earlier.input.protos);
-        self.input.descriptor_set == earlier.input.descriptor_set
-            && if earlier_protos.is_empty() {
-                earlier_names.iter().all(|name| names.contains(name))
-            } else {
-                earlier_protos.iter().all(|path| protos.contains(path))
-            }
+        let (ours, theirs) = (&self.input, &earlier.input);
+        ours.descriptor_set == theirs.descriptor_set
+            && theirs.protos.iter().all(|path| ours.protos.contains(path))
     }
 
     /// Returns one call with the protos and include directories of both, or the reason why there is
