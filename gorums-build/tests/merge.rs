@@ -360,7 +360,31 @@ fn changed_type_is_refused_only_if_its_encoding_changes() {
 }
 
 #[test]
-fn file_that_a_call_does_not_import_shadows_nothing() {
+fn merge_keeps_a_compatible_newer_import() {
+    let user =
+        |package| format!("package {package}; import 'types.proto'; message M {{ p.Id id = 1; }}");
+    for order in [
+        ["old/x.proto", "new/y.proto"],
+        ["new/y.proto", "old/x.proto"],
+    ] {
+        let project = Project::new(&[
+            ("old/x.proto", &user("x")),
+            ("old/types.proto", NUMBER_ID),
+            ("new/y.proto", &user("y")),
+            (
+                "new/types.proto",
+                "package p; message Id { uint64 number = 1; string shard = 2; }",
+            ),
+            ("new/more.proto", "package x; message More {}"),
+        ]);
+        let calls = [order[0], order[1], "new/more.proto"].map(|it| ("", it));
+        compile_all(&project, &calls).unwrap();
+        assert!(project.code("p.rs").contains("pub shard"), "{order:?}");
+    }
+}
+
+#[test]
+fn incompatible_file_that_a_call_does_not_import_shadows_nothing() {
     for order in [
         ["a/user.proto", "b/other.proto"],
         ["b/other.proto", "a/user.proto"],

@@ -55,7 +55,7 @@ impl Call {
     }
 
     /// Returns one call with the protos and include directories of both, or the reason why there is
-    /// none. Each call keeps its own imports, unless they clash with the other's.
+    /// none.
     fn merge(&self, earlier: &Self) -> Result<Self, String> {
         let (ours, theirs) = (&self.input, &earlier.input);
         if self.unit.parameters() != earlier.unit.parameters() {
@@ -69,27 +69,36 @@ impl Call {
             includes: union(&ours.includes, &theirs.includes),
             ..ours.clone()
         };
-        let compile = || {
-            let descriptors = input.descriptors();
-            descriptors.map_err(|error| format!("with the inputs of both, {error}"))
+        let merged = |descriptors| {
+            let mut merged = Self::new(input.clone(), descriptors, self.unit.parameters())
+                .map_err(|error| error.to_string())?;
+            merged.unit.reuse_code([&self.unit, &earlier.unit]);
+            Ok::<_, String>(merged)
         };
-        let descriptors = match symbols::union([&self.descriptors, &earlier.descriptors]) {
-            Ok(descriptors) => {
-                // Compiling is slow, and succeeds if it would read the same files again.
-                let is_known = (&ours.includes, &ours.compiler)
-                    == (&theirs.includes, &theirs.compiler)
-                    && input.read(&earlier.descriptors.names) == earlier.texts;
-                if !is_known {
-                    compile()?;
-                }
-                descriptors
+        let compile = || match input.descriptors() {
+            Ok(descriptors) => merged(descriptors),
+            Err(error) => Err(format!("with the inputs of both, {error}")),
+        };
+        let Ok(own_imports) = symbols::union([&self.descriptors, &earlier.descriptors]) else {
+            return compile();
+        };
+        // Compiling is slow, and needless if it would read the same files again.
+        let is_known = (&ours.includes, &ours.compiler) == (&theirs.includes, &theirs.compiler)
+            && input.read(&earlier.descriptors.names) == earlier.texts;
+        if !is_known {
+            // The include directories of one call can shadow an import of the other.
+            let compiled = compile()?;
+            if self.is_intact_in(&compiled) && earlier.is_intact_in(&compiled) {
+                return Ok(compiled);
             }
-            Err(_) => compile()?,
-        };
-        let mut merged = Self::new(input, descriptors, self.unit.parameters())
-            .map_err(|error| error.to_string())?;
-        merged.unit.reuse_code([&self.unit, &earlier.unit]);
-        Ok(merged)
+        }
+        merged(own_imports)
+    }
+
+    /// Returns whether the code of this call would keep its encoding in the output of `merged`.
+    fn is_intact_in(&self, merged: &Self) -> bool {
+        let redeclared = self.unit.redeclared_by(&merged.unit);
+        redeclared.iter().all(|it| it.broken.is_empty())
     }
 }
 
