@@ -87,8 +87,8 @@ pub enum Error {
     /// A call would replace a type that an earlier call uses with an incompatible one of the same
     /// name.
     #[error(
-        "overwriting {} drops or changes `{item}`, which an earlier compile_protos call generated; pass all files of a package \
-         in one call, or give each call its own Builder::out_dir. The calls cannot be merged without loss: {reason}",
+        "overwriting {} drops or changes `{item}`, which an earlier compile_protos call generated; give each call its own \
+         Builder::out_dir, or pass all files of a package in one call if they agree. The calls cannot be merged without loss: {reason}",
         path.display()
     )]
     Overwrite {

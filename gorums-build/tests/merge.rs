@@ -668,6 +668,30 @@ fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
 }
 
 #[test]
+fn conflict_counts_only_if_the_remaining_code_leads_to_it() {
+    const LINK: &str = "package m; import 'types.proto'; message Link { p.Id id = 1; }";
+    for (parameters, between, is_accepted) in [
+        ("", "a/link.proto", false),
+        ("", "b/link.proto", true),
+        ("extern_path=.m=::m", "a/link.proto", true),
+    ] {
+        let project = Project::new(&[
+            (
+                "a/x.proto",
+                "package x; import 'link.proto'; message M { m.Link link = 1; }",
+            ),
+            ("a/link.proto", LINK),
+            ("a/types.proto", NUMBER_ID),
+            ("b/link.proto", "package m; message Link {}"),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        let calls = ["a/x.proto", between, "b/types.proto"].map(|it| (parameters, it));
+        let result = compile_all(&project, &calls);
+        assert_eq!(result.is_ok(), is_accepted, "{parameters} {between}");
+    }
+}
+
+#[test]
 fn replaced_service_does_not_stop_a_third_call() {
     const API: &str =
         "package api; import 'types.proto'; service S { rpc Get(p.Id) returns (p.Id); }";

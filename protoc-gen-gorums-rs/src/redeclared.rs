@@ -109,11 +109,20 @@ impl Declarations {
         Self(all)
     }
 
-    /// Returns the declarations that differ in `output`.
-    pub(crate) fn redeclared_by(&self, output: &Self) -> Vec<Redeclared> {
+    /// Returns the declarations that differ in `output`. `writer` returns the run that a file comes
+    /// from once `output` is written.
+    pub(crate) fn redeclared_by<'a>(
+        &'a self,
+        output: &'a Self,
+        writer: impl Fn(&str) -> Option<&'a Self>,
+    ) -> Vec<Redeclared> {
         let (mut users, mut conflicts) = (HashMap::<&str, Vec<&str>>::new(), HashSet::new());
-        for name in self.0.keys() {
-            let comparison = self.compare(name, output);
+        for (name, declaration) in &self.0 {
+            // The fields of an extern message have extern types.
+            let Some(file) = &declaration.file else {
+                continue;
+            };
+            let comparison = self.compare(name, writer(file).unwrap_or(output));
             conflicts.extend(comparison.has_conflict.then_some(&**name));
             for used in comparison.references {
                 users.entry(used).or_default().push(name);

@@ -54,8 +54,13 @@ impl Unit {
         self.cache = Cache::union(others.into_iter().map(|unit| &unit.cache));
     }
 
-    /// Returns the declarations of this unit that differ in `output`.
-    pub fn redeclared_by(&self, output: &Self) -> Vec<Redeclared> {
+    /// Returns the declarations of this unit that differ in `output`. `writer` returns the unit
+    /// that a file comes from once `output` is written.
+    pub fn redeclared_by<'a>(
+        &'a self,
+        output: &'a Self,
+        writer: impl Fn(&str) -> Option<&'a Self>,
+    ) -> Vec<Redeclared> {
         let is_unchanged = |ours: &Source| {
             let namesake = output.sources.iter().find(|it| it.name() == ours.name());
             namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
@@ -63,7 +68,9 @@ impl Unit {
         if self.sources.iter().all(is_unchanged) {
             return Vec::new();
         }
-        self.declarations().redeclared_by(output.declarations())
+        let writer = |file: &str| writer(file).map(Self::declarations);
+        self.declarations()
+            .redeclared_by(output.declarations(), writer)
     }
 
     /// Returns whether this unit writes the message, enum or service `name` to `file`.

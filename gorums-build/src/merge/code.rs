@@ -240,18 +240,22 @@ impl<'a> Output<'a> {
         let changes: Vec<_> = self.changes().collect();
         let changed: HashSet<_> = changes.iter().map(|it| &it.file.name).collect();
         let earlier = changes.iter().flat_map(|it| self.earlier_calls(it.written));
+        let record = |file: &str| {
+            let path = self.directory.join(file);
+            records.get(&path).or_else(|| self.written.get(&path))
+        };
+        let writer = |file: &str| record(file).map(|it| &it.source.unit);
         let (mut warnings, mut reported) = (Vec::new(), HashSet::new());
         // This call is affected too if the imports of a merged one shadow `PROTOC_INCLUDE`.
-        for call in distinct(earlier.chain([self.call])) {
+        let affected = distinct(earlier.chain([self.call]));
+        for call in &affected {
             let survives = |(name, file): &(String, String)| {
-                let path = self.directory.join(file);
-                let written = records.get(&path).or_else(|| self.written.get(&path));
-                let mut calls = written.into_iter().flat_map(|it| &it.calls);
+                let mut calls = record(file).into_iter().flat_map(|it| &it.calls);
                 let provider = calls.find(|it| it.unit.generates(name, file));
-                provider.is_some_and(|it| Arc::ptr_eq(it, &call))
+                provider.is_some_and(|it| Arc::ptr_eq(it, call))
             };
-            let mut all = call.unit.redeclared_by(&self.source.unit);
-            all.retain(|it| changed.contains(&it.file) || Arc::ptr_eq(&call, self.call));
+            let mut all = call.unit.redeclared_by(&self.source.unit, writer);
+            all.retain(|it| changed.contains(&it.file) || Arc::ptr_eq(call, self.call));
             for redeclared in all {
                 let problem = self.overwrite(&redeclared.file, &redeclared.name, CONFLICT);
                 if redeclared.broken.iter().any(survives) {

@@ -97,7 +97,7 @@ impl Call {
 
     /// Returns whether the code of this call would keep its encoding in the output of `merged`.
     fn is_intact_in(&self, merged: &Self) -> bool {
-        let redeclared = self.unit.redeclared_by(&merged.unit);
+        let redeclared = self.unit.redeclared_by(&merged.unit, |_| None);
         redeclared.iter().all(|it| it.broken.is_empty())
     }
 }
