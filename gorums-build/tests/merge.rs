@@ -692,6 +692,27 @@ fn conflict_counts_only_if_the_remaining_code_leads_to_it() {
 }
 
 #[test]
+fn calls_are_not_merged_if_only_the_merge_causes_a_conflict() {
+    let project = Project::new(&[
+        (
+            "a/x.proto",
+            "package c; import 'types.proto'; message Old {}",
+        ),
+        ("a/types.proto", NUMBER_ID),
+        ("b/y.proto", USES_ID),
+        ("b/types.proto", TEXT_ID),
+        ("c/z.proto", "package c; message New {}"),
+    ]);
+    let calls = ["a/x.proto", "b/y.proto", "c/z.proto"].map(|it| ("", it));
+    compile_all(&project, &calls).unwrap();
+    let has = |item| project.all_code().contains(item);
+    assert_eq!(
+        ["pub text", "struct New", "struct Old"].map(has),
+        [true, true, false]
+    );
+}
+
+#[test]
 fn replaced_service_does_not_stop_a_third_call() {
     const API: &str =
         "package api; import 'types.proto'; service S { rpc Get(p.Id) returns (p.Id); }";

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use protoc_gen_gorums_rs::GeneratedFile;
+use protoc_gen_gorums_rs::{GeneratedFile, Redeclared};
 
 use super::Call;
 use crate::error::Error;
@@ -69,17 +69,27 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     };
     let lost_service = losses.iter().find(|(loss, _)| is_service(&loss.item));
     let loses_service = lost_service.is_some();
-    if let Some((service, reason)) = lost_service.filter(|_| result.is_merged()) {
-        let reason = format!("that would drop `{}`, because {reason}", service.item);
+    let mut checked = result.check();
+    let harm = match (lost_service, &checked) {
+        (Some((it, reason)), _) => Some(format!("that would drop `{}`, because {reason}", it.item)),
+        // Without the merge, this call leaves the affected code alone.
+        (_, Err(it)) if it.broken.iter().all(|(_, file)| !own.is_own(file)) => {
+            Some(format!("that would change the encoding of `{}`", it.name))
+        }
+        _ => None,
+    };
+    if let Some(reason) = harm.filter(|_| result.is_merged()) {
         (result, losses) = unmerged_output(&reason);
+        checked = result.check();
     }
-    let records = result.records();
-    let redeclared = result.check(&records)?;
+    let conflict = |it: &Redeclared| result.overwrite(&it.file, &it.name, CONFLICT);
+    let redeclared = checked.map_err(|it| conflict(&it))?;
     // A loss is no error, because a program that uses the item fails to compile.
     for (loss, reason) in losses {
         output::warn(result.overwrite(&loss.file, &loss.item, &reason));
     }
-    redeclared.iter().for_each(output::warn);
+    redeclared.iter().map(conflict).for_each(output::warn);
+    let records = result.records();
     result.write()?;
     written.extend(records);
     unmerged.extend(loses_service.then_some(directory));
@@ -160,8 +170,8 @@ impl<'a> Output<'a> {
         !Arc::ptr_eq(&self.source, self.call)
     }
 
-    fn is_own(&self, file: &GeneratedFile) -> bool {
-        self.own_files.iter().any(|it| it.name == file.name)
+    fn is_own(&self, file: &str) -> bool {
+        self.own_files.iter().any(|it| it.name == file)
     }
 
     /// Returns the calls of a file, except for those that this call replaces.
@@ -180,7 +190,7 @@ impl<'a> Output<'a> {
     /// the script.
     fn is_spared(&self, file: &GeneratedFile) -> bool {
         let is_current = |(written, _): (&Written, _)| written.code == file.content;
-        !self.is_own(file) && self.existing(file).is_some_and(is_current)
+        !self.is_own(&file.name) && self.existing(file).is_some_and(is_current)
     }
 
     fn changes(&self) -> impl Iterator<Item = Change<'_>> {
@@ -231,12 +241,13 @@ impl<'a> Output<'a> {
         records.collect()
     }
 
-    /// Returns a warning for each declaration of a call that changes.
+    /// Returns the declarations that change for one of the calls.
     ///
     /// # Errors
     ///
-    /// If the code of a call would compile, but send the wrong type.
-    fn check(&self, records: &BTreeMap<PathBuf, Written>) -> Result<Vec<Error>, Error> {
+    /// Returns a declaration with which the code of a call would compile, but send the wrong type.
+    fn check(&self) -> Result<Vec<Redeclared>, Redeclared> {
+        let records = self.records();
         let changes: Vec<_> = self.changes().collect();
         let changed: HashSet<_> = changes.iter().map(|it| &it.file.name).collect();
         let earlier = changes.iter().flat_map(|it| self.earlier_calls(it.written));
@@ -245,7 +256,7 @@ impl<'a> Output<'a> {
             records.get(&path).or_else(|| self.written.get(&path))
         };
         let writer = |file: &str| record(file).map(|it| &it.source.unit);
-        let (mut warnings, mut reported) = (Vec::new(), HashSet::new());
+        let mut found = BTreeMap::new();
         // This call is affected too if the imports of a merged one shadow `PROTOC_INCLUDE`.
         let affected = distinct(earlier.chain([self.call]));
         for call in &affected {
@@ -257,14 +268,13 @@ impl<'a> Output<'a> {
             let mut all = call.unit.redeclared_by(&self.source.unit, writer);
             all.retain(|it| changed.contains(&it.file) || Arc::ptr_eq(call, self.call));
             for redeclared in all {
-                let problem = self.overwrite(&redeclared.file, &redeclared.name, CONFLICT);
                 if redeclared.broken.iter().any(survives) {
-                    return Err(problem);
+                    return Err(redeclared);
                 }
-                warnings.extend(reported.insert(redeclared.name).then_some(problem));
+                found.entry(redeclared.name.clone()).or_insert(redeclared);
             }
         }
-        Ok(warnings)
+        Ok(found.into_values().collect())
     }
 
     fn overwrite(&self, file: &str, item: &str, reason: &str) -> Error {
@@ -277,7 +287,7 @@ impl<'a> Output<'a> {
 
     fn write(&self) -> Result<(), Error> {
         for change in self.changes() {
-            if !self.is_own(change.file) && change.on_disk != change.written.code {
+            if !self.is_own(&change.file.name) && change.on_disk != change.written.code {
                 output::warn(format!(
                     "{} was edited, and is overwritten because a later compile_protos call changes its code; edit the \
                      file after the last call",
