@@ -1,0 +1,10 @@
+//! Tests for several `compile_protos` calls that share an output directory.
+
+mod conflicts;
+mod descriptor_set;
+mod edits;
+mod equivalence;
+mod imports;
+mod overwritten;
+mod project;
+mod warnings;

@@ -1,0 +1,110 @@
+//! Temporary projects, and protos that several tests use.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{fs, thread};
+
+use gorums_build::{Builder, Compiler, Error, Parameters};
+use tempfile::TempDir;
+
+pub(crate) const A: &str =
+    "package p; import 'types.proto'; service A { rpc Get(Id) returns (Id); }";
+pub(crate) const B: &str =
+    "package p; import 'types.proto'; service B { rpc Get(Id) returns (Id); }";
+pub(crate) const USES_ID: &str = "package x; import 'types.proto'; message M { p.Id id = 1; }";
+pub(crate) const NUMBER_ID: &str = "package p; message Id { uint64 number = 1; }";
+pub(crate) const TEXT_ID: &str = "package p; message Id { string text = 1; }";
+
+pub(crate) struct Project(pub(crate) TempDir);
+
+impl Project {
+    /// Creates a project with these names and bodies of protos.
+    pub(crate) fn new(protos: &[(&str, &str)]) -> Self {
+        let project = Self(tempfile::tempdir().unwrap());
+        for (name, body) in protos {
+            project.write(name, body);
+        }
+        project
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    pub(crate) fn write(&self, name: &str, body: &str) {
+        let path = self.path(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, format!("syntax = 'proto3';\n{body}")).unwrap();
+    }
+
+    pub(crate) fn builder(&self, parameters: &str, out_dir: &str) -> Builder {
+        gorums_build::configure()
+            .compiler(Compiler::Protox)
+            .parameters(Parameters::parse(parameters).unwrap())
+            .out_dir(self.path(out_dir))
+            .emit_rerun_if_changed(false)
+    }
+
+    /// Compiles one proto into `out`, with its own directory as the include path.
+    pub(crate) fn compile(&self, parameters: &str, name: &str) -> Result<(), Error> {
+        let proto = self.path(name);
+        let builder = self.builder(parameters, "out");
+        builder.compile_protos(&[&proto], &[proto.parent().unwrap()])
+    }
+
+    pub(crate) fn code(&self, name: &str) -> String {
+        fs::read_to_string(self.path("out").join(name)).unwrap()
+    }
+
+    pub(crate) fn all_code(&self) -> String {
+        let contents = files(&self.path("out")).into_values();
+        String::from_utf8(contents.flatten().collect()).unwrap()
+    }
+}
+
+/// Returns the contents of all files below `directory`, by their relative paths.
+pub(crate) fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut all = BTreeMap::new();
+    for entry in fs::read_dir(directory).unwrap().map(Result::unwrap) {
+        let name = PathBuf::from(entry.file_name());
+        if entry.path().is_dir() {
+            all.extend(
+                (files(&entry.path()).into_iter()).map(|(it, bytes)| (name.join(it), bytes)),
+            );
+        } else {
+            all.insert(name, fs::read(entry.path()).unwrap());
+        }
+    }
+    all
+}
+
+/// Compiles each proto with its parameters, and returns the result of the last call.
+pub(crate) fn compile_all(project: &Project, calls: &[(&str, &str)]) -> Result<(), Error> {
+    let ((parameters, name), earlier) = calls.split_last().unwrap();
+    for (parameters, name) in earlier {
+        project.compile(parameters, name).unwrap();
+    }
+    project.compile(parameters, name)
+}
+
+/// Runs `script` as a build script, in a child process that repeats `test`. Returns its output, or
+/// `None` in the child.
+pub(crate) fn in_child(test: &str, script: fn(), protoc_include: Option<&Path>) -> Option<String> {
+    const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
+    if std::env::var_os(CHILD).is_some() {
+        // The test harness does not run tests on the main thread.
+        let main = thread::Builder::new().name("main".to_owned());
+        main.spawn(script).unwrap().join().unwrap();
+        return None;
+    }
+    let output = Command::new(std::env::current_exe().unwrap())
+        .args(["--exact", test, "--nocapture"])
+        .envs([(CHILD, "1"), ("OUT_DIR", "unused")])
+        .envs(protoc_include.map(|it| ("PROTOC_INCLUDE", it)))
+        .output()
+        .unwrap();
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(stdout.contains("1 passed"), "{output:?}");
+    Some(stdout)
+}

@@ -1,0 +1,59 @@
+//! The warnings that cargo shows.
+
+use crate::edits::outdate_an_edited_file;
+use crate::project::{A, B, NUMBER_ID, Project, compile_all, in_child};
+
+fn build_script() {
+    let later = "package q; message Later { bytes data = 1; }";
+    let project = Project::new(&[
+        ("a.proto", A),
+        ("b.proto", B),
+        ("c.proto", later),
+        ("types.proto", NUMBER_ID),
+    ]);
+    project
+        .compile("bytes=.q.Later.data,bytes=.p.Mesage", "a.proto")
+        .unwrap();
+    project.compile("", "b.proto").unwrap();
+    project.compile("bytes=.q.Later.data", "c.proto").unwrap();
+
+    outdate_an_edited_file("include_file=mod.rs");
+
+    // A single call's descriptor set gets no warning, whatever it holds.
+    let extension = "import 'google/protobuf/descriptor.proto';
+        extend google.protobuf.MethodOptions { bool flag = 50000; }";
+    let [x, y] = ["x", "y"].map(|it| format!("package {it}; {extension}"));
+    let project = Project::new(&[("x.proto", &x), ("y.proto", &y)]);
+    let builder = project.builder("", "out").descriptor_set_out("set");
+    builder
+        .compile_protos(&["x.proto", "y.proto"], &[project.0.path()])
+        .unwrap();
+
+    let project = Project::new(&[
+        ("a/a.proto", A),
+        ("a/types.proto", NUMBER_ID),
+        ("b/b.proto", B),
+        ("b/types.proto", "package p; message Id {}"),
+    ]);
+    compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]).unwrap();
+}
+
+#[test]
+fn warnings_reach_cargo_and_cover_all_calls() {
+    let test = "warnings::warnings_reach_cargo_and_cover_all_calls";
+    let Some(stdout) = in_child(test, build_script, None) else {
+        return;
+    };
+    let warnings: Vec<_> = stdout.split("cargo:warning=").skip(1).collect();
+    assert_eq!(warnings.len(), 4, "{stdout}");
+    assert!(
+        warnings[0].contains("drops or changes `pub mod a_gorums`"),
+        "{stdout}"
+    );
+    assert!(warnings[1].contains("x.rs was edited"), "{stdout}");
+    assert!(warnings[2].contains("changes `p.Id`"), "{stdout}");
+    assert!(
+        warnings[3].contains("`.p.Mesage` matches no bytes field"),
+        "{stdout}"
+    );
+}
