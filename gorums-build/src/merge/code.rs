@@ -2,10 +2,13 @@
 //!
 //! Build scripts copy, edit and include these files, so more items can break them as well as fewer.
 //! Calls are therefore merged as in 856d98c: only to save an item, and only if one call could
-//! replace both. That release failed if a service was lost. From such a call on, nothing is merged
-//! in its directory, as in ab29a1e.
+//! replace both. There are two exceptions:
+//!
+//! * That release failed if a service was lost. From such a call on, nothing is merged in its
+//!   directory, as in ab29a1e.
+//! * A merge is skipped if the earlier call's inputs would change a wire type of another call.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -34,15 +37,15 @@ struct Written {
 /// The output of this process so far.
 struct History {
     written: BTreeMap<PathBuf, Written>,
-    /// The directories in which a service was lost.
-    unmerged: BTreeSet<PathBuf>,
+    /// The directories in which a service was lost, and the reason.
+    unmerged: BTreeMap<PathBuf, String>,
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
 pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error> {
     static HISTORY: Mutex<History> = Mutex::new(History {
         written: BTreeMap::new(),
-        unmerged: BTreeSet::new(),
+        unmerged: BTreeMap::new(),
     });
     let files = call.unit.generate()?;
     output::create_directory(directory)?;
@@ -58,41 +61,28 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         calls: vec![Arc::clone(call)],
         files: files.clone(),
     };
-    let unmerged_output = |reason: &str| {
-        let losses = own.losses().into_iter().map(|it| (it, reason.to_owned()));
-        (own.clone(), losses.collect())
+    let all = own.merge(|_| None);
+    let lost_service = (unmerged.get(&directory).cloned()).or_else(|| all.lost_service());
+    let Merged { output, losses } = match &lost_service {
+        Some(reason) => own.merge(|_| Some(reason.clone())),
+        None if all.output.side_effect().is_some() => own.merge(Output::side_effect),
+        None => all,
     };
-    let (mut result, mut losses) = if unmerged.contains(&directory) {
-        unmerged_output("an earlier call has dropped a service from this directory")
-    } else {
-        own.clone().merge()
-    };
-    let lost_service = losses.iter().find(|(loss, _)| is_service(&loss.item));
-    let loses_service = lost_service.is_some();
-    let mut checked = result.check();
-    let harm = match (lost_service, &checked) {
-        (Some((it, reason)), _) => Some(format!("that would drop `{}`, because {reason}", it.item)),
-        // Without the merge, this call leaves the affected code alone.
-        (_, Err(it)) if it.broken.iter().all(|(_, file)| !own.is_own(file)) => {
-            Some(format!("that would change the encoding of `{}`", it.name))
-        }
-        _ => None,
-    };
-    if let Some(reason) = harm.filter(|_| result.is_merged()) {
-        (result, losses) = unmerged_output(&reason);
-        checked = result.check();
+    let conflicts = output.conflicts();
+    let error = |it: &Redeclared| output.overwrite(&it.file, &it.name, CONFLICT);
+    if let Some((_, breaking)) = conflicts.iter().find(|(_, it)| !it.broken.is_empty()) {
+        return Err(error(breaking));
     }
-    let conflict = |it: &Redeclared| result.overwrite(&it.file, &it.name, CONFLICT);
-    let redeclared = checked.map_err(|it| conflict(&it))?;
     // A loss is no error, because a program that uses the item fails to compile.
     for (loss, reason) in losses {
-        output::warn(result.overwrite(&loss.file, &loss.item, &reason));
+        output::warn(output.overwrite(&loss.file, &loss.item, &reason));
     }
-    redeclared.iter().map(conflict).for_each(output::warn);
-    let records = result.records();
-    result.write()?;
+    let by_name: BTreeMap<_, _> = conflicts.iter().map(|(_, it)| (&it.name, it)).collect();
+    by_name.into_values().map(error).for_each(output::warn);
+    let records = output.records();
+    output.write()?;
     written.extend(records);
-    unmerged.extend(loses_service.then_some(directory));
+    unmerged.extend(lost_service.map(|reason| (directory, reason)));
     Ok(())
 }
 
@@ -125,28 +115,47 @@ struct Loss<'a> {
     written: &'a Written,
 }
 
+/// An output after all of its merges.
+struct Merged<'a> {
+    output: Output<'a>,
+    /// The losses that remain, and the reason for each.
+    losses: Vec<(Loss<'a>, String)>,
+}
+
+impl Merged<'_> {
+    /// Describes the loss of a service, if there is one.
+    fn lost_service(&self) -> Option<String> {
+        let (loss, reason) = self.losses.iter().find(|(it, _)| is_service(&it.item))?;
+        let service = &loss.item;
+        Some(format!(
+            "no merge in this directory can keep `{service}`, because {reason}"
+        ))
+    }
+}
+
 impl<'a> Output<'a> {
-    /// Merges the calls that would lose an item. Returns the result, and each remaining loss with
-    /// its reason.
-    fn merge(mut self) -> (Self, Vec<(Loss<'a>, String)>) {
+    /// Merges the calls that would lose an item. Skips a merge if `veto` returns a reason against
+    /// its result.
+    fn merge(&self, veto: impl Fn(&Self) -> Option<String>) -> Merged<'a> {
+        let mut output = self.clone();
         // A merge can add files that belong to yet another call, so start over after each one.
         'scan: loop {
             let mut losses: Vec<(Loss<'_>, String)> = Vec::new();
-            for loss in self.losses() {
+            for loss in output.losses() {
                 let is_same = |it: &Loss<'_>| Arc::ptr_eq(&it.written.source, &loss.written.source);
                 let result = match losses.iter().find(|(it, _)| is_same(it)) {
                     Some((_, reason)) => Err(reason.clone()),
-                    None => self.with(loss.written),
+                    None => output.with(loss.written),
                 };
-                match result {
+                match result.and_then(|both| veto(&both).map_or(Ok(both), Err)) {
                     Ok(both) => {
-                        self = both;
+                        output = both;
                         continue 'scan;
                     }
                     Err(reason) => losses.push((loss, reason)),
                 }
             }
-            return (self, losses);
+            return Merged { output, losses };
         }
     }
 
@@ -164,10 +173,6 @@ impl<'a> Output<'a> {
             source: Arc::new(source),
             ..*self
         })
-    }
-
-    fn is_merged(&self) -> bool {
-        !Arc::ptr_eq(&self.source, self.call)
     }
 
     fn is_own(&self, file: &str) -> bool {
@@ -241,12 +246,9 @@ impl<'a> Output<'a> {
         records.collect()
     }
 
-    /// Returns the declarations that change for one of the calls.
-    ///
-    /// # Errors
-    ///
-    /// Returns a declaration with which the code of a call would compile, but send the wrong type.
-    fn check(&self) -> Result<Vec<Redeclared>, Redeclared> {
+    /// Returns the declarations that change, each with the affected call. `broken` has only the
+    /// code of that call that remains in the output.
+    fn conflicts(&self) -> Vec<(Arc<Call>, Redeclared)> {
         let records = self.records();
         let changes: Vec<_> = self.changes().collect();
         let changed: HashSet<_> = changes.iter().map(|it| &it.file.name).collect();
@@ -256,7 +258,7 @@ impl<'a> Output<'a> {
             records.get(&path).or_else(|| self.written.get(&path))
         };
         let writer = |file: &str| record(file).map(|it| &it.source.unit);
-        let mut found = BTreeMap::new();
+        let mut conflicts = Vec::new();
         // This call is affected too if the imports of a merged one shadow `PROTOC_INCLUDE`.
         let affected = distinct(earlier.chain([self.call]));
         for call in &affected {
@@ -265,16 +267,25 @@ impl<'a> Output<'a> {
                 let provider = calls.find(|it| it.unit.generates(name, file));
                 provider.is_some_and(|it| Arc::ptr_eq(it, call))
             };
-            let mut all = call.unit.redeclared_by(&self.source.unit, writer);
-            all.retain(|it| changed.contains(&it.file) || Arc::ptr_eq(call, self.call));
-            for redeclared in all {
-                if redeclared.broken.iter().any(survives) {
-                    return Err(redeclared);
+            for mut redeclared in call.unit.redeclared_by(&self.source.unit, writer) {
+                if changed.contains(&redeclared.file) || Arc::ptr_eq(call, self.call) {
+                    redeclared.broken.retain(survives);
+                    conflicts.push((Arc::clone(call), redeclared));
                 }
-                found.entry(redeclared.name.clone()).or_insert(redeclared);
             }
         }
-        Ok(found.into_values().collect())
+        conflicts
+    }
+
+    /// Describes a change of a wire type that the inputs of an earlier call cause, if there is one.
+    fn side_effect(&self) -> Option<String> {
+        let (_, conflict) = self.conflicts().into_iter().find(|(affected, it)| {
+            !it.broken.is_empty() && !self.call.breaks(affected, &it.name)
+        })?;
+        Some(format!(
+            "that would change the encoding of `{}`",
+            conflict.name
+        ))
     }
 
     fn overwrite(&self, file: &str, item: &str, reason: &str) -> Error {

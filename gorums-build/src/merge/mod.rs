@@ -88,17 +88,28 @@ impl Call {
         if !is_known {
             // The include directories of one call can shadow an import of the other.
             let compiled = compile()?;
-            if self.is_intact_in(&compiled) && earlier.is_intact_in(&compiled) {
+            if self.broken_by(&compiled).is_empty() && earlier.broken_by(&compiled).is_empty() {
                 return Ok(compiled);
             }
         }
         merged(own_imports)
     }
 
-    /// Returns whether the code of this call would keep its encoding in the output of `merged`.
-    fn is_intact_in(&self, merged: &Self) -> bool {
-        let redeclared = self.unit.redeclared_by(&merged.unit, |_| None);
-        redeclared.iter().all(|it| it.broken.is_empty())
+    /// Returns whether the inputs of this call alone break the code of `other` by changing the
+    /// declaration `name`.
+    fn breaks(&self, other: &Self, name: &str) -> bool {
+        // An import can shadow one of `other` without declaring the same names.
+        let both = self.merge(other).ok();
+        let broken = other.broken_by(both.as_ref().unwrap_or(self));
+        broken.iter().any(|it| it == name)
+    }
+
+    /// Returns the names of the declarations in `other` that would change the encoding of this
+    /// call's code.
+    fn broken_by(&self, other: &Self) -> Vec<String> {
+        let redeclared = self.unit.redeclared_by(&other.unit, |_| None).into_iter();
+        let breaking = redeclared.filter(|it| !it.broken.is_empty());
+        breaking.map(|it| it.name).collect()
     }
 }
 

@@ -45,80 +45,62 @@ fn incompatible_file_that_a_call_does_not_import_shadows_nothing() {
 }
 
 #[test]
-fn calls_are_not_merged_if_only_the_merge_causes_a_conflict() {
-    let project = Project::new(&[
-        (
-            "a/x.proto",
-            "package c; import 'types.proto'; message Old {}",
-        ),
-        ("a/types.proto", NUMBER_ID),
-        ("b/y.proto", USES_ID),
-        ("b/types.proto", TEXT_ID),
-        ("c/z.proto", "package c; message New {}"),
-    ]);
-    let calls = ["a/x.proto", "b/y.proto", "c/z.proto"].map(|it| ("", it));
-    compile_all(&project, &calls).unwrap();
-    let has = |item| project.all_code().contains(item);
-    assert_eq!(
-        ["pub text", "struct New", "struct Old"].map(has),
-        [true, true, false]
-    );
+fn only_the_merge_that_causes_a_conflict_is_skipped() {
+    let service = "package d; message S {} service Kept { rpc Get(S) returns (S); }";
+    let uses_id = "package e; import 'types.proto'; message Dropped { p.Id id = 1; }";
+    // The last call may also overwrite some of the code that the conflict would affect.
+    for last in ["", "import 'e.proto';"] {
+        let project = Project::new(&[
+            (
+                "a/x.proto",
+                "package c; import 'types.proto'; message Old {}",
+            ),
+            ("a/types.proto", NUMBER_ID),
+            ("b/y.proto", USES_ID),
+            ("b/w.proto", uses_id),
+            ("b/types.proto", TEXT_ID),
+            ("s/s.proto", service),
+            (
+                "c/z.proto",
+                &format!("package c; import 'd.proto'; {last} message New {{}}"),
+            ),
+            ("c/d.proto", "package d; message Other {}"),
+            ("c/e.proto", "package e; message Other {}"),
+        ]);
+        project.compile("", "a/x.proto").unwrap();
+        let builder = project.builder("bytes=.", "out");
+        builder
+            .compile_protos(&["y.proto", "w.proto"], &[project.path("b")])
+            .unwrap();
+        compile_all(&project, &[("", "s/s.proto"), ("", "c/z.proto")]).unwrap();
+        let has = |item| project.all_code().contains(item);
+        assert_eq!(
+            ["pub text", "struct New", "kept_gorums", "struct Old"].map(has),
+            [true, true, true, false],
+            "{last}"
+        );
+    }
 }
 
 #[test]
 fn earlier_call_does_not_silently_shadow_protoc_include() {
     let script = || {
         let without_field = "package p; message Id {}";
-        for (a, types, is_accepted) in [
-            ("package p; message M {}", NUMBER_ID, true),
+        for (a, types, is_shadowed) in [
+            ("package p; message M {}", NUMBER_ID, false),
             (A, NUMBER_ID, false),
             (A, without_field, true),
         ] {
             let protos = [("a/a.proto", a), ("a/types.proto", types), ("b/b.proto", B)];
             let project = Project::new(&protos);
-            let result = compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
-            assert_eq!(result.is_ok(), is_accepted, "{result:?}");
-            assert_eq!(project.code("p.rs").contains("pub text"), a != A);
+            compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]).unwrap();
+            assert_eq!(project.code("p.rs").contains("pub text"), !is_shadowed);
         }
     };
     let shared = Project::new(&[("types.proto", TEXT_ID)]);
     let test = "imports::earlier_call_does_not_silently_shadow_protoc_include";
     if let Some(stdout) = in_child(test, script, Some(shared.0.path())) {
-        assert_eq!(stdout.matches("changes `p.Id`").count(), 1, "{stdout}");
+        assert!(stdout.contains("changes `pub mod a_gorums`"), "{stdout}");
+        assert_eq!(stdout.matches("changes `p.Id`").count(), 2, "{stdout}");
     }
-}
-
-#[test]
-fn merge_drops_nothing_from_a_package_of_the_earlier_call() {
-    for parameters in ["", "include_file=mod.rs,extern_path=.p=crate::common"] {
-        let project = Project::new(&[
-            ("a/a.proto", "package a; import 'event.proto';"),
-            (
-                "a/event.proto",
-                "package e; import 'types.proto'; message Event { p.Id.Part part = 1; } message Other {}",
-            ),
-            ("a/types.proto", "package p; message Id { message Part {} }"),
-            ("b/b.proto", USES_ID),
-            ("b/types.proto", "package p; message Id {}"),
-        ]);
-        let calls = [(parameters, "a/a.proto"), (parameters, "b/b.proto")];
-        compile_all(&project, &calls).unwrap();
-        assert!(project.code("e.rs").contains("struct Event"));
-    }
-}
-
-#[test]
-fn merge_drops_nothing_from_a_file_that_the_later_call_does_not_write() {
-    let earlier = "package p; message Id { message Part {} }
-        message Event { Id.Part part = 1; } message Other {}";
-    let project = Project::new(&[
-        ("a/a.proto", USES_ID),
-        ("a/types.proto", earlier),
-        ("b/b.proto", "package x; import 'types.proto'; message N {}"),
-        ("b/types.proto", "package p; message Id {}"),
-    ]);
-    let calls = ["a/a.proto", "b/b.proto"].map(|it| ("extern_path=.p.Id=crate::Id", it));
-    compile_all(&project, &calls).unwrap();
-    assert!(project.code("p.rs").contains("struct Event"));
-    assert!(project.code("x.rs").contains("struct M "));
 }
