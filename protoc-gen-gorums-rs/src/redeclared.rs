@@ -15,7 +15,7 @@ use crate::problems::Problems;
 
 /// A message, enum or service that a later run writes to the same file, without some of its members
 /// or with other ones.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Redeclared {
     /// The full name.
     pub name: String,

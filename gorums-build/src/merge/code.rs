@@ -8,6 +8,7 @@
 //!   directory, as in ab29a1e.
 //! * A merge is skipped if the earlier call's inputs would change a wire type of another call.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -60,6 +61,7 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         source: Arc::clone(call),
         calls: vec![Arc::clone(call)],
         files: files.clone(),
+        conflicts: OnceCell::new(),
     };
     let all = own.merge(|_| None);
     let lost_service = (unmerged.get(&directory).cloned()).or_else(|| all.lost_service());
@@ -99,6 +101,7 @@ struct Output<'a> {
     calls: Vec<Arc<Call>>,
     /// The files of `source`.
     files: Vec<GeneratedFile>,
+    conflicts: OnceCell<Vec<(Arc<Call>, Redeclared)>>,
 }
 
 /// A file of an earlier call that is about to change.
@@ -171,6 +174,7 @@ impl<'a> Output<'a> {
             files: source.unit.generate().map_err(|it| it.to_string())?,
             calls: distinct(self.calls.iter().chain(added)),
             source: Arc::new(source),
+            conflicts: OnceCell::new(),
             ..*self
         })
     }
@@ -248,7 +252,11 @@ impl<'a> Output<'a> {
 
     /// Returns the declarations that change, each with the affected call. `broken` has only the
     /// code of that call that remains in the output.
-    fn conflicts(&self) -> Vec<(Arc<Call>, Redeclared)> {
+    fn conflicts(&self) -> &[(Arc<Call>, Redeclared)] {
+        self.conflicts.get_or_init(|| self.find_conflicts())
+    }
+
+    fn find_conflicts(&self) -> Vec<(Arc<Call>, Redeclared)> {
         let records = self.records();
         let changes: Vec<_> = self.changes().collect();
         let changed: HashSet<_> = changes.iter().map(|it| &it.file.name).collect();
@@ -279,7 +287,7 @@ impl<'a> Output<'a> {
 
     /// Describes a change of a wire type that the inputs of an earlier call cause, if there is one.
     fn side_effect(&self) -> Option<String> {
-        let (_, conflict) = self.conflicts().into_iter().find(|(affected, it)| {
+        let (_, conflict) = self.conflicts().iter().find(|(affected, it)| {
             !it.broken.is_empty() && !self.call.breaks(affected, &it.name)
         })?;
         Some(format!(
