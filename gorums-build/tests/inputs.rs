@@ -266,19 +266,41 @@ fn unused_message_maps_to_any_primitive_type() {
     project.compile(builder, "a.proto").unwrap();
 }
 
-#[test]
-fn most_specific_extern_traits_win_in_any_order() {
+/// Returns whether a message derives `Copy` from its field of the extern type `.p.Id`.
+fn derives_copy(extern_traits: [(&str, &str); 2]) -> bool {
     let proto = "message Id {} message M { optional Id id = 1; }";
     let project = Project::new().proto("a.proto", proto);
-    for (specific, general) in [(".p.Id", "."), (".p", "."), ("Id", ".p"), (".p.Id", "Id")] {
-        let (specific, general) = ((specific, "none"), (general, "Copy+Eq+Hash"));
-        for [first, second] in [[specific, general], [general, specific]] {
-            let parameters = Parameters::new()
-                .extern_path(".p.Id", "crate::Id")
-                .extern_traits(first.0, first.1)
-                .extern_traits(second.0, second.1);
-            let code = project.compile(protox().parameters(parameters), "a.proto");
-            assert!(!code.unwrap().contains("Copy"), "{first:?} {second:?}");
+    let mut parameters = Parameters::new().extern_path(".p.Id", "crate::Id");
+    for (path, traits) in extern_traits {
+        parameters = parameters.extern_traits(path, traits);
+    }
+    let code = project.compile(protox().parameters(parameters), "a.proto");
+    code.unwrap().contains("Copy")
+}
+
+#[test]
+fn narrower_extern_traits_win_in_any_order() {
+    for (narrow, wide) in [
+        (".p.Id", "."),
+        (".p", "."),
+        ("Id", "."),
+        (".p.Id", ".p"),
+        (".p.Id", "Id"),
+        (".p.Id", "p.Id"),
+        ("p.Id", "Id"),
+    ] {
+        let (narrow, wide) = ((narrow, "none"), (wide, "Copy+Eq+Hash"));
+        assert!(!derives_copy([narrow, wide]), "{narrow:?} {wide:?}");
+        assert!(!derives_copy([wide, narrow]), "{wide:?} {narrow:?}");
+    }
+}
+
+#[test]
+fn last_extern_traits_win_if_no_path_is_narrower() {
+    for (first, last) in [("Id", ".p"), (".p", "Id"), (".p", "p.Id"), (".p", ".p")] {
+        for (before, after) in [("none", "Copy"), ("Copy", "none")] {
+            let is_copy = derives_copy([(first, before), (last, after)]);
+            assert_eq!(is_copy, after == "Copy", "{first}={before} {last}={after}");
         }
     }
 }

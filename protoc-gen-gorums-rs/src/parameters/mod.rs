@@ -13,6 +13,6 @@ mod set;
 mod traits;
 
 pub use error::{ParameterError, ParameterErrors};
-pub(crate) use pattern::{any_matches, matches, specificity};
+pub(crate) use pattern::{any_matches, is_narrower, matches};
 pub use set::Parameters;
 pub(crate) use traits::Traits;

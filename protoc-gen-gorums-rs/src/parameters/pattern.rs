@@ -15,11 +15,12 @@ pub(crate) fn matches(path: &str, full_name: &str) -> bool {
     }
 }
 
-/// Ranks the paths that match `full_name`. One that names the element itself beats one that names
-/// its package or parent.
-pub(crate) fn specificity(path: &str, full_name: &str) -> (bool, usize) {
-    let names_element = path.strip_prefix('.').is_none_or(|path| path == full_name);
-    (names_element, path.len())
+/// Returns whether `path` selects only a part of what `other` selects.
+pub(crate) fn is_narrower(path: &str, other: &str) -> bool {
+    let name = path.strip_prefix('.');
+    // A suffix also matches in the packages that a prefix leaves out.
+    let escapes = name.is_none() && other.starts_with('.') && other != ".";
+    path != other && !escapes && matches(other, name.unwrap_or(path))
 }
 
 fn continues(rest: Option<&str>, at_dot: impl Fn(&str) -> bool) -> bool {

@@ -1,7 +1,7 @@
 //! The parameters and their values.
 
 use super::kind::Kind;
-use super::{Traits, matches, specificity};
+use super::{Traits, is_narrower, matches};
 
 /// The default include file of a generated crate.
 const CRATE_ROOT: &str = "src/lib.rs";
@@ -152,7 +152,8 @@ parameters! {
         "use existing Rust types for a package or type";
     /// Declares which of `Copy`, `Eq` and `Hash` the matching [`extern_path`](Self::extern_path)
     /// messages implement: `none`, `Copy`, `Eq+Hash` or `Copy+Eq+Hash`. Messages that contain them
-    /// derive at most these traits. The last match wins.
+    /// derive at most these traits. A path such as `.p.Id` wins over one that contains it, such as
+    /// `.p`. Otherwise the last match wins.
     ///
     /// By default, an extern message is assumed to implement the traits that prost would derive for
     /// it.
@@ -273,13 +274,14 @@ impl Parameters {
             .any(|(path, _)| matches(path, full_name))
     }
 
-    /// Returns the traits that `extern_traits` declares for a message. The most specific path wins,
-    /// and then the last.
+    /// Returns the traits that [`extern_traits`](Self::extern_traits) declares for a message.
     pub(crate) fn declared_traits(&self, full_name: &str) -> Option<Traits> {
-        let declared = self.extern_traits.iter();
-        let (_, traits) = declared
-            .filter(|(path, _)| matches(path, full_name))
-            .max_by_key(|(path, _)| specificity(path, full_name))?;
+        let matching = || {
+            let declared = self.extern_traits.iter();
+            declared.filter(|(path, _)| matches(path, full_name))
+        };
+        let is_narrowest = |path: &str| !matching().any(|(other, _)| is_narrower(other, path));
+        let (_, traits) = matching().rfind(|(path, _)| is_narrowest(path))?;
         Traits::parse(traits).filter(|_| self.is_extern(full_name))
     }
 
