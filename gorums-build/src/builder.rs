@@ -135,6 +135,9 @@ impl Builder {
         };
         let descriptors = input.descriptors()?;
         self.watch(&imports(&descriptors, &includes));
+        if let Some(set) = &self.descriptor_set {
+            merge::finish_descriptor_set(set);
+        }
 
         let call = Arc::new(Call::new(input.located(), descriptors, &self.parameters)?);
         merge::warn(&call);

@@ -12,6 +12,16 @@ use crate::source::encode_set;
 /// The `out_dir` and the calls of a descriptor set.
 type Writers = (PathBuf, Vec<Arc<Call>>);
 
+static SETS: Mutex<BTreeMap<PathBuf, Writers>> = Mutex::new(BTreeMap::new());
+
+/// Forgets the calls that wrote `path`, so that its next reader does not generate their code again.
+pub(crate) fn finish_descriptor_set(path: &Path) {
+    let mut sets = SETS.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Ok(path) = path.canonicalize() {
+        sets.remove(&path);
+    }
+}
+
 /// Writes the descriptors of `call` to `file` in `out_dir`, after those of the earlier calls that
 /// wrote there with the same `out_dir`.
 pub(crate) fn write_descriptor_set(
@@ -19,7 +29,6 @@ pub(crate) fn write_descriptor_set(
     file: &Path,
     call: &Arc<Call>,
 ) -> Result<(), Error> {
-    static SETS: Mutex<BTreeMap<PathBuf, Writers>> = Mutex::new(BTreeMap::new());
     let mut sets = SETS.lock().unwrap_or_else(PoisonError::into_inner);
     let path = out_dir.join(file);
     let out_dir = out_dir.canonicalize().map_err(Error::io(out_dir))?;

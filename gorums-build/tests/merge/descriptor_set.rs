@@ -61,3 +61,22 @@ fn descriptor_set_covers_the_calls_with_one_out_dir() {
         compile("last", "set", &["b.proto"])
     );
 }
+
+#[test]
+fn descriptor_set_starts_afresh_once_it_is_read() {
+    let project = Project::new(&[
+        ("a.proto", "package a; message A { bytes x = 1; }"),
+        ("b.proto", "package b; message B {}"),
+    ]);
+    for (proto, parameters) in [("a.proto", "bytes=."), ("b.proto", "")] {
+        let writer = project.builder("", "tmp").descriptor_set_out("set");
+        writer
+            .compile_protos(&[proto], &[project.0.path()])
+            .unwrap();
+        let reader = project.builder(parameters, "out");
+        let reader = reader.descriptor_set(project.path("tmp/../tmp/set"));
+        reader.compile_protos(&[""; 0], &[""; 0]).unwrap();
+    }
+    assert!(project.code("a.rs").contains("::Bytes"));
+    assert!(project.code("b.rs").contains("struct B"));
+}
