@@ -70,6 +70,9 @@ impl Builder {
     /// Also writes the descriptor set of the .proto files and their imports to `file`, relative to
     /// the output directory. Pass it to gRPC reflection with
     /// `server.reflection(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))`.
+    ///
+    /// If several calls write one set, it covers the last call and those that it is
+    /// [merged](Self::compile_protos) with. A warning reports any others.
     pub fn descriptor_set_out(mut self, file: impl Into<PathBuf>) -> Self {
         self.descriptor_set_out = Some(file.into());
         self
@@ -91,10 +94,10 @@ impl Builder {
     /// Compiles `protos` and their imports, and writes one Rust file per package. Imports are
     /// resolved against the `includes` directories. Unchanged output files are not rewritten.
     ///
-    /// If this call would drop an item that an earlier call in this process wrote, the output
-    /// covers both calls. That requires equal parameters, and .proto files that one call could
-    /// compile. Otherwise, this call overwrites the file with a warning. Warnings about the
-    /// parameters are printed when the program ends, because a path may match in a later call.
+    /// If this call would drop an item that an earlier call in this process wrote, the two are
+    /// merged: the output covers both. That requires equal parameters, and .proto files that one
+    /// call could compile. Otherwise, this call overwrites the file with a warning. Warnings about
+    /// the parameters are printed when the program ends, because a path may match in a later call.
     ///
     /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo
     /// only watches `protos` and `includes`.
@@ -135,15 +138,12 @@ impl Builder {
         };
         let descriptors = input.descriptors()?;
         self.watch(&imports(&descriptors, &includes));
-        if let Some(set) = &self.descriptor_set {
-            merge::finish_descriptor_set(set);
-        }
 
         let call = Arc::new(Call::new(input.located(), descriptors, &self.parameters)?);
         merge::warn(&call);
-        merge::write_code(&out_dir, &call)?;
+        let merged = merge::write_code(&out_dir, &call)?;
         match &self.descriptor_set_out {
-            Some(file) => merge::write_descriptor_set(&out_dir, file, &call),
+            Some(file) => merge::write_descriptor_set(&out_dir.join(file), &call, &merged),
             None => Ok(()),
         }
     }

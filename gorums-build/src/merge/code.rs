@@ -43,7 +43,8 @@ struct History {
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
-pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error> {
+/// Returns all of these calls.
+pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<Vec<Arc<Call>>, Error> {
     static HISTORY: Mutex<History> = Mutex::new(History {
         written: BTreeMap::new(),
         unmerged: BTreeMap::new(),
@@ -83,9 +84,10 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     by_name.into_values().map(error).for_each(output::warn);
     let records = output.records();
     output.write()?;
+    let calls = output.calls;
     written.extend(records);
     unmerged.extend(lost_service.map(|reason| (directory, reason)));
-    Ok(())
+    Ok(calls)
 }
 
 /// The files that a call is about to write.

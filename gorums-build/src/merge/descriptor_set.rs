@@ -1,6 +1,6 @@
-//! Combines the descriptors of the calls that write one descriptor set.
+//! Combines the descriptors of the merged calls that write one descriptor set.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -9,55 +9,47 @@ use crate::error::Error;
 use crate::output;
 use crate::source::encode_set;
 
-/// The `out_dir` and the calls of a descriptor set.
-type Writers = (PathBuf, Vec<Arc<Call>>);
-
-static SETS: Mutex<BTreeMap<PathBuf, Writers>> = Mutex::new(BTreeMap::new());
-
-/// Forgets the calls that wrote `path`, so that its next reader does not generate their code again.
-pub(crate) fn finish_descriptor_set(path: &Path) {
-    let mut sets = SETS.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Ok(path) = path.canonicalize() {
-        sets.remove(&path);
-    }
-}
-
-/// Writes the descriptors of `call` to `file` in `out_dir`, after those of the earlier calls that
-/// wrote there with the same `out_dir`.
+/// Writes the descriptors of `call` to `path`, after those of the earlier `merged` calls that wrote
+/// there.
 pub(crate) fn write_descriptor_set(
-    out_dir: &Path,
-    file: &Path,
+    path: &Path,
     call: &Arc<Call>,
+    merged: &[Arc<Call>],
 ) -> Result<(), Error> {
-    let mut sets = SETS.lock().unwrap_or_else(PoisonError::into_inner);
-    let path = out_dir.join(file);
-    let out_dir = out_dir.canonicalize().map_err(Error::io(out_dir))?;
-    let warn = |reason: &str| {
-        output::warn(format!(
-            "{} covers only the last compile_protos call, because an earlier one has another {reason}; give each call \
-             its own Builder::descriptor_set_out",
-            path.display()
-        ));
-    };
+    static WRITERS: Mutex<BTreeMap<PathBuf, Vec<Arc<Call>>>> = Mutex::new(BTreeMap::new());
+    let mut sets = WRITERS.lock().unwrap_or_else(PoisonError::into_inner);
     // Only an existing file has a canonical path.
     let earlier = path.canonicalize().ok().and_then(|it| sets.remove(&it));
-    let (earlier_out_dir, mut calls) = earlier.unwrap_or_default();
-    calls.retain(|earlier| !call.supersedes(earlier));
-    if !calls.is_empty() && earlier_out_dir != out_dir {
-        warn("out_dir");
-        calls.clear();
-    }
-    calls.push(Arc::clone(call));
-    let descriptors = match symbols::union(calls.iter().map(|it| &it.descriptors)) {
-        Ok(all) => all,
-        Err(name) => {
-            if calls.len() > 1 {
-                warn(&format!("`{name}`"));
-            }
-            call.descriptors.clone()
-        }
+    let mut writers = earlier.unwrap_or_default();
+    writers.retain(|earlier| !call.supersedes(earlier));
+    writers.push(Arc::clone(call));
+
+    let files: HashSet<_> = (writers.iter())
+        .filter(|it| merged.iter().any(|other| Arc::ptr_eq(it, other)))
+        .flat_map(|it| &it.descriptors.files)
+        .collect();
+    // A call needs no merge if the others import all of its files.
+    let (covered, omitted): (Vec<_>, Vec<_>) = (writers.iter())
+        .map(|it| &it.descriptors)
+        .partition(|it| it.files.iter().all(|file| files.contains(file)));
+    let (descriptors, omission) = match symbols::union(covered) {
+        Ok(all) => (
+            all,
+            (!omitted.is_empty()).then(|| "they are not merged".to_owned()),
+        ),
+        Err(name) => (
+            call.descriptors.clone(),
+            Some(format!("both have a `{name}`")),
+        ),
     };
-    output::write_file(&path, &encode_set(descriptors.files))?;
-    sets.extend(path.canonicalize().map(|it| (it, (out_dir, calls))));
+    if let Some(reason) = omission.filter(|_| writers.len() > 1) {
+        output::warn(format!(
+            "a compile_protos call overwrites {} without the protos of an earlier call, because {reason}; give each \
+             call its own Builder::descriptor_set_out, or pass all protos in one call",
+            path.display()
+        ));
+    }
+    output::write_file(path, &encode_set(descriptors.files))?;
+    sets.extend(path.canonicalize().map(|it| (it, writers)));
     Ok(())
 }

@@ -1,8 +1,8 @@
 //! Keeps one `compile_protos` call from overwriting the output of an earlier call in the same
 //! process.
 //!
-//! A package has one output file, and so do the include file and the descriptor set. If two calls
-//! write to one file, the second generates it from the protos of both.
+//! A package has one output file, and all packages share the include file. If two calls write to
+//! one of these, the second generates it from the protos of both. The descriptor set follows suit.
 
 mod code;
 mod descriptor_set;
@@ -16,7 +16,7 @@ use std::thread;
 use protoc_gen_gorums_rs::{Coverage, Parameters, Unit};
 
 pub(crate) use self::code::write_code;
-pub(crate) use self::descriptor_set::{finish_descriptor_set, write_descriptor_set};
+pub(crate) use self::descriptor_set::write_descriptor_set;
 use crate::error::Error;
 use crate::output;
 use crate::source::{Descriptors, Input};

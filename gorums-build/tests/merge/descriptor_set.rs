@@ -11,7 +11,9 @@ fn descriptor_set_declares_no_type_twice() {
         ("a.proto", "import 'd/types.proto';"),
     ]);
     let compile = |out_dir, proto: &str, include: &str| {
-        let builder = project.builder("", out_dir).descriptor_set_out("set");
+        let builder = project
+            .builder("include_file=mod.rs", out_dir)
+            .descriptor_set_out("set");
         builder
             .compile_protos(&[proto], &[project.path(include)])
             .unwrap();
@@ -44,26 +46,32 @@ fn descriptor_set_declares_no_type_twice() {
 }
 
 #[test]
-fn descriptor_set_covers_the_calls_with_one_out_dir() {
-    let project = Project::new(&[("a.proto", "message A {}"), ("b.proto", "message B {}")]);
-    let compile = |out_dir, set, protos: &[&str]| {
+fn descriptor_set_covers_only_the_merged_calls_that_write_it() {
+    let project = Project::new(&[
+        ("a.proto", "package p; message A {}"),
+        ("b.proto", "package p; message B {}"),
+        ("c.proto", "package p; message C {}"),
+        ("q.proto", "package q; message Q {}"),
+    ]);
+    let compile = |out_dir: &str, set, protos: &[&str]| {
         let builder = project.builder("", out_dir).descriptor_set_out(set);
         builder.compile_protos(protos, &[project.0.path()]).unwrap();
         fs::read(project.path(out_dir).join(set)).unwrap()
     };
-    compile("out", "set", &["a.proto"]);
-    assert_eq!(
-        compile("out", "../out/set", &["b.proto"]),
-        compile("both", "set", &["a.proto", "b.proto"])
-    );
-    assert_eq!(
-        compile("other", "../out/set", &["b.proto"]),
-        compile("last", "set", &["b.proto"])
-    );
+    for (out_dir, set, proto, expected) in [
+        ("out", "set", "a.proto", &["a.proto"][..]),
+        ("out", "set", "q.proto", &["q.proto"]),
+        ("out", "other", "c.proto", &["c.proto"]),
+        ("out", "../out/set", "b.proto", &["a.proto", "b.proto"]),
+        ("apart", "../out/set", "c.proto", &["c.proto"]),
+    ] {
+        let one_call = compile(&format!("{out_dir}-{proto}"), "set", expected);
+        assert!(compile(out_dir, set, &[proto]) == one_call, "{proto}");
+    }
 }
 
 #[test]
-fn descriptor_set_starts_afresh_once_it_is_read() {
+fn scratch_descriptor_set_does_not_undo_earlier_parameters() {
     let project = Project::new(&[
         ("a.proto", "package a; message A { bytes x = 1; }"),
         ("b.proto", "package b; message B {}"),
@@ -73,8 +81,9 @@ fn descriptor_set_starts_afresh_once_it_is_read() {
         writer
             .compile_protos(&[proto], &[project.0.path()])
             .unwrap();
-        let reader = project.builder(parameters, "out");
-        let reader = reader.descriptor_set(project.path("tmp/../tmp/set"));
+        let copy = project.path(&format!("{proto}.set"));
+        fs::copy(project.path("tmp/set"), &copy).unwrap();
+        let reader = project.builder(parameters, "out").descriptor_set(copy);
         reader.compile_protos(&[""; 0], &[""; 0]).unwrap();
     }
     assert!(project.code("a.rs").contains("::Bytes"));

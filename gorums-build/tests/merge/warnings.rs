@@ -29,6 +29,19 @@ fn build_script() {
         .compile_protos(&["x.proto", "y.proto"], &[project.0.path()])
         .unwrap();
 
+    // A set gets one only if it loses a file.
+    let project = Project::new(&[
+        ("x.proto", "package x; message M {}"),
+        ("y.proto", "package y; import 'x.proto'; message M {}"),
+        ("z.proto", "package z; message M {}"),
+    ]);
+    for proto in ["x.proto", "y.proto", "z.proto"] {
+        let builder = project.builder("", "out").descriptor_set_out("set");
+        builder
+            .compile_protos(&[proto], &[project.0.path()])
+            .unwrap();
+    }
+
     let project = Project::new(&[
         ("a/a.proto", A),
         ("a/types.proto", NUMBER_ID),
@@ -45,15 +58,19 @@ fn warnings_reach_cargo_and_cover_all_calls() {
         return;
     };
     let warnings: Vec<_> = stdout.split("cargo:warning=").skip(1).collect();
-    assert_eq!(warnings.len(), 4, "{stdout}");
+    assert_eq!(warnings.len(), 5, "{stdout}");
     assert!(
         warnings[0].contains("drops or changes `pub mod a_gorums`"),
         "{stdout}"
     );
     assert!(warnings[1].contains("x.rs was edited"), "{stdout}");
-    assert!(warnings[2].contains("changes `p.Id`"), "{stdout}");
     assert!(
-        warnings[3].contains("`.p.Mesage` matches no bytes field"),
+        warnings[2].contains("set without the protos of an earlier call"),
+        "{stdout}"
+    );
+    assert!(warnings[3].contains("changes `p.Id`"), "{stdout}");
+    assert!(
+        warnings[4].contains("`.p.Mesage` matches no bytes field"),
         "{stdout}"
     );
 }
