@@ -225,7 +225,7 @@ fn only_wrappers_map_to_primitive_types() {
         ("u32", "optional uint64 n = 1;", false),
         ("i64", "optional sint64 n = 1;", false),
         ("::core::primitive::u64", "optional string s = 1;", false),
-        ("::std::string::String", "optional bytes b = 1;", false),
+        ("::std::string::String", "optional bytes b = 1;", true),
         ("::prost::bytes::Bytes", "optional bytes b = 2;", false),
         ("::std::boxed::Box<u64>", "optional uint64 n = 1;", true),
         ("::std::boxed::Box<u64>", "optional uint64 n = 2;", false),
@@ -264,6 +264,25 @@ fn unused_message_maps_to_any_primitive_type() {
     let parameters = Parameters::new().extern_path(".p.Extern", "crate::Extern");
     let builder = protox().parameters(parameters.extern_path(".p.W", "()"));
     project.compile(builder, "a.proto").unwrap();
+}
+
+#[test]
+fn reply_of_a_one_way_method_maps_to_any_primitive_type() {
+    for (request, option, is_accepted) in [
+        ("M", "multicast", true),
+        ("M", "unicast", true),
+        ("M", "quorumcall", false),
+        ("Ack", "multicast", false),
+    ] {
+        let proto = format!(
+            "import 'gorums.proto'; message M {{}} message Ack {{ optional bool b = 1; }}
+             service S {{ rpc Put({request}) returns (Ack) {{ option (gorums.{option}) = true; }} }}"
+        );
+        let project = Project::new().proto("a.proto", proto);
+        let builder = protox().parameters(Parameters::new().extern_path(".p.Ack", "()"));
+        let result = project.compile(builder, "a.proto");
+        assert_eq!(result.is_ok(), is_accepted, "{request} {option}");
+    }
 }
 
 /// Returns whether a message derives `Copy` from its field of the extern type `.p.Id`.

@@ -36,7 +36,7 @@ pub(crate) fn check(
 ) {
     packages::check(packages, sources, parameters, problems);
     references::check(packages, sources, problems);
-    wrappers::check(sources, parameters, problems);
+    wrappers::check(packages, sources, parameters, problems);
     required::check(packages, lowered, of_messages);
     let mut lowered = lowered.iter();
     for package in packages {

@@ -4,17 +4,23 @@
 //! zero. It drops all other fields silently.
 
 use prost_types::field_descriptor_proto::{Label, Type};
-use prost_types::{DescriptorProto, FieldDescriptorProto};
+use prost_types::{DescriptorProto, FieldDescriptorProto, ServiceDescriptorProto};
 
 use crate::descriptor::{Element, Sources, decodable_types, is_map_entry};
 use crate::lower::{Aliases, lower};
+use crate::model::Package;
 use crate::names;
 use crate::parameters::{Parameters, matches};
 use crate::problem::Problem;
 use crate::problems::Problems;
 
 /// Reports each mapping to a primitive type that covers several types, or would lose data.
-pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut Problems) {
+pub(super) fn check(
+    packages: &[Package<'_>],
+    sources: &Sources,
+    parameters: &Parameters,
+    problems: &mut Problems,
+) {
     for (path, rust) in &parameters.extern_path {
         let Some(types) = field_types(rust) else {
             continue;
@@ -30,7 +36,7 @@ pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut P
                         matches(path, &message.full_name).then(|| message.full_name.clone())
                     });
                 } else if !is_wrapper(message.proto, &types, sources)
-                    && is_used(sources, parameters, path)
+                    && is_used(packages, sources, parameters, path)
                 {
                     problems.push(source.problem_of(message, data_loss(rust, &types)));
                 }
@@ -51,15 +57,31 @@ pub(super) fn check(sources: &Sources, parameters: &Parameters, problems: &mut P
     }
 }
 
-/// Returns whether a method, or a field of a message that is not extern, has the type `path`.
-fn is_used(sources: &Sources, parameters: &Parameters, path: &str) -> bool {
+/// Returns whether a method sends the type `path`, or a message that is not extern has a field of
+/// that type.
+fn is_used(
+    packages: &[Package<'_>],
+    sources: &Sources,
+    parameters: &Parameters,
+    path: &str,
+) -> bool {
+    let is_one_way = |service: &str, method: &str| {
+        let services = packages.iter().flat_map(|it| &it.services);
+        let mut methods =
+            (services.filter(|it| it.full_name == service)).flat_map(|it| &it.methods);
+        methods.any(|it| it.name == method && it.is_one_way())
+    };
+    let sends = |service: &Element<'_, ServiceDescriptorProto>| {
+        service.proto.method.iter().any(|it| {
+            it.input_type() == path
+                || (it.output_type() == path && !is_one_way(&service.full_name, it.name()))
+        })
+    };
     sources.iter().any(|source| {
         let mut messages = source.element().all_messages();
         messages.retain(|it| !parameters.is_extern(&it.full_name));
         let mut fields = messages.iter().flat_map(|it| &it.proto.field);
-        let mut methods = source.proto.service.iter().flat_map(|it| &it.method);
-        fields.any(|it| it.type_name() == path)
-            || methods.any(|it| it.input_type() == path || it.output_type() == path)
+        fields.any(|it| it.type_name() == path) || source.element().services().iter().any(sends)
     })
 }
 
@@ -84,7 +106,8 @@ fn field_types(rust: &str) -> Option<Vec<Type>> {
         "u32" => Type::Uint32,
         "i64" => Type::Int64,
         "u64" => Type::Uint64,
-        "String" => Type::String,
+        // Bytes that are not UTF-8 fail to decode, so none are lost silently.
+        "String" => return Some(vec![Type::String, Type::Bytes]),
         "Bytes" => Type::Bytes,
         _ => return None,
     }))
@@ -194,6 +217,7 @@ mod tests {
             let encoded = [file.encode_to_vec(), edition.encode_to_vec()].concat();
             let mut problems = Problems::default();
             check(
+                &[],
                 &Sources::decode(&[encoded], &[]).unwrap(),
                 &parameters,
                 &mut problems,
