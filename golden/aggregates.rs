@@ -146,11 +146,14 @@ pub mod aggregates_gorums {
         }
     }
 
-    /// A [`AggregatesNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct AggregatesHandle(AggregatesNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`AggregatesNode`](super::AggregatesNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct AggregatesHandle(pub(super) super::AggregatesNode);
+    }
 
-    impl AggregatesHandle {
+    impl each::AggregatesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: AggregatesNode) -> Self {
             Self(node)
@@ -194,7 +197,7 @@ pub mod aggregates_gorums {
         }
     }
 
-    impl std::ops::Deref for AggregatesHandle {
+    impl std::ops::Deref for each::AggregatesHandle {
         type Target = AggregatesNode;
         fn deref(&self) -> &AggregatesNode {
             &self.0
@@ -202,14 +205,14 @@ pub mod aggregates_gorums {
     }
 
     impl gorums_runtime::Each for AggregatesConfiguration {
-        type Handle = AggregatesHandle;
+        type Handle = each::AggregatesHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.Aggregates/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> AggregatesHandle = |
-            node|
-        AggregatesHandle(AggregatesNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::AggregatesHandle(
+            AggregatesNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
             &configuration.0
@@ -665,11 +668,14 @@ pub mod mixed_gorums {
         }
     }
 
-    /// A [`MixedNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct MixedHandle(MixedNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`MixedNode`](super::MixedNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct MixedHandle(pub(super) super::MixedNode);
+    }
 
-    impl MixedHandle {
+    impl each::MixedHandle {
         /// Creates a handle for `node`.
         pub fn new(node: MixedNode) -> Self {
             Self(node)
@@ -697,7 +703,7 @@ pub mod mixed_gorums {
         }
     }
 
-    impl std::ops::Deref for MixedHandle {
+    impl std::ops::Deref for each::MixedHandle {
         type Target = MixedNode;
         fn deref(&self) -> &MixedNode {
             &self.0
@@ -705,12 +711,12 @@ pub mod mixed_gorums {
     }
 
     impl<Q> gorums_runtime::Each for MixedConfiguration<Q> {
-        type Handle = MixedHandle;
+        type Handle = each::MixedHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.Mixed/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> MixedHandle = |node| MixedHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::MixedHandle(
             MixedNode(node),
         );
 
@@ -1027,11 +1033,14 @@ pub mod deciding_gorums {
         }
     }
 
-    /// A [`DecidingNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct DecidingHandle(DecidingNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`DecidingNode`](super::DecidingNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct DecidingHandle(pub(super) super::DecidingNode);
+    }
 
-    impl DecidingHandle {
+    impl each::DecidingHandle {
         /// Creates a handle for `node`.
         pub fn new(node: DecidingNode) -> Self {
             Self(node)
@@ -1059,7 +1068,7 @@ pub mod deciding_gorums {
         }
     }
 
-    impl std::ops::Deref for DecidingHandle {
+    impl std::ops::Deref for each::DecidingHandle {
         type Target = DecidingNode;
         fn deref(&self) -> &DecidingNode {
             &self.0
@@ -1067,12 +1076,12 @@ pub mod deciding_gorums {
     }
 
     impl<Q> gorums_runtime::Each for DecidingConfiguration<Q> {
-        type Handle = DecidingHandle;
+        type Handle = each::DecidingHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.Deciding/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> DecidingHandle = |node| DecidingHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::DecidingHandle(
             DecidingNode(node),
         );
 
@@ -1395,11 +1404,14 @@ pub mod named_gorums {
         }
     }
 
-    /// A [`NamedNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct NamedHandle(NamedNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`NamedNode`](super::NamedNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct NamedHandle(pub(super) super::NamedNode);
+    }
 
-    impl NamedHandle {
+    impl each::NamedHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NamedNode) -> Self {
             Self(node)
@@ -1438,7 +1450,7 @@ pub mod named_gorums {
         }
     }
 
-    impl std::ops::Deref for NamedHandle {
+    impl std::ops::Deref for each::NamedHandle {
         type Target = NamedNode;
         fn deref(&self) -> &NamedNode {
             &self.0
@@ -1446,12 +1458,12 @@ pub mod named_gorums {
     }
 
     impl gorums_runtime::Each for NamedConfiguration {
-        type Handle = NamedHandle;
+        type Handle = each::NamedHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.Named/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NamedHandle = |node| NamedHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NamedHandle(
             NamedNode(node),
         );
 
@@ -1728,11 +1740,14 @@ pub mod named_on_node_gorums {
         }
     }
 
-    /// A [`NamedOnNodeNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct NamedOnNodeHandle(NamedOnNodeNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`NamedOnNodeNode`](super::NamedOnNodeNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct NamedOnNodeHandle(pub(super) super::NamedOnNodeNode);
+    }
 
-    impl NamedOnNodeHandle {
+    impl each::NamedOnNodeHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NamedOnNodeNode) -> Self {
             Self(node)
@@ -1744,7 +1759,7 @@ pub mod named_on_node_gorums {
         }
     }
 
-    impl std::ops::Deref for NamedOnNodeHandle {
+    impl std::ops::Deref for each::NamedOnNodeHandle {
         type Target = NamedOnNodeNode;
         fn deref(&self) -> &NamedOnNodeNode {
             &self.0
@@ -1752,14 +1767,14 @@ pub mod named_on_node_gorums {
     }
 
     impl gorums_runtime::Each for NamedOnNodeConfiguration {
-        type Handle = NamedOnNodeHandle;
+        type Handle = each::NamedOnNodeHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.NamedOnNode/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NamedOnNodeHandle = |
-            node|
-        NamedOnNodeHandle(NamedOnNodeNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NamedOnNodeHandle(
+            NamedOnNodeNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
             &configuration.0

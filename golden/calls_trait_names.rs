@@ -156,11 +156,14 @@ pub mod names_gorums {
         }
     }
 
-    /// A [`NamesNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct NamesHandle(NamesNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`NamesNode`](super::NamesNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct NamesHandle(pub(super) super::NamesNode);
+    }
 
-    impl NamesHandle {
+    impl each::NamesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NamesNode) -> Self {
             Self(node)
@@ -193,7 +196,7 @@ pub mod names_gorums {
         }
     }
 
-    impl std::ops::Deref for NamesHandle {
+    impl std::ops::Deref for each::NamesHandle {
         type Target = NamesNode;
         fn deref(&self) -> &NamesNode {
             &self.0
@@ -201,12 +204,12 @@ pub mod names_gorums {
     }
 
     impl<Q> gorums_runtime::Each for NamesConfiguration<Q> {
-        type Handle = NamesHandle;
+        type Handle = each::NamesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/calls_trait_names.Names/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NamesHandle = |node| NamesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NamesHandle(
             NamesNode(node),
         );
 

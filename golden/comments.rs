@@ -202,11 +202,14 @@ pub mod comments_gorums {
         }
     }
 
-    /// A [`CommentsNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct CommentsHandle(CommentsNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`CommentsNode`](super::CommentsNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct CommentsHandle(pub(super) super::CommentsNode);
+    }
 
-    impl CommentsHandle {
+    impl each::CommentsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: CommentsNode) -> Self {
             Self(node)
@@ -226,7 +229,7 @@ pub mod comments_gorums {
         }
     }
 
-    impl std::ops::Deref for CommentsHandle {
+    impl std::ops::Deref for each::CommentsHandle {
         type Target = CommentsNode;
         fn deref(&self) -> &CommentsNode {
             &self.0
@@ -234,12 +237,12 @@ pub mod comments_gorums {
     }
 
     impl<Q> gorums_runtime::Each for CommentsConfiguration<Q> {
-        type Handle = CommentsHandle;
+        type Handle = each::CommentsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/comments.Comments/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> CommentsHandle = |node| CommentsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::CommentsHandle(
             CommentsNode(node),
         );
 

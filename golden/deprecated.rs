@@ -350,11 +350,14 @@ pub mod old_service_gorums {
         }
     }
 
-    /// A [`OldServiceNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct OldServiceHandle(OldServiceNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`OldServiceNode`](super::OldServiceNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct OldServiceHandle(pub(super) super::OldServiceNode);
+    }
 
-    impl OldServiceHandle {
+    impl each::OldServiceHandle {
         /// Creates a handle for `node`.
         pub fn new(node: OldServiceNode) -> Self {
             Self(node)
@@ -374,7 +377,7 @@ pub mod old_service_gorums {
         }
     }
 
-    impl std::ops::Deref for OldServiceHandle {
+    impl std::ops::Deref for each::OldServiceHandle {
         type Target = OldServiceNode;
         fn deref(&self) -> &OldServiceNode {
             &self.0
@@ -382,14 +385,14 @@ pub mod old_service_gorums {
     }
 
     impl<Q> gorums_runtime::Each for OldServiceConfiguration<Q> {
-        type Handle = OldServiceHandle;
+        type Handle = each::OldServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/deprecated.OldService/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OldServiceHandle = |
-            node|
-        OldServiceHandle(OldServiceNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::OldServiceHandle(
+            OldServiceNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0
@@ -1074,11 +1077,14 @@ pub mod new_service_gorums {
         }
     }
 
-    /// A [`NewServiceNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct NewServiceHandle(NewServiceNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`NewServiceNode`](super::NewServiceNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct NewServiceHandle(pub(super) super::NewServiceNode);
+    }
 
-    impl NewServiceHandle {
+    impl each::NewServiceHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NewServiceNode) -> Self {
             Self(node)
@@ -1098,7 +1104,7 @@ pub mod new_service_gorums {
         }
     }
 
-    impl std::ops::Deref for NewServiceHandle {
+    impl std::ops::Deref for each::NewServiceHandle {
         type Target = NewServiceNode;
         fn deref(&self) -> &NewServiceNode {
             &self.0
@@ -1106,14 +1112,14 @@ pub mod new_service_gorums {
     }
 
     impl<Q> gorums_runtime::Each for NewServiceConfiguration<Q> {
-        type Handle = NewServiceHandle;
+        type Handle = each::NewServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/deprecated.NewService/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NewServiceHandle = |
-            node|
-        NewServiceHandle(NewServiceNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NewServiceHandle(
+            NewServiceNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0

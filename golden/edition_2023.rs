@@ -236,11 +236,14 @@ pub mod edition2023_gorums {
         }
     }
 
-    /// A [`Edition2023Node`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct Edition2023Handle(Edition2023Node);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`Edition2023Node`](super::Edition2023Node) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct Edition2023Handle(pub(super) super::Edition2023Node);
+    }
 
-    impl Edition2023Handle {
+    impl each::Edition2023Handle {
         /// Creates a handle for `node`.
         pub fn new(node: Edition2023Node) -> Self {
             Self(node)
@@ -260,7 +263,7 @@ pub mod edition2023_gorums {
         }
     }
 
-    impl std::ops::Deref for Edition2023Handle {
+    impl std::ops::Deref for each::Edition2023Handle {
         type Target = Edition2023Node;
         fn deref(&self) -> &Edition2023Node {
             &self.0
@@ -268,14 +271,14 @@ pub mod edition2023_gorums {
     }
 
     impl<Q> gorums_runtime::Each for Edition2023Configuration<Q> {
-        type Handle = Edition2023Handle;
+        type Handle = each::Edition2023Handle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/edition_2023.Edition2023/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Edition2023Handle = |
-            node|
-        Edition2023Handle(Edition2023Node(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::Edition2023Handle(
+            Edition2023Node(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0

@@ -144,11 +144,14 @@ pub mod edition2024_gorums {
         }
     }
 
-    /// A [`Edition2024Node`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct Edition2024Handle(Edition2024Node);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`Edition2024Node`](super::Edition2024Node) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct Edition2024Handle(pub(super) super::Edition2024Node);
+    }
 
-    impl Edition2024Handle {
+    impl each::Edition2024Handle {
         /// Creates a handle for `node`.
         pub fn new(node: Edition2024Node) -> Self {
             Self(node)
@@ -168,7 +171,7 @@ pub mod edition2024_gorums {
         }
     }
 
-    impl std::ops::Deref for Edition2024Handle {
+    impl std::ops::Deref for each::Edition2024Handle {
         type Target = Edition2024Node;
         fn deref(&self) -> &Edition2024Node {
             &self.0
@@ -176,14 +179,14 @@ pub mod edition2024_gorums {
     }
 
     impl<Q> gorums_runtime::Each for Edition2024Configuration<Q> {
-        type Handle = Edition2024Handle;
+        type Handle = each::Edition2024Handle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/edition_2024.Edition2024/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Edition2024Handle = |
-            node|
-        Edition2024Handle(Edition2024Node(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::Edition2024Handle(
+            Edition2024Node(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0

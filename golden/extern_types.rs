@@ -99,11 +99,14 @@ pub mod store_gorums {
         }
     }
 
-    /// A [`StoreNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct StoreHandle(StoreNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`StoreNode`](super::StoreNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct StoreHandle(pub(super) super::StoreNode);
+    }
 
-    impl StoreHandle {
+    impl each::StoreHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StoreNode) -> Self {
             Self(node)
@@ -115,7 +118,7 @@ pub mod store_gorums {
         }
     }
 
-    impl std::ops::Deref for StoreHandle {
+    impl std::ops::Deref for each::StoreHandle {
         type Target = StoreNode;
         fn deref(&self) -> &StoreNode {
             &self.0
@@ -123,12 +126,12 @@ pub mod store_gorums {
     }
 
     impl gorums_runtime::Each for StoreConfiguration {
-        type Handle = StoreHandle;
+        type Handle = each::StoreHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/extern_types.Store/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> StoreHandle = |node| StoreHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StoreHandle(
             StoreNode(node),
         );
 

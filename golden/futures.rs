@@ -214,11 +214,14 @@ pub mod futures_gorums {
         }
     }
 
-    /// A [`FuturesNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct FuturesHandle(FuturesNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`FuturesNode`](super::FuturesNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct FuturesHandle(pub(super) super::FuturesNode);
+    }
 
-    impl FuturesHandle {
+    impl each::FuturesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: FuturesNode) -> Self {
             Self(node)
@@ -262,7 +265,7 @@ pub mod futures_gorums {
         }
     }
 
-    impl std::ops::Deref for FuturesHandle {
+    impl std::ops::Deref for each::FuturesHandle {
         type Target = FuturesNode;
         fn deref(&self) -> &FuturesNode {
             &self.0
@@ -270,12 +273,12 @@ pub mod futures_gorums {
     }
 
     impl<Q> gorums_runtime::Each for FuturesConfiguration<Q> {
-        type Handle = FuturesHandle;
+        type Handle = each::FuturesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/futures.Futures/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> FuturesHandle = |node| FuturesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::FuturesHandle(
             FuturesNode(node),
         );
 

@@ -184,11 +184,14 @@ pub mod imports_gorums {
         }
     }
 
-    /// A [`ImportsNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct ImportsHandle(ImportsNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`ImportsNode`](super::ImportsNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct ImportsHandle(pub(super) super::ImportsNode);
+    }
 
-    impl ImportsHandle {
+    impl each::ImportsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: ImportsNode) -> Self {
             Self(node)
@@ -232,7 +235,7 @@ pub mod imports_gorums {
         }
     }
 
-    impl std::ops::Deref for ImportsHandle {
+    impl std::ops::Deref for each::ImportsHandle {
         type Target = ImportsNode;
         fn deref(&self) -> &ImportsNode {
             &self.0
@@ -240,12 +243,12 @@ pub mod imports_gorums {
     }
 
     impl<Q> gorums_runtime::Each for ImportsConfiguration<Q> {
-        type Handle = ImportsHandle;
+        type Handle = each::ImportsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/imports.Imports/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> ImportsHandle = |node| ImportsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::ImportsHandle(
             ImportsNode(node),
         );
 

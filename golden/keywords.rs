@@ -236,11 +236,14 @@ pub mod type_service_gorums {
         }
     }
 
-    /// A [`TypeServiceNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct TypeServiceHandle(TypeServiceNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`TypeServiceNode`](super::TypeServiceNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct TypeServiceHandle(pub(super) super::TypeServiceNode);
+    }
 
-    impl TypeServiceHandle {
+    impl each::TypeServiceHandle {
         /// Creates a handle for `node`.
         pub fn new(node: TypeServiceNode) -> Self {
             Self(node)
@@ -268,7 +271,7 @@ pub mod type_service_gorums {
         }
     }
 
-    impl std::ops::Deref for TypeServiceHandle {
+    impl std::ops::Deref for each::TypeServiceHandle {
         type Target = TypeServiceNode;
         fn deref(&self) -> &TypeServiceNode {
             &self.0
@@ -276,14 +279,14 @@ pub mod type_service_gorums {
     }
 
     impl<Q> gorums_runtime::Each for TypeServiceConfiguration<Q> {
-        type Handle = TypeServiceHandle;
+        type Handle = each::TypeServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/keywords.type_service/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> TypeServiceHandle = |
-            node|
-        TypeServiceHandle(TypeServiceNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::TypeServiceHandle(
+            TypeServiceNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0
@@ -920,11 +923,14 @@ pub mod own_names_gorums {
         }
     }
 
-    /// A [`OwnNamesNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct OwnNamesHandle(OwnNamesNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`OwnNamesNode`](super::OwnNamesNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct OwnNamesHandle(pub(super) super::OwnNamesNode);
+    }
 
-    impl OwnNamesHandle {
+    impl each::OwnNamesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: OwnNamesNode) -> Self {
             Self(node)
@@ -980,7 +986,7 @@ pub mod own_names_gorums {
         }
     }
 
-    impl std::ops::Deref for OwnNamesHandle {
+    impl std::ops::Deref for each::OwnNamesHandle {
         type Target = OwnNamesNode;
         fn deref(&self) -> &OwnNamesNode {
             &self.0
@@ -988,12 +994,12 @@ pub mod own_names_gorums {
     }
 
     impl<Q> gorums_runtime::Each for OwnNamesConfiguration<Q> {
-        type Handle = OwnNamesHandle;
+        type Handle = each::OwnNamesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/keywords.OwnNames/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OwnNamesHandle = |node| OwnNamesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::OwnNamesHandle(
             OwnNamesNode(node),
         );
 
@@ -1797,11 +1803,14 @@ pub mod http_server2_gorums {
         }
     }
 
-    /// A [`HttpServer2Node`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct HttpServer2Handle(HttpServer2Node);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`HttpServer2Node`](super::HttpServer2Node) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct HttpServer2Handle(pub(super) super::HttpServer2Node);
+    }
 
-    impl HttpServer2Handle {
+    impl each::HttpServer2Handle {
         /// Creates a handle for `node`.
         pub fn new(node: HttpServer2Node) -> Self {
             Self(node)
@@ -1821,7 +1830,7 @@ pub mod http_server2_gorums {
         }
     }
 
-    impl std::ops::Deref for HttpServer2Handle {
+    impl std::ops::Deref for each::HttpServer2Handle {
         type Target = HttpServer2Node;
         fn deref(&self) -> &HttpServer2Node {
             &self.0
@@ -1829,14 +1838,14 @@ pub mod http_server2_gorums {
     }
 
     impl<Q> gorums_runtime::Each for HttpServer2Configuration<Q> {
-        type Handle = HttpServer2Handle;
+        type Handle = each::HttpServer2Handle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/keywords.HTTPServer2/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> HttpServer2Handle = |
-            node|
-        HttpServer2Handle(HttpServer2Node(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::HttpServer2Handle(
+            HttpServer2Node(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0
@@ -2630,11 +2639,14 @@ pub mod unknown_gorums {
         }
     }
 
-    /// A [`UnknownNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct UnknownHandle(UnknownNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`UnknownNode`](super::UnknownNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct UnknownHandle(pub(super) super::UnknownNode);
+    }
 
-    impl UnknownHandle {
+    impl each::UnknownHandle {
         /// Creates a handle for `node`.
         pub fn new(node: UnknownNode) -> Self {
             Self(node)
@@ -2654,7 +2666,7 @@ pub mod unknown_gorums {
         }
     }
 
-    impl std::ops::Deref for UnknownHandle {
+    impl std::ops::Deref for each::UnknownHandle {
         type Target = UnknownNode;
         fn deref(&self) -> &UnknownNode {
             &self.0
@@ -2662,12 +2674,12 @@ pub mod unknown_gorums {
     }
 
     impl<Q> gorums_runtime::Each for UnknownConfiguration<Q> {
-        type Handle = UnknownHandle;
+        type Handle = each::UnknownHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/keywords.Unknown/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> UnknownHandle = |node| UnknownHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::UnknownHandle(
             UnknownNode(node),
         );
 

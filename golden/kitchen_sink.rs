@@ -414,11 +414,14 @@ pub mod sink_gorums {
         }
     }
 
-    /// A [`SinkNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct SinkHandle(SinkNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`SinkNode`](super::SinkNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct SinkHandle(pub(super) super::SinkNode);
+    }
 
-    impl SinkHandle {
+    impl each::SinkHandle {
         /// Creates a handle for `node`.
         pub fn new(node: SinkNode) -> Self {
             Self(node)
@@ -455,7 +458,7 @@ pub mod sink_gorums {
         }
     }
 
-    impl std::ops::Deref for SinkHandle {
+    impl std::ops::Deref for each::SinkHandle {
         type Target = SinkNode;
         fn deref(&self) -> &SinkNode {
             &self.0
@@ -463,12 +466,12 @@ pub mod sink_gorums {
     }
 
     impl<Q> gorums_runtime::Each for SinkConfiguration<Q> {
-        type Handle = SinkHandle;
+        type Handle = each::SinkHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/kitchen_sink.Sink/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> SinkHandle = |node| SinkHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::SinkHandle(
             SinkNode(node),
         );
 

@@ -251,11 +251,14 @@ pub mod blobs_gorums {
         }
     }
 
-    /// A [`BlobsNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct BlobsHandle(BlobsNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`BlobsNode`](super::BlobsNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct BlobsHandle(pub(super) super::BlobsNode);
+    }
 
-    impl BlobsHandle {
+    impl each::BlobsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: BlobsNode) -> Self {
             Self(node)
@@ -304,7 +307,7 @@ pub mod blobs_gorums {
         }
     }
 
-    impl std::ops::Deref for BlobsHandle {
+    impl std::ops::Deref for each::BlobsHandle {
         type Target = BlobsNode;
         fn deref(&self) -> &BlobsNode {
             &self.0
@@ -312,12 +315,12 @@ pub mod blobs_gorums {
     }
 
     impl<Q> gorums_runtime::Each for BlobsConfiguration<Q> {
-        type Handle = BlobsHandle;
+        type Handle = each::BlobsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/lanes.Blobs/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> BlobsHandle = |node| BlobsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::BlobsHandle(
             BlobsNode(node),
         );
 

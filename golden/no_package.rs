@@ -154,11 +154,14 @@ pub mod pinger_gorums {
         }
     }
 
-    /// A [`PingerNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct PingerHandle(PingerNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`PingerNode`](super::PingerNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct PingerHandle(pub(super) super::PingerNode);
+    }
 
-    impl PingerHandle {
+    impl each::PingerHandle {
         /// Creates a handle for `node`.
         pub fn new(node: PingerNode) -> Self {
             Self(node)
@@ -178,7 +181,7 @@ pub mod pinger_gorums {
         }
     }
 
-    impl std::ops::Deref for PingerHandle {
+    impl std::ops::Deref for each::PingerHandle {
         type Target = PingerNode;
         fn deref(&self) -> &PingerNode {
             &self.0
@@ -186,12 +189,12 @@ pub mod pinger_gorums {
     }
 
     impl<Q> gorums_runtime::Each for PingerConfiguration<Q> {
-        type Handle = PingerHandle;
+        type Handle = each::PingerHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/Pinger/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> PingerHandle = |node| PingerHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::PingerHandle(
             PingerNode(node),
         );
 

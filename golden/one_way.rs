@@ -162,11 +162,14 @@ pub mod one_way_gorums {
         }
     }
 
-    /// A [`OneWayNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct OneWayHandle(OneWayNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`OneWayNode`](super::OneWayNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct OneWayHandle(pub(super) super::OneWayNode);
+    }
 
-    impl OneWayHandle {
+    impl each::OneWayHandle {
         /// Creates a handle for `node`.
         pub fn new(node: OneWayNode) -> Self {
             Self(node)
@@ -188,7 +191,7 @@ pub mod one_way_gorums {
         }
     }
 
-    impl std::ops::Deref for OneWayHandle {
+    impl std::ops::Deref for each::OneWayHandle {
         type Target = OneWayNode;
         fn deref(&self) -> &OneWayNode {
             &self.0
@@ -196,12 +199,12 @@ pub mod one_way_gorums {
     }
 
     impl gorums_runtime::Each for OneWayConfiguration {
-        type Handle = OneWayHandle;
+        type Handle = each::OneWayHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/one_way.OneWay/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OneWayHandle = |node| OneWayHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::OneWayHandle(
             OneWayNode(node),
         );
 

@@ -406,11 +406,14 @@ pub mod asyncs_gorums {
         }
     }
 
-    /// A [`AsyncsNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct AsyncsHandle(AsyncsNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`AsyncsNode`](super::AsyncsNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct AsyncsHandle(pub(super) super::AsyncsNode);
+    }
 
-    impl AsyncsHandle {
+    impl each::AsyncsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: AsyncsNode) -> Self {
             Self(node)
@@ -534,7 +537,7 @@ pub mod asyncs_gorums {
         }
     }
 
-    impl std::ops::Deref for AsyncsHandle {
+    impl std::ops::Deref for each::AsyncsHandle {
         type Target = AsyncsNode;
         fn deref(&self) -> &AsyncsNode {
             &self.0
@@ -542,12 +545,12 @@ pub mod asyncs_gorums {
     }
 
     impl<Q> gorums_runtime::Each for AsyncsConfiguration<Q> {
-        type Handle = AsyncsHandle;
+        type Handle = each::AsyncsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_async.Asyncs/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> AsyncsHandle = |node| AsyncsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::AsyncsHandle(
             AsyncsNode(node),
         );
 

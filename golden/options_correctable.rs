@@ -591,11 +591,14 @@ pub mod correctables_gorums {
         }
     }
 
-    /// A [`CorrectablesNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct CorrectablesHandle(CorrectablesNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`CorrectablesNode`](super::CorrectablesNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct CorrectablesHandle(pub(super) super::CorrectablesNode);
+    }
 
-    impl CorrectablesHandle {
+    impl each::CorrectablesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: CorrectablesNode) -> Self {
             Self(node)
@@ -679,7 +682,7 @@ pub mod correctables_gorums {
         }
     }
 
-    impl std::ops::Deref for CorrectablesHandle {
+    impl std::ops::Deref for each::CorrectablesHandle {
         type Target = CorrectablesNode;
         fn deref(&self) -> &CorrectablesNode {
             &self.0
@@ -687,14 +690,14 @@ pub mod correctables_gorums {
     }
 
     impl<Q> gorums_runtime::Each for CorrectablesConfiguration<Q> {
-        type Handle = CorrectablesHandle;
+        type Handle = each::CorrectablesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_correctable.Correctables/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> CorrectablesHandle = |
-            node|
-        CorrectablesHandle(CorrectablesNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::CorrectablesHandle(
+            CorrectablesNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0

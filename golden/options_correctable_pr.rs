@@ -358,11 +358,16 @@ pub mod streamed_correctables_gorums {
         }
     }
 
-    /// A [`StreamedCorrectablesNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct StreamedCorrectablesHandle(StreamedCorrectablesNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`StreamedCorrectablesNode`](super::StreamedCorrectablesNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct StreamedCorrectablesHandle(
+            pub(super) super::StreamedCorrectablesNode,
+        );
+    }
 
-    impl StreamedCorrectablesHandle {
+    impl each::StreamedCorrectablesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StreamedCorrectablesNode) -> Self {
             Self(node)
@@ -374,7 +379,7 @@ pub mod streamed_correctables_gorums {
         }
     }
 
-    impl std::ops::Deref for StreamedCorrectablesHandle {
+    impl std::ops::Deref for each::StreamedCorrectablesHandle {
         type Target = StreamedCorrectablesNode;
         fn deref(&self) -> &StreamedCorrectablesNode {
             &self.0
@@ -382,14 +387,12 @@ pub mod streamed_correctables_gorums {
     }
 
     impl<Q> gorums_runtime::Each for StreamedCorrectablesConfiguration<Q> {
-        type Handle = StreamedCorrectablesHandle;
+        type Handle = each::StreamedCorrectablesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_correctable_pr.StreamedCorrectables/each",
         );
-        const HANDLE: fn(
-            gorums_runtime::codegen::NodeCaller,
-        ) -> StreamedCorrectablesHandle = |node| StreamedCorrectablesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StreamedCorrectablesHandle(
             StreamedCorrectablesNode(node),
         );
 

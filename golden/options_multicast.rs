@@ -173,11 +173,14 @@ pub mod multicasts_gorums {
         }
     }
 
-    /// A [`MulticastsNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct MulticastsHandle(MulticastsNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`MulticastsNode`](super::MulticastsNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct MulticastsHandle(pub(super) super::MulticastsNode);
+    }
 
-    impl MulticastsHandle {
+    impl each::MulticastsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: MulticastsNode) -> Self {
             Self(node)
@@ -214,7 +217,7 @@ pub mod multicasts_gorums {
         }
     }
 
-    impl std::ops::Deref for MulticastsHandle {
+    impl std::ops::Deref for each::MulticastsHandle {
         type Target = MulticastsNode;
         fn deref(&self) -> &MulticastsNode {
             &self.0
@@ -222,14 +225,14 @@ pub mod multicasts_gorums {
     }
 
     impl gorums_runtime::Each for MulticastsConfiguration {
-        type Handle = MulticastsHandle;
+        type Handle = each::MulticastsHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_multicast.Multicasts/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> MulticastsHandle = |
-            node|
-        MulticastsHandle(MulticastsNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::MulticastsHandle(
+            MulticastsNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
             &configuration.0

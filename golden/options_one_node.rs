@@ -147,11 +147,14 @@ pub mod one_node_gorums {
         }
     }
 
-    /// A [`OneNodeNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct OneNodeHandle(OneNodeNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`OneNodeNode`](super::OneNodeNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct OneNodeHandle(pub(super) super::OneNodeNode);
+    }
 
-    impl OneNodeHandle {
+    impl each::OneNodeHandle {
         /// Creates a handle for `node`.
         pub fn new(node: OneNodeNode) -> Self {
             Self(node)
@@ -163,7 +166,7 @@ pub mod one_node_gorums {
         }
     }
 
-    impl std::ops::Deref for OneNodeHandle {
+    impl std::ops::Deref for each::OneNodeHandle {
         type Target = OneNodeNode;
         fn deref(&self) -> &OneNodeNode {
             &self.0
@@ -171,12 +174,12 @@ pub mod one_node_gorums {
     }
 
     impl gorums_runtime::Each for OneNodeConfiguration {
-        type Handle = OneNodeHandle;
+        type Handle = each::OneNodeHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_one_node.OneNode/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> OneNodeHandle = |node| OneNodeHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::OneNodeHandle(
             OneNodeNode(node),
         );
 

@@ -302,11 +302,14 @@ pub mod quorum_calls_gorums {
         }
     }
 
-    /// A [`QuorumCallsNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct QuorumCallsHandle(QuorumCallsNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`QuorumCallsNode`](super::QuorumCallsNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct QuorumCallsHandle(pub(super) super::QuorumCallsNode);
+    }
 
-    impl QuorumCallsHandle {
+    impl each::QuorumCallsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: QuorumCallsNode) -> Self {
             Self(node)
@@ -390,7 +393,7 @@ pub mod quorum_calls_gorums {
         }
     }
 
-    impl std::ops::Deref for QuorumCallsHandle {
+    impl std::ops::Deref for each::QuorumCallsHandle {
         type Target = QuorumCallsNode;
         fn deref(&self) -> &QuorumCallsNode {
             &self.0
@@ -398,14 +401,14 @@ pub mod quorum_calls_gorums {
     }
 
     impl<Q> gorums_runtime::Each for QuorumCallsConfiguration<Q> {
-        type Handle = QuorumCallsHandle;
+        type Handle = each::QuorumCallsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_qc.QuorumCalls/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> QuorumCallsHandle = |
-            node|
-        QuorumCallsHandle(QuorumCallsNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::QuorumCallsHandle(
+            QuorumCallsNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0

@@ -349,11 +349,14 @@ pub mod aggregates_gorums {
         }
     }
 
-    /// A [`AggregatesNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct AggregatesHandle(AggregatesNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`AggregatesNode`](super::AggregatesNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct AggregatesHandle(pub(super) super::AggregatesNode);
+    }
 
-    impl AggregatesHandle {
+    impl each::AggregatesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: AggregatesNode) -> Self {
             Self(node)
@@ -421,7 +424,7 @@ pub mod aggregates_gorums {
         }
     }
 
-    impl std::ops::Deref for AggregatesHandle {
+    impl std::ops::Deref for each::AggregatesHandle {
         type Target = AggregatesNode;
         fn deref(&self) -> &AggregatesNode {
             &self.0
@@ -429,14 +432,14 @@ pub mod aggregates_gorums {
     }
 
     impl<Q> gorums_runtime::Each for AggregatesConfiguration<Q> {
-        type Handle = AggregatesHandle;
+        type Handle = each::AggregatesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_quorumcall.Aggregates/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> AggregatesHandle = |
-            node|
-        AggregatesHandle(AggregatesNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::AggregatesHandle(
+            AggregatesNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0

@@ -79,11 +79,14 @@ pub mod s_gorums {
         }
     }
 
-    /// A [`SNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct SHandle(SNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`SNode`](super::SNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct SHandle(pub(super) super::SNode);
+    }
 
-    impl SHandle {
+    impl each::SHandle {
         /// Creates a handle for `node`.
         pub fn new(node: SNode) -> Self {
             Self(node)
@@ -100,7 +103,7 @@ pub mod s_gorums {
         }
     }
 
-    impl std::ops::Deref for SHandle {
+    impl std::ops::Deref for each::SHandle {
         type Target = SNode;
         fn deref(&self) -> &SNode {
             &self.0
@@ -108,12 +111,12 @@ pub mod s_gorums {
     }
 
     impl gorums_runtime::Each for SConfiguration {
-        type Handle = SHandle;
+        type Handle = each::SHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/own_option_numbers.S/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> SHandle = |node| SHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::SHandle(
             SNode(node),
         );
 

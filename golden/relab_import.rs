@@ -143,11 +143,14 @@ pub mod relab_gorums {
         }
     }
 
-    /// A [`RelabNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct RelabHandle(RelabNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`RelabNode`](super::RelabNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct RelabHandle(pub(super) super::RelabNode);
+    }
 
-    impl RelabHandle {
+    impl each::RelabHandle {
         /// Creates a handle for `node`.
         pub fn new(node: RelabNode) -> Self {
             Self(node)
@@ -167,7 +170,7 @@ pub mod relab_gorums {
         }
     }
 
-    impl std::ops::Deref for RelabHandle {
+    impl std::ops::Deref for each::RelabHandle {
         type Target = RelabNode;
         fn deref(&self) -> &RelabNode {
             &self.0
@@ -175,12 +178,12 @@ pub mod relab_gorums {
     }
 
     impl<Q> gorums_runtime::Each for RelabConfiguration<Q> {
-        type Handle = RelabHandle;
+        type Handle = each::RelabHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/relab_import.Relab/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> RelabHandle = |node| RelabHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::RelabHandle(
             RelabNode(node),
         );
 

@@ -125,11 +125,14 @@ pub mod limited_gorums {
         }
     }
 
-    /// A [`LimitedNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct LimitedHandle(LimitedNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`LimitedNode`](super::LimitedNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct LimitedHandle(pub(super) super::LimitedNode);
+    }
 
-    impl LimitedHandle {
+    impl each::LimitedHandle {
         /// Creates a handle for `node`.
         pub fn new(node: LimitedNode) -> Self {
             Self(node)
@@ -162,7 +165,7 @@ pub mod limited_gorums {
         }
     }
 
-    impl std::ops::Deref for LimitedHandle {
+    impl std::ops::Deref for each::LimitedHandle {
         type Target = LimitedNode;
         fn deref(&self) -> &LimitedNode {
             &self.0
@@ -170,12 +173,12 @@ pub mod limited_gorums {
     }
 
     impl gorums_runtime::Each for LimitedConfiguration {
-        type Handle = LimitedHandle;
+        type Handle = each::LimitedHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/size_limits.Limited/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> LimitedHandle = |node| LimitedHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::LimitedHandle(
             LimitedNode(node),
         );
 

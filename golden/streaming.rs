@@ -161,11 +161,14 @@ pub mod transfer_gorums {
         }
     }
 
-    /// A [`TransferNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct TransferHandle(TransferNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`TransferNode`](super::TransferNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct TransferHandle(pub(super) super::TransferNode);
+    }
 
-    impl TransferHandle {
+    impl each::TransferHandle {
         /// Creates a handle for `node`.
         pub fn new(node: TransferNode) -> Self {
             Self(node)
@@ -185,7 +188,7 @@ pub mod transfer_gorums {
         }
     }
 
-    impl std::ops::Deref for TransferHandle {
+    impl std::ops::Deref for each::TransferHandle {
         type Target = TransferNode;
         fn deref(&self) -> &TransferNode {
             &self.0
@@ -193,12 +196,12 @@ pub mod transfer_gorums {
     }
 
     impl<Q> gorums_runtime::Each for TransferConfiguration<Q> {
-        type Handle = TransferHandle;
+        type Handle = each::TransferHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/streaming.Transfer/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> TransferHandle = |node| TransferHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::TransferHandle(
             TransferNode(node),
         );
 

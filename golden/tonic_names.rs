@@ -88,11 +88,14 @@ pub mod body_gorums {
         }
     }
 
-    /// A [`BodyNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct BodyHandle(BodyNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`BodyNode`](super::BodyNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct BodyHandle(pub(super) super::BodyNode);
+    }
 
-    impl BodyHandle {
+    impl each::BodyHandle {
         /// Creates a handle for `node`.
         pub fn new(node: BodyNode) -> Self {
             Self(node)
@@ -104,7 +107,7 @@ pub mod body_gorums {
         }
     }
 
-    impl std::ops::Deref for BodyHandle {
+    impl std::ops::Deref for each::BodyHandle {
         type Target = BodyNode;
         fn deref(&self) -> &BodyNode {
             &self.0
@@ -112,12 +115,12 @@ pub mod body_gorums {
     }
 
     impl gorums_runtime::Each for BodyConfiguration {
-        type Handle = BodyHandle;
+        type Handle = each::BodyHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.Body/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> BodyHandle = |node| BodyHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::BodyHandle(
             BodyNode(node),
         );
 
@@ -565,11 +568,14 @@ pub mod context_gorums {
         }
     }
 
-    /// A [`ContextNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct ContextHandle(ContextNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`ContextNode`](super::ContextNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct ContextHandle(pub(super) super::ContextNode);
+    }
 
-    impl ContextHandle {
+    impl each::ContextHandle {
         /// Creates a handle for `node`.
         pub fn new(node: ContextNode) -> Self {
             Self(node)
@@ -581,7 +587,7 @@ pub mod context_gorums {
         }
     }
 
-    impl std::ops::Deref for ContextHandle {
+    impl std::ops::Deref for each::ContextHandle {
         type Target = ContextNode;
         fn deref(&self) -> &ContextNode {
             &self.0
@@ -589,12 +595,12 @@ pub mod context_gorums {
     }
 
     impl gorums_runtime::Each for ContextConfiguration {
-        type Handle = ContextHandle;
+        type Handle = each::ContextHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.context/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> ContextHandle = |node| ContextHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::ContextHandle(
             ContextNode(node),
         );
 
@@ -1124,11 +1130,14 @@ pub mod t_gorums {
         }
     }
 
-    /// A [`TNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct THandle(TNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`TNode`](super::TNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct THandle(pub(super) super::TNode);
+    }
 
-    impl THandle {
+    impl each::THandle {
         /// Creates a handle for `node`.
         pub fn new(node: TNode) -> Self {
             Self(node)
@@ -1150,7 +1159,7 @@ pub mod t_gorums {
         }
     }
 
-    impl std::ops::Deref for THandle {
+    impl std::ops::Deref for each::THandle {
         type Target = TNode;
         fn deref(&self) -> &TNode {
             &self.0
@@ -1158,12 +1167,12 @@ pub mod t_gorums {
     }
 
     impl<Q> gorums_runtime::Each for TConfiguration<Q> {
-        type Handle = THandle;
+        type Handle = each::THandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.T/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> THandle = |node| THandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::THandle(
             TNode(node),
         );
 
@@ -1712,11 +1721,14 @@ pub mod b_gorums {
         }
     }
 
-    /// A [`BNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct BHandle(BNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`BNode`](super::BNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct BHandle(pub(super) super::BNode);
+    }
 
-    impl BHandle {
+    impl each::BHandle {
         /// Creates a handle for `node`.
         pub fn new(node: BNode) -> Self {
             Self(node)
@@ -1728,7 +1740,7 @@ pub mod b_gorums {
         }
     }
 
-    impl std::ops::Deref for BHandle {
+    impl std::ops::Deref for each::BHandle {
         type Target = BNode;
         fn deref(&self) -> &BNode {
             &self.0
@@ -1736,12 +1748,12 @@ pub mod b_gorums {
     }
 
     impl gorums_runtime::Each for BConfiguration {
-        type Handle = BHandle;
+        type Handle = each::BHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.B/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> BHandle = |node| BHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::BHandle(
             BNode(node),
         );
 
@@ -2210,11 +2222,14 @@ pub mod self_gorums {
         }
     }
 
-    /// A [`SelfNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct SelfHandle(SelfNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`SelfNode`](super::SelfNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct SelfHandle(pub(super) super::SelfNode);
+    }
 
-    impl SelfHandle {
+    impl each::SelfHandle {
         /// Creates a handle for `node`.
         pub fn new(node: SelfNode) -> Self {
             Self(node)
@@ -2226,7 +2241,7 @@ pub mod self_gorums {
         }
     }
 
-    impl std::ops::Deref for SelfHandle {
+    impl std::ops::Deref for each::SelfHandle {
         type Target = SelfNode;
         fn deref(&self) -> &SelfNode {
             &self.0
@@ -2234,12 +2249,12 @@ pub mod self_gorums {
     }
 
     impl gorums_runtime::Each for SelfConfiguration {
-        type Handle = SelfHandle;
+        type Handle = each::SelfHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.Self/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> SelfHandle = |node| SelfHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::SelfHandle(
             SelfNode(node),
         );
 
@@ -2699,11 +2714,14 @@ pub mod read_svc_gorums {
         }
     }
 
-    /// A [`ReadSvcNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct ReadSvcHandle(ReadSvcNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`ReadSvcNode`](super::ReadSvcNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct ReadSvcHandle(pub(super) super::ReadSvcNode);
+    }
 
-    impl ReadSvcHandle {
+    impl each::ReadSvcHandle {
         /// Creates a handle for `node`.
         pub fn new(node: ReadSvcNode) -> Self {
             Self(node)
@@ -2715,7 +2733,7 @@ pub mod read_svc_gorums {
         }
     }
 
-    impl std::ops::Deref for ReadSvcHandle {
+    impl std::ops::Deref for each::ReadSvcHandle {
         type Target = ReadSvcNode;
         fn deref(&self) -> &ReadSvcNode {
             &self.0
@@ -2723,12 +2741,12 @@ pub mod read_svc_gorums {
     }
 
     impl gorums_runtime::Each for ReadSvcConfiguration {
-        type Handle = ReadSvcHandle;
+        type Handle = each::ReadSvcHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.ReadSvc/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> ReadSvcHandle = |node| ReadSvcHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::ReadSvcHandle(
             ReadSvcNode(node),
         );
 

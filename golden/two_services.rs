@@ -20,6 +20,16 @@ pub struct Index {
     pub value: u64,
 }
 
+/// Named like the service's handle type.
+#[allow(clippy::empty_docs)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct LogHandle {
+    ///
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+}
+
 /// Quorum calls and single-node calls for the `two_services.Log` service.
 pub mod log_gorums {
     #![allow(dead_code)]
@@ -159,11 +169,14 @@ pub mod log_gorums {
         }
     }
 
-    /// A [`LogNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct LogHandle(LogNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`LogNode`](super::LogNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct LogHandle(pub(super) super::LogNode);
+    }
 
-    impl LogHandle {
+    impl each::LogHandle {
         /// Creates a handle for `node`.
         pub fn new(node: LogNode) -> Self {
             Self(node)
@@ -188,7 +201,7 @@ pub mod log_gorums {
         }
     }
 
-    impl std::ops::Deref for LogHandle {
+    impl std::ops::Deref for each::LogHandle {
         type Target = LogNode;
         fn deref(&self) -> &LogNode {
             &self.0
@@ -196,12 +209,12 @@ pub mod log_gorums {
     }
 
     impl<Q> gorums_runtime::Each for LogConfiguration<Q> {
-        type Handle = LogHandle;
+        type Handle = each::LogHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/two_services.Log/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> LogHandle = |node| LogHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::LogHandle(
             LogNode(node),
         );
 
@@ -441,11 +454,14 @@ pub mod journal_gorums {
         }
     }
 
-    /// A [`JournalNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct JournalHandle(JournalNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`JournalNode`](super::JournalNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct JournalHandle(pub(super) super::JournalNode);
+    }
 
-    impl JournalHandle {
+    impl each::JournalHandle {
         /// Creates a handle for `node`.
         pub fn new(node: JournalNode) -> Self {
             Self(node)
@@ -462,7 +478,7 @@ pub mod journal_gorums {
         }
     }
 
-    impl std::ops::Deref for JournalHandle {
+    impl std::ops::Deref for each::JournalHandle {
         type Target = JournalNode;
         fn deref(&self) -> &JournalNode {
             &self.0
@@ -470,12 +486,12 @@ pub mod journal_gorums {
     }
 
     impl<Q> gorums_runtime::Each for JournalConfiguration<Q> {
-        type Handle = JournalHandle;
+        type Handle = each::JournalHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/two_services.Journal/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> JournalHandle = |node| JournalHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::JournalHandle(
             JournalNode(node),
         );
 
@@ -651,11 +667,14 @@ pub mod nothing_gorums {
         }
     }
 
-    /// A [`NothingNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct NothingHandle(NothingNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`NothingNode`](super::NothingNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct NothingHandle(pub(super) super::NothingNode);
+    }
 
-    impl NothingHandle {
+    impl each::NothingHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NothingNode) -> Self {
             Self(node)
@@ -667,7 +686,7 @@ pub mod nothing_gorums {
         }
     }
 
-    impl std::ops::Deref for NothingHandle {
+    impl std::ops::Deref for each::NothingHandle {
         type Target = NothingNode;
         fn deref(&self) -> &NothingNode {
             &self.0
@@ -675,12 +694,12 @@ pub mod nothing_gorums {
     }
 
     impl gorums_runtime::Each for NothingConfiguration {
-        type Handle = NothingHandle;
+        type Handle = each::NothingHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/two_services.Nothing/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> NothingHandle = |node| NothingHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NothingHandle(
             NothingNode(node),
         );
 

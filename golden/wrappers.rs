@@ -175,11 +175,14 @@ pub mod wrappers_gorums {
         }
     }
 
-    /// A [`WrappersNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct WrappersHandle(WrappersNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`WrappersNode`](super::WrappersNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct WrappersHandle(pub(super) super::WrappersNode);
+    }
 
-    impl WrappersHandle {
+    impl each::WrappersHandle {
         /// Creates a handle for `node`.
         pub fn new(node: WrappersNode) -> Self {
             Self(node)
@@ -212,7 +215,7 @@ pub mod wrappers_gorums {
         }
     }
 
-    impl std::ops::Deref for WrappersHandle {
+    impl std::ops::Deref for each::WrappersHandle {
         type Target = WrappersNode;
         fn deref(&self) -> &WrappersNode {
             &self.0
@@ -220,12 +223,12 @@ pub mod wrappers_gorums {
     }
 
     impl<Q> gorums_runtime::Each for WrappersConfiguration<Q> {
-        type Handle = WrappersHandle;
+        type Handle = each::WrappersHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/wrappers.Wrappers/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> WrappersHandle = |node| WrappersHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::WrappersHandle(
             WrappersNode(node),
         );
 

@@ -313,11 +313,14 @@ pub mod storage_gorums {
         }
     }
 
-    /// A [`StorageNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct StorageHandle(StorageNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`StorageNode`](super::StorageNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct StorageHandle(pub(super) super::StorageNode);
+    }
 
-    impl StorageHandle {
+    impl each::StorageHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StorageNode) -> Self {
             Self(node)
@@ -369,7 +372,7 @@ pub mod storage_gorums {
         }
     }
 
-    impl std::ops::Deref for StorageHandle {
+    impl std::ops::Deref for each::StorageHandle {
         type Target = StorageNode;
         fn deref(&self) -> &StorageNode {
             &self.0
@@ -377,12 +380,12 @@ pub mod storage_gorums {
     }
 
     impl<Q> gorums_runtime::Each for StorageConfiguration<Q> {
-        type Handle = StorageHandle;
+        type Handle = each::StorageHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/proto.Storage/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> StorageHandle = |node| StorageHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StorageHandle(
             StorageNode(node),
         );
 
@@ -1034,11 +1037,14 @@ pub mod membership_gorums {
         }
     }
 
-    /// A [`MembershipNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct MembershipHandle(MembershipNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`MembershipNode`](super::MembershipNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct MembershipHandle(pub(super) super::MembershipNode);
+    }
 
-    impl MembershipHandle {
+    impl each::MembershipHandle {
         /// Creates a handle for `node`.
         pub fn new(node: MembershipNode) -> Self {
             Self(node)
@@ -1055,7 +1061,7 @@ pub mod membership_gorums {
         }
     }
 
-    impl std::ops::Deref for MembershipHandle {
+    impl std::ops::Deref for each::MembershipHandle {
         type Target = MembershipNode;
         fn deref(&self) -> &MembershipNode {
             &self.0
@@ -1063,14 +1069,14 @@ pub mod membership_gorums {
     }
 
     impl gorums_runtime::Each for MembershipConfiguration {
-        type Handle = MembershipHandle;
+        type Handle = each::MembershipHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/proto.Membership/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> MembershipHandle = |
-            node|
-        MembershipHandle(MembershipNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::MembershipHandle(
+            MembershipNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
             &configuration.0
@@ -1379,11 +1385,14 @@ pub mod watcher_gorums {
         }
     }
 
-    /// A [`WatcherNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct WatcherHandle(WatcherNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`WatcherNode`](super::WatcherNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct WatcherHandle(pub(super) super::WatcherNode);
+    }
 
-    impl WatcherHandle {
+    impl each::WatcherHandle {
         /// Creates a handle for `node`.
         pub fn new(node: WatcherNode) -> Self {
             Self(node)
@@ -1400,7 +1409,7 @@ pub mod watcher_gorums {
         }
     }
 
-    impl std::ops::Deref for WatcherHandle {
+    impl std::ops::Deref for each::WatcherHandle {
         type Target = WatcherNode;
         fn deref(&self) -> &WatcherNode {
             &self.0
@@ -1408,12 +1417,12 @@ pub mod watcher_gorums {
     }
 
     impl gorums_runtime::Each for WatcherConfiguration {
-        type Handle = WatcherHandle;
+        type Handle = each::WatcherHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/proto.Watcher/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> WatcherHandle = |node| WatcherHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::WatcherHandle(
             WatcherNode(node),
         );
 

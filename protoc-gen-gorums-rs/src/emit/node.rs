@@ -60,7 +60,8 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
 /// Emits the handle type, and the trait implementation that passes it to the steps of `each`.
 ///
 /// Neither adds an inherent method to the node or configuration type, where it could clash with one
-/// of the user's.
+/// of the user's. The type has its own module, because a name such as `LockHandle` is likely to be
+/// a message too, and glob imports would make it ambiguous.
 pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let Names {
         handle,
@@ -69,7 +70,7 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         ..
     } = names;
     let type_doc = doc(&[format!(
-        "A [`{node}`] that can also call the methods that are meant for many nodes."
+        "A [`{node}`](super::{node}) that can also call the methods that are meant for many nodes."
     )]);
     let calls = service.methods.iter();
     let calls = calls.filter(|code| code.method.shape.is_unary() && code.method.has_many_nodes());
@@ -81,11 +82,14 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         (quote!(), quote!(()))
     };
     quote! {
-        #type_doc
-        #[derive(Clone, Debug)]
-        pub struct #handle(#node);
+        /// The client for the steps of `each`.
+        pub mod each {
+            #type_doc
+            #[derive(Clone, Debug)]
+            pub struct #handle(pub(super) super::#node);
+        }
 
-        impl #handle {
+        impl each::#handle {
             /// Creates a handle for `node`.
             pub fn new(node: #node) -> Self {
                 Self(node)
@@ -99,7 +103,7 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
             #(#calls)*
         }
 
-        impl std::ops::Deref for #handle {
+        impl std::ops::Deref for each::#handle {
             type Target = #node;
 
             fn deref(&self) -> &#node {
@@ -108,10 +112,10 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         }
 
         impl #generics gorums_runtime::Each for #configuration #generics {
-            type Handle = #handle;
+            type Handle = each::#handle;
             type Spec = #spec;
             const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(#path);
-            const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> #handle = |node| #handle(#node(node));
+            const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::#handle(#node(node));
 
             fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<#spec> {
                 &configuration.0

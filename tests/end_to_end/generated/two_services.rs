@@ -161,3 +161,11 @@ async fn a_service_without_methods_has_the_nodes_of_its_configuration() {
     })
     .await;
 }
+
+#[test]
+fn glob_imports_keep_a_message_that_is_named_like_a_handle() {
+    use tests::golden::two_services::{log_gorums::*, *};
+
+    assert_eq!(LogHandle::default(), LogHandle { id: 0 });
+    let _: fn(LogNode) -> each::LogHandle = each::LogHandle::new;
+}

@@ -172,11 +172,14 @@ pub mod register_gorums {
         }
     }
 
-    /// A [`RegisterNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct RegisterHandle(RegisterNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`RegisterNode`](super::RegisterNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct RegisterHandle(pub(super) super::RegisterNode);
+    }
 
-    impl RegisterHandle {
+    impl each::RegisterHandle {
         /// Creates a handle for `node`.
         pub fn new(node: RegisterNode) -> Self {
             Self(node)
@@ -204,7 +207,7 @@ pub mod register_gorums {
         }
     }
 
-    impl std::ops::Deref for RegisterHandle {
+    impl std::ops::Deref for each::RegisterHandle {
         type Target = RegisterNode;
         fn deref(&self) -> &RegisterNode {
             &self.0
@@ -212,12 +215,12 @@ pub mod register_gorums {
     }
 
     impl<Q> gorums_runtime::Each for RegisterConfiguration<Q> {
-        type Handle = RegisterHandle;
+        type Handle = each::RegisterHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/grid.Register/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> RegisterHandle = |node| RegisterHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::RegisterHandle(
             RegisterNode(node),
         );
 

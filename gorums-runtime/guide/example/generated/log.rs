@@ -141,11 +141,14 @@ pub mod log_gorums {
         }
     }
 
-    /// A [`LogNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct LogHandle(LogNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`LogNode`](super::LogNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct LogHandle(pub(super) super::LogNode);
+    }
 
-    impl LogHandle {
+    impl each::LogHandle {
         /// Creates a handle for `node`.
         pub fn new(node: LogNode) -> Self {
             Self(node)
@@ -170,7 +173,7 @@ pub mod log_gorums {
         }
     }
 
-    impl std::ops::Deref for LogHandle {
+    impl std::ops::Deref for each::LogHandle {
         type Target = LogNode;
         fn deref(&self) -> &LogNode {
             &self.0
@@ -178,12 +181,12 @@ pub mod log_gorums {
     }
 
     impl gorums_runtime::Each for LogConfiguration {
-        type Handle = LogHandle;
+        type Handle = each::LogHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/log.Log/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> LogHandle = |node| LogHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::LogHandle(
             LogNode(node),
         );
 
@@ -568,11 +571,14 @@ pub mod snapshots_gorums {
         }
     }
 
-    /// A [`SnapshotsNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct SnapshotsHandle(SnapshotsNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`SnapshotsNode`](super::SnapshotsNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct SnapshotsHandle(pub(super) super::SnapshotsNode);
+    }
 
-    impl SnapshotsHandle {
+    impl each::SnapshotsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: SnapshotsNode) -> Self {
             Self(node)
@@ -584,7 +590,7 @@ pub mod snapshots_gorums {
         }
     }
 
-    impl std::ops::Deref for SnapshotsHandle {
+    impl std::ops::Deref for each::SnapshotsHandle {
         type Target = SnapshotsNode;
         fn deref(&self) -> &SnapshotsNode {
             &self.0
@@ -592,14 +598,14 @@ pub mod snapshots_gorums {
     }
 
     impl gorums_runtime::Each for SnapshotsConfiguration {
-        type Handle = SnapshotsHandle;
+        type Handle = each::SnapshotsHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/log.Snapshots/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> SnapshotsHandle = |
-            node|
-        SnapshotsHandle(SnapshotsNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::SnapshotsHandle(
+            SnapshotsNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
             &configuration.0
@@ -869,11 +875,14 @@ pub mod follower_gorums {
         }
     }
 
-    /// A [`FollowerNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct FollowerHandle(FollowerNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`FollowerNode`](super::FollowerNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct FollowerHandle(pub(super) super::FollowerNode);
+    }
 
-    impl FollowerHandle {
+    impl each::FollowerHandle {
         /// Creates a handle for `node`.
         pub fn new(node: FollowerNode) -> Self {
             Self(node)
@@ -890,7 +899,7 @@ pub mod follower_gorums {
         }
     }
 
-    impl std::ops::Deref for FollowerHandle {
+    impl std::ops::Deref for each::FollowerHandle {
         type Target = FollowerNode;
         fn deref(&self) -> &FollowerNode {
             &self.0
@@ -898,12 +907,12 @@ pub mod follower_gorums {
     }
 
     impl gorums_runtime::Each for FollowerConfiguration {
-        type Handle = FollowerHandle;
+        type Handle = each::FollowerHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/log.Follower/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> FollowerHandle = |node| FollowerHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::FollowerHandle(
             FollowerNode(node),
         );
 

@@ -344,11 +344,14 @@ pub mod storage_gorums {
         }
     }
 
-    /// A [`StorageNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct StorageHandle(StorageNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`StorageNode`](super::StorageNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct StorageHandle(pub(super) super::StorageNode);
+    }
 
-    impl StorageHandle {
+    impl each::StorageHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StorageNode) -> Self {
             Self(node)
@@ -429,7 +432,7 @@ pub mod storage_gorums {
         }
     }
 
-    impl std::ops::Deref for StorageHandle {
+    impl std::ops::Deref for each::StorageHandle {
         type Target = StorageNode;
         fn deref(&self) -> &StorageNode {
             &self.0
@@ -437,12 +440,12 @@ pub mod storage_gorums {
     }
 
     impl<Q> gorums_runtime::Each for StorageConfiguration<Q> {
-        type Handle = StorageHandle;
+        type Handle = each::StorageHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/storage.Storage/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> StorageHandle = |node| StorageHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StorageHandle(
             StorageNode(node),
         );
 

@@ -150,11 +150,14 @@ pub mod register_service_gorums {
         }
     }
 
-    /// A [`RegisterServiceNode`] that can also call the methods that are meant for many nodes.
-    #[derive(Clone, Debug)]
-    pub struct RegisterServiceHandle(RegisterServiceNode);
+    /// The client for the steps of `each`.
+    pub mod each {
+        /// A [`RegisterServiceNode`](super::RegisterServiceNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct RegisterServiceHandle(pub(super) super::RegisterServiceNode);
+    }
 
-    impl RegisterServiceHandle {
+    impl each::RegisterServiceHandle {
         /// Creates a handle for `node`.
         pub fn new(node: RegisterServiceNode) -> Self {
             Self(node)
@@ -182,7 +185,7 @@ pub mod register_service_gorums {
         }
     }
 
-    impl std::ops::Deref for RegisterServiceHandle {
+    impl std::ops::Deref for each::RegisterServiceHandle {
         type Target = RegisterServiceNode;
         fn deref(&self) -> &RegisterServiceNode {
             &self.0
@@ -190,14 +193,14 @@ pub mod register_service_gorums {
     }
 
     impl<Q> gorums_runtime::Each for RegisterServiceConfiguration<Q> {
-        type Handle = RegisterServiceHandle;
+        type Handle = each::RegisterServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/register.v1.RegisterService/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> RegisterServiceHandle = |
-            node|
-        RegisterServiceHandle(RegisterServiceNode(node));
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::RegisterServiceHandle(
+            RegisterServiceNode(node),
+        );
 
         fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0
