@@ -36,7 +36,7 @@ pub(super) fn check(
                         matches(path, &message.full_name).then(|| message.full_name.clone())
                     });
                 } else if !is_wrapper(message.proto, &types, sources)
-                    && is_used(packages, sources, parameters, path)
+                    && is_used(packages, parameters, path)
                 {
                     problems.push(source.problem_of(message, data_loss(rust, &types)));
                 }
@@ -57,14 +57,9 @@ pub(super) fn check(
     }
 }
 
-/// Returns whether a method sends the type `path`, or a message that is not extern has a field of
-/// that type.
-fn is_used(
-    packages: &[Package<'_>],
-    sources: &Sources,
-    parameters: &Parameters,
-    path: &str,
-) -> bool {
+/// Returns whether a method in `packages` sends the type `path`, or a message that is not extern has
+/// a field of that type.
+fn is_used(packages: &[Package<'_>], parameters: &Parameters, path: &str) -> bool {
     let is_one_way = |service: &str, method: &str| {
         let services = packages.iter().flat_map(|it| &it.services);
         let mut methods =
@@ -77,7 +72,7 @@ fn is_used(
                 || (it.output_type() == path && !is_one_way(&service.full_name, it.name()))
         })
     };
-    sources.iter().any(|source| {
+    packages.iter().flat_map(|it| &it.files).any(|source| {
         let mut messages = source.element().all_messages();
         messages.retain(|it| !parameters.is_extern(&it.full_name));
         let mut fields = messages.iter().flat_map(|it| &it.proto.field);
@@ -184,7 +179,29 @@ mod tests {
 
     use super::*;
     use crate::descriptor::mirror::{self, FeatureSet};
-    use crate::testing;
+    use crate::{model, testing};
+
+    #[test]
+    fn only_generated_packages_count_as_users() {
+        let user = FieldDescriptorProto {
+            type_name: Some(".a.W".to_owned()),
+            ..testing::field("w", Type::Message)
+        };
+        let mut imported = testing::file("a.proto", "a", &[]);
+        imported.message_type = vec![
+            testing::message("W", vec![testing::field("x", Type::Float)]),
+            testing::message("M", vec![user]),
+        ];
+        let files = [imported, testing::file("b.proto", "b", &["a.proto"])];
+        let parameters = Parameters::new().extern_path(".a.W", "()");
+        for (generated, is_accepted) in [("a.proto", false), ("b.proto", true)] {
+            let (sources, mut problems) =
+                (testing::sources(&files, &[generated]), Problems::default());
+            let packages = model::read(&sources, &parameters, &mut problems);
+            check(&packages, &sources, &parameters, &mut problems);
+            assert_eq!(problems.into_result().is_ok(), is_accepted, "{generated}");
+        }
+    }
 
     #[test]
     fn edition_features_count_for_the_shape() {
@@ -216,12 +233,9 @@ mod tests {
             };
             let encoded = [file.encode_to_vec(), edition.encode_to_vec()].concat();
             let mut problems = Problems::default();
-            check(
-                &[],
-                &Sources::decode(&[encoded], &[]).unwrap(),
-                &parameters,
-                &mut problems,
-            );
+            let sources = Sources::decode(&[encoded], &["a.proto".to_owned()]).unwrap();
+            let packages = model::read(&sources, &parameters, &mut problems);
+            check(&packages, &sources, &parameters, &mut problems);
             assert_eq!(
                 problems.into_result().is_ok(),
                 is_accepted,
