@@ -72,7 +72,8 @@ impl Builder {
     /// `server.reflection(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))`.
     ///
     /// If several calls write one set, it covers the last call and those that it is
-    /// [merged](Self::compile_protos) with. A warning reports any others.
+    /// [merged](Self::compile_protos) with. A warning reports any others. Once a call has
+    /// [read](Self::descriptor_set) the set or a copy, the next write starts it afresh.
     pub fn descriptor_set_out(mut self, file: impl Into<PathBuf>) -> Self {
         self.descriptor_set_out = Some(file.into());
         self
@@ -138,6 +139,9 @@ impl Builder {
         };
         let descriptors = input.descriptors()?;
         self.watch(&imports(&descriptors, &includes));
+        if let Some(file) = &self.descriptor_set {
+            merge::consume_descriptor_set(file);
+        }
 
         let call = Arc::new(Call::new(input.located(), descriptors, &self.parameters)?);
         merge::warn(&call);

@@ -1,6 +1,7 @@
 //! Combines the descriptors of the merged calls that write one descriptor set.
 
 use std::collections::{BTreeMap, HashSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -9,6 +10,17 @@ use crate::error::Error;
 use crate::output;
 use crate::source::encode_set;
 
+/// The calls that have written each set since it was last read.
+static WRITERS: Mutex<BTreeMap<PathBuf, Vec<Arc<Call>>>> = Mutex::new(BTreeMap::new());
+
+/// Records that a call has read `file`, which may be a copy of a set. The set's next reader must not
+/// generate the same protos again, with other parameters.
+pub(crate) fn consume_descriptor_set(file: &Path) {
+    let content = fs::read(file).ok();
+    let mut sets = WRITERS.lock().unwrap_or_else(PoisonError::into_inner);
+    sets.retain(|path, _| fs::read(path).ok() != content);
+}
+
 /// Writes the descriptors of `call` to `path`, after those of the earlier `merged` calls that wrote
 /// there.
 pub(crate) fn write_descriptor_set(
@@ -16,7 +28,6 @@ pub(crate) fn write_descriptor_set(
     call: &Arc<Call>,
     merged: &[Arc<Call>],
 ) -> Result<(), Error> {
-    static WRITERS: Mutex<BTreeMap<PathBuf, Vec<Arc<Call>>>> = Mutex::new(BTreeMap::new());
     let mut sets = WRITERS.lock().unwrap_or_else(PoisonError::into_inner);
     // Only an existing file has a canonical path.
     let earlier = path.canonicalize().ok().and_then(|it| sets.remove(&it));

@@ -16,7 +16,7 @@ use std::thread;
 use protoc_gen_gorums_rs::{Coverage, Parameters, Unit};
 
 pub(crate) use self::code::write_code;
-pub(crate) use self::descriptor_set::write_descriptor_set;
+pub(crate) use self::descriptor_set::{consume_descriptor_set, write_descriptor_set};
 use crate::error::Error;
 use crate::output;
 use crate::source::{Descriptors, Input};

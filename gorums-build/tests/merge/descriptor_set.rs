@@ -77,7 +77,9 @@ fn scratch_descriptor_set_does_not_undo_earlier_parameters() {
         ("b.proto", "package b; message B {}"),
     ]);
     for (proto, parameters) in [("a.proto", "bytes=."), ("b.proto", "")] {
-        let writer = project.builder("", "tmp").descriptor_set_out("set");
+        let writer = project
+            .builder("include_file=mod.rs", "tmp")
+            .descriptor_set_out("set");
         writer
             .compile_protos(&[proto], &[project.0.path()])
             .unwrap();
