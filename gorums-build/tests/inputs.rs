@@ -285,8 +285,9 @@ fn reply_of_a_one_way_method_maps_to_any_primitive_type() {
     }
 }
 
-/// Returns whether a message derives `Copy` from its field of the extern type `.p.Id`.
-fn derives_copy(extern_traits: [(&str, &str); 2]) -> bool {
+/// Returns whether a message with a field of the extern type `.p.Id` derives `Copy`, and whether it
+/// implements `Copy` on the condition that the type does.
+fn copy_impls(extern_traits: [(&str, &str); 2]) -> [bool; 2] {
     let proto = "message Id {} message M { optional Id id = 1; }";
     let project = Project::new().proto("a.proto", proto);
     let mut parameters = Parameters::new().extern_path(".p.Id", "crate::Id");
@@ -294,11 +295,12 @@ fn derives_copy(extern_traits: [(&str, &str); 2]) -> bool {
         parameters = parameters.extern_traits(path, traits);
     }
     let code = project.compile(protox().parameters(parameters), "a.proto");
-    code.unwrap().contains("Copy")
+    let code = code.unwrap();
+    ["Clone, Copy", "Copy for M"].map(|it| code.contains(it))
 }
 
 #[test]
-fn narrower_extern_traits_win_in_any_order() {
+fn narrower_extern_traits_prevent_a_derive_in_any_order() {
     for (narrow, wide) in [
         (".p.Id", "."),
         (".p", "."),
@@ -309,17 +311,30 @@ fn narrower_extern_traits_win_in_any_order() {
         ("p.Id", "Id"),
     ] {
         let (narrow, wide) = ((narrow, "none"), (wide, "Copy+Eq+Hash"));
-        assert!(!derives_copy([narrow, wide]), "{narrow:?} {wide:?}");
-        assert!(!derives_copy([wide, narrow]), "{wide:?} {narrow:?}");
+        assert_eq!(
+            copy_impls([narrow, wide]),
+            [false, true],
+            "{narrow:?} {wide:?}"
+        );
+        assert_eq!(
+            copy_impls([wide, narrow]),
+            [false; 2],
+            "{wide:?} {narrow:?}"
+        );
     }
 }
 
 #[test]
-fn last_extern_traits_win_if_no_path_is_narrower() {
+fn last_extern_traits_win_otherwise() {
     for (first, last) in [("Id", ".p"), (".p", "Id"), (".p", "p.Id"), (".p", ".p")] {
         for (before, after) in [("none", "Copy"), ("Copy", "none")] {
-            let is_copy = derives_copy([(first, before), (last, after)]);
-            assert_eq!(is_copy, after == "Copy", "{first}={before} {last}={after}");
+            let impls = copy_impls([(first, before), (last, after)]);
+            assert_eq!(
+                impls,
+                [after == "Copy", false],
+                "{first}={before} {last}={after}"
+            );
         }
     }
+    assert_eq!(copy_impls([(".p.Id", "Copy"), (".", "none")]), [false; 2]);
 }

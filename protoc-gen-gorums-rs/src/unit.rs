@@ -107,6 +107,11 @@ impl Unit {
         let empty = units
             .iter()
             .filter_map(|it| empty_input(&it.sources, &it.parameters));
-        warnings.chain(empty).collect()
+        let mut seen = HashSet::new();
+        let overridden = units
+            .iter()
+            .flat_map(|it| it.parameters.overridden_traits());
+        let overridden = overridden.filter(|it| seen.insert(it.to_string()));
+        warnings.chain(empty).chain(overridden).collect()
     }
 }

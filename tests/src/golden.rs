@@ -19,6 +19,7 @@ golden! {
     edition_2023
     edition_2024
     edition_migrated
+    extern_traits
     extern_types
     futures
     keywords

@@ -17,6 +17,15 @@ fn build_script() {
     project.compile("", "b.proto").unwrap();
     project.compile("bytes=.q.Later.data", "c.proto").unwrap();
 
+    // Only the second path loses a trait.
+    let traits = "extern_traits=.q=none,extern_traits=Later=Eq+Hash,extern_traits=.=Copy";
+    let builder = project.builder(&format!("extern_path=.q=::q,{traits}"), "extern");
+    for _ in 0..2 {
+        builder
+            .compile_protos(&["c.proto"], &[project.0.path()])
+            .unwrap();
+    }
+
     outdate_an_edited_file("include_file=mod.rs");
 
     // A single call's descriptor set gets no warning, whatever it holds.
@@ -58,7 +67,7 @@ fn warnings_reach_cargo_and_cover_all_calls() {
         return;
     };
     let warnings: Vec<_> = stdout.split("cargo:warning=").skip(1).collect();
-    assert_eq!(warnings.len(), 5, "{stdout}");
+    assert_eq!(warnings.len(), 6, "{stdout}");
     assert!(
         warnings[0].contains("drops or changes `pub mod a_gorums`"),
         "{stdout}"
@@ -73,4 +82,5 @@ fn warnings_reach_cargo_and_cover_all_calls() {
         warnings[4].contains("`.p.Mesage` matches no bytes field"),
         "{stdout}"
     );
+    assert!(warnings[5].contains("`Later` has no effect"), "{stdout}");
 }

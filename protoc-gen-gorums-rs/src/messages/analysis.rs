@@ -3,12 +3,12 @@
 //! The rules are prost-build's, but its implementation takes exponential time, overlooks recursive
 //! groups and boxed oneof fields, and cannot be told the traits of an extern type.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FileDescriptorProto};
 
-use crate::descriptor::{Element, embedded_message, qualified};
+use crate::descriptor::{Element, embedded_message, in_oneof, qualified};
 use crate::graph::Components;
 use crate::parameters::{Parameters, Traits, any_matches};
 
@@ -16,6 +16,8 @@ use crate::parameters::{Parameters, Traits, any_matches};
 pub(super) struct Analysis {
     /// The paths of the boxed fields, for `prost_build::Config::boxed`.
     pub(super) boxed: Vec<String>,
+    /// The paths of the fields and oneofs whose types may lack their declared traits.
+    pub(super) disputed: Vec<String>,
     /// The traits of each field's Rust type, keyed by the field's full name.
     pub(super) fields: HashMap<String, Traits>,
 }
@@ -34,10 +36,10 @@ pub(super) fn analyze<'a>(
     leaves_first.sort_by_cached_key(|message| without_groups.rank(&message.full_name));
 
     let mut analysis = Analysis::default();
-    let mut known = HashMap::new();
+    let (mut known, mut disputed) = (HashMap::new(), HashSet::new());
     for message in leaves_first {
         let name = message.full_name.as_str();
-        let mut derived = Traits::ALL;
+        let (mut derived, mut has_disputed_field) = (Traits::ALL, false);
         for field in &message.proto.field {
             let mut traits = scalar_traits(field.r#type());
             traits.copy &= field.label() != Label::Repeated;
@@ -53,6 +55,13 @@ pub(super) fn analyze<'a>(
                     traits = known.get(inner).copied().unwrap_or(Traits::NONE);
                 }
                 let path = message.field_path(field);
+                if disputed.contains(inner) {
+                    has_disputed_field = true;
+                    // A oneof is one field of the message. Its path also covers its variants.
+                    let oneof = path.rsplit_once('.').filter(|_| in_oneof(field));
+                    let path = oneof.map_or(&*path, |(oneof, _)| oneof);
+                    analysis.disputed.push(format!(".{path}"));
+                }
                 if is_recursive || any_matches(&parameters.boxed, &path) {
                     analysis.boxed.push(format!(".{path}"));
                     traits.copy = false;
@@ -63,7 +72,10 @@ pub(super) fn analyze<'a>(
                 .fields
                 .insert(qualified(name, field.name()), traits);
         }
-        known.insert(name, parameters.declared_traits(name).unwrap_or(derived));
+        let (traits, is_disputed) =
+            (parameters.declared_traits(name)).unwrap_or((derived, has_disputed_field));
+        known.insert(name, traits);
+        disputed.extend(is_disputed.then_some(name));
     }
     analysis
 }

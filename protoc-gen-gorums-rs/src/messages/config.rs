@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use prost_build::Config;
 
+use super::DISPUTED;
 use super::analysis::Analysis;
 use super::stand_ins::SUFFIXES;
 use crate::parameters::Parameters;
@@ -21,6 +22,9 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
         .default_package_filename(&parameters.default_package_filename);
     for path in &analysis.boxed {
         config.boxed(path);
+    }
+    for path in &analysis.disputed {
+        config.field_attribute(path, format!("#[{DISPUTED}]"));
     }
     // Turn off prost-build's own mappings of the well-known types, which cannot be overridden one
     // by one.

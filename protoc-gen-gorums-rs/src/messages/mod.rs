@@ -30,6 +30,10 @@ const DERIVED_TYPES: [&str; 5] = [
     "ValueWrapper",
 ];
 
+/// The attribute that marks a field in prost-build's output if `extern_traits` paths disagree about
+/// the traits of its type.
+pub(crate) const DISPUTED: &str = "gorums_disputed";
+
 /// The output of prost-build.
 #[derive(Debug, Default)]
 pub(crate) struct Generated {

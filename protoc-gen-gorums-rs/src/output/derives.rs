@@ -28,6 +28,19 @@ pub(super) fn deduplicate(attributes: &mut Vec<Attribute>, skips_debug: bool) {
     attributes.retain_mut(|attribute| derived.retain_new_conditional(&mut attribute.meta));
 }
 
+/// Removes the derive of the trait `name`. Returns whether there was one.
+pub(super) fn remove(attributes: &mut [Attribute], name: &str) -> bool {
+    let mut is_found = false;
+    for attribute in attributes {
+        retain_arguments(&mut attribute.meta, "derive", |derive| {
+            let is_match = derive.path().is_ident(name);
+            is_found |= is_match;
+            !is_match
+        });
+    }
+    is_found
+}
+
 /// The traits that a type implements so far.
 #[derive(Clone)]
 struct Derived {

@@ -1,6 +1,7 @@
 //! Names, assembles and formats the output files.
 
 mod cache;
+mod conditional;
 mod deprecated;
 mod derives;
 mod file;

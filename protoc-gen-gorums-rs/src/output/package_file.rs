@@ -8,7 +8,7 @@ use prettyplease::unparse;
 use syn::{File, Item, ItemMod};
 
 use super::deprecated::wrap as wrap_deprecated;
-use super::{Cache, GeneratedFile, HEADER, file_name, message_attributes, spacing};
+use super::{Cache, GeneratedFile, HEADER, conditional, file_name, message_attributes, spacing};
 use crate::docs::Deprecated;
 use crate::emit::{self, ServiceCode};
 use crate::messages::Generated;
@@ -58,7 +58,7 @@ fn messages(
         parts.push(cache.get_or_format(key, || {
             let mut file = syn::parse_file(text)?;
             message_attributes::add(&mut file.items, around, parameters.has_usual_prost());
-            file.items = wrap_deprecated(file.items, number)?;
+            file.items = conditional::replace_derives(wrap_deprecated(file.items, number)?)?;
             Ok(spacing::space_out(&unparse(&file)))
         })?);
     }

@@ -13,6 +13,7 @@ mod set;
 mod traits;
 
 pub use error::{ParameterError, ParameterErrors};
-pub(crate) use pattern::{any_matches, is_narrower, matches};
+use pattern::is_narrower;
+pub(crate) use pattern::{any_matches, matches};
 pub use set::Parameters;
 pub(crate) use traits::Traits;

@@ -16,7 +16,7 @@ pub(crate) fn matches(path: &str, full_name: &str) -> bool {
 }
 
 /// Returns whether `path` selects only a part of what `other` selects.
-pub(crate) fn is_narrower(path: &str, other: &str) -> bool {
+pub(super) fn is_narrower(path: &str, other: &str) -> bool {
     let name = path.strip_prefix('.');
     // A suffix also matches in the packages that a prefix leaves out.
     let escapes = name.is_none() && other.starts_with('.') && other != ".";

@@ -1,7 +1,7 @@
 //! The parameters and their values.
 
 use super::kind::Kind;
-use super::{Traits, is_narrower, matches};
+use super::matches;
 
 /// The default include file of a generated crate.
 const CRATE_ROOT: &str = "src/lib.rs";
@@ -152,8 +152,9 @@ parameters! {
         "use existing Rust types for a package or type";
     /// Declares which of `Copy`, `Eq` and `Hash` the matching [`extern_path`](Self::extern_path)
     /// messages implement: `none`, `Copy`, `Eq+Hash` or `Copy+Eq+Hash`. Messages that contain them
-    /// derive at most these traits. A path such as `.p.Id` wins over one that contains it, such as
-    /// `.p`. Otherwise the last match wins.
+    /// derive at most these traits. The last match wins, so put `.p.Id` after `.p`. If the last
+    /// match has a trait that an earlier, narrower path lacks, the messages implement it only if the
+    /// Rust type does.
     ///
     /// By default, an extern message is assumed to implement the traits that prost would derive for
     /// it.
@@ -272,17 +273,6 @@ impl Parameters {
         self.extern_path
             .iter()
             .any(|(path, _)| matches(path, full_name))
-    }
-
-    /// Returns the traits that [`extern_traits`](Self::extern_traits) declares for a message.
-    pub(crate) fn declared_traits(&self, full_name: &str) -> Option<Traits> {
-        let matching = || {
-            let declared = self.extern_traits.iter();
-            declared.filter(|(path, _)| matches(path, full_name))
-        };
-        let is_narrowest = |path: &str| !matching().any(|(other, _)| is_narrower(other, path));
-        let (_, traits) = matching().rfind(|(path, _)| is_narrowest(path))?;
-        Traits::parse(traits).filter(|_| self.is_extern(full_name))
     }
 
     /// Returns whether `extern_path` remaps all of `google.protobuf`.

@@ -1,4 +1,7 @@
-//! The value of `extern_traits`.
+//! The value of `extern_traits`, and the choice between its paths.
+
+use super::{Parameters, is_narrower, matches};
+use crate::problem::Problem;
 
 /// The traits that a message can derive only if all its fields implement them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,10 +34,48 @@ impl Traits {
         })
     }
 
+    fn contains(self, other: Self) -> bool {
+        self.intersection(other) == other
+    }
+
     pub(crate) fn intersection(self, other: Self) -> Self {
         Self {
             copy: self.copy && other.copy,
             eq: self.eq && other.eq,
         }
+    }
+}
+
+impl Parameters {
+    /// Returns the traits that `extern_traits` declares for a message, and whether a narrower path
+    /// disputes one of them.
+    pub(crate) fn declared_traits(&self, full_name: &str) -> Option<(Traits, bool)> {
+        let mut matching = self.parsed_traits();
+        matching.retain(|(path, _)| matches(path, full_name));
+        let (path, traits) = matching.pop().filter(|_| self.is_extern(full_name))?;
+        let mut narrower = matching.iter().filter(|(it, _)| is_narrower(it, path));
+        Some((traits, narrower.any(|(_, it)| !it.contains(traits))))
+    }
+
+    /// Returns a warning for each `extern_traits` path that loses a trait to a later, wider one.
+    pub(crate) fn overridden_traits(&self) -> Vec<Problem> {
+        let declared = self.parsed_traits();
+        let overridden = declared.iter().enumerate().filter_map(|(index, (path, traits))| {
+            let covers = |(it, _): &&(&str, _)| it == path || is_narrower(path, it);
+            let (wider, winner) = declared[index..].iter().rfind(covers)?;
+            (wider != path && !winner.contains(*traits)).then(|| {
+                Problem::new(format!(
+                    "parameter `extern_traits`: `{path}` has no effect, because the last match wins; put it \
+                     after `{wider}`"
+                ))
+            })
+        });
+        overridden.collect()
+    }
+
+    fn parsed_traits(&self) -> Vec<(&str, Traits)> {
+        let declared = self.extern_traits.iter();
+        let parsed = declared.filter_map(|(path, it)| Some((&**path, Traits::parse(it)?)));
+        parsed.collect()
     }
 }

@@ -1,0 +1,113 @@
+//! Replaces the derives of `Copy`, `Eq` and `Hash` with implementations that apply only if the
+//! fields allow them.
+//!
+//! If `extern_traits` paths disagree about a type, only rustc can tell which is right. A derive
+//! would not compile if the narrower path is, and programs rely on the traits if the later one is.
+
+use proc_macro2::TokenStream;
+use quote::quote;
+use syn::{Attribute, Ident, Item, ItemEnum, ItemStruct, Type};
+
+use super::derives;
+use crate::messages::DISPUTED;
+
+/// Rewrites the types in `items` that have a [disputed](DISPUTED) field.
+pub(super) fn replace_derives(items: Vec<Item>) -> Result<Vec<Item>, syn::Error> {
+    let mut all = Vec::with_capacity(items.len());
+    for mut item in items {
+        let impls = match &mut item {
+            Item::Struct(message) => of_message(message),
+            Item::Enum(oneof) => of_oneof(oneof),
+            Item::Mod(module) => {
+                if let Some((_, inner)) = &mut module.content {
+                    *inner = replace_derives(std::mem::take(inner))?;
+                }
+                Vec::new()
+            }
+            _ => Vec::new(),
+        };
+        all.push(item);
+        for tokens in impls {
+            all.push(syn::parse2(tokens)?);
+        }
+    }
+    Ok(all)
+}
+
+fn of_message(message: &mut ItemStruct) -> Vec<TokenStream> {
+    let fields = message.fields.iter_mut();
+    let disputed = fields.filter_map(|it| take_mark(&mut it.attrs).then(|| it.ty.clone()));
+    let disputed: Vec<_> = disputed.collect();
+    let statements = message.fields.iter().map(|field| {
+        let (name, cfg) = (&field.ident, cfg(&field.attrs));
+        quote!(#cfg ::core::hash::Hash::hash(&self.#name, state);)
+    });
+    let hash = || statements.collect();
+    impls(&message.ident, &mut message.attrs, &disputed, hash)
+}
+
+fn of_oneof(oneof: &mut ItemEnum) -> Vec<TokenStream> {
+    let mut disputed = Vec::new();
+    for variant in &mut oneof.variants {
+        if take_mark(&mut variant.attrs) {
+            disputed.extend(variant.fields.iter().map(|it| it.ty.clone()));
+        }
+    }
+    let arms = oneof.variants.iter().map(|variant| {
+        let (name, cfg) = (&variant.ident, cfg(&variant.attrs));
+        quote!(#cfg Self::#name(value) => ::core::hash::Hash::hash(value, state),)
+    });
+    let hash = || {
+        quote! {
+            ::core::hash::Hash::hash(&::core::mem::discriminant(self), state);
+            match self { #(#arms)* }
+        }
+    };
+    impls(&oneof.ident, &mut oneof.attrs, &disputed, hash)
+}
+
+/// Removes the derives from `attributes`, and returns the implementations that replace them. `hash`
+/// returns the body of `Hash::hash`.
+fn impls(
+    name: &Ident,
+    attributes: &mut [Attribute],
+    disputed: &[Type],
+    hash: impl FnOnce() -> TokenStream,
+) -> Vec<TokenStream> {
+    if disputed.is_empty() {
+        return Vec::new();
+    }
+    let (cfg, hash) = (cfg(attributes), hash());
+    // No proto name maps to one that ends with an underscore.
+    let hash = quote!(fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) { #hash });
+    let traits = [
+        ("Copy", quote!(::core::marker::Copy), None),
+        ("Eq", quote!(::core::cmp::Eq), None),
+        ("Hash", quote!(::core::hash::Hash), Some(hash)),
+    ];
+    let derived = traits.into_iter();
+    let derived = derived.filter(|(name, ..)| derives::remove(attributes, name));
+    // Without the unused lifetime, rustc would reject a false bound instead of skipping the impl.
+    let impls = derived.map(|(_, path, body)| {
+        quote! {
+            #cfg
+            #[automatically_derived]
+            #[allow(deprecated, unused_lifetimes)]
+            impl #path for #name where #(for<'a> #disputed: #path),* { #body }
+        }
+    });
+    impls.collect()
+}
+
+/// Removes the mark of a disputed field. Returns whether there was one.
+fn take_mark(attributes: &mut Vec<Attribute>) -> bool {
+    let before = attributes.len();
+    attributes.retain(|it| !it.path().is_ident(DISPUTED));
+    attributes.len() < before
+}
+
+/// Returns the `cfg` attributes among `attributes`.
+fn cfg(attributes: &[Attribute]) -> TokenStream {
+    let conditions = attributes.iter().filter(|it| it.path().is_ident("cfg"));
+    quote!(#(#conditions)*)
+}
