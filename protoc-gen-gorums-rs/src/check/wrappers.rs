@@ -57,8 +57,7 @@ pub(super) fn check(
     }
 }
 
-/// Returns whether a method in `packages` sends the type `path`, or a message that is not extern has
-/// a field of that type.
+/// Returns whether a generated method sends the type `path`, or a generated field holds it.
 fn is_used(packages: &[Package<'_>], parameters: &Parameters, path: &str) -> bool {
     let is_one_way = |service: &str, method: &str| {
         let services = packages.iter().flat_map(|it| &it.services);
@@ -74,7 +73,7 @@ fn is_used(packages: &[Package<'_>], parameters: &Parameters, path: &str) -> boo
     };
     packages.iter().flat_map(|it| &it.files).any(|source| {
         let mut messages = source.element().all_messages();
-        messages.retain(|it| !parameters.is_extern(&it.full_name));
+        messages.retain(|it| parameters.messages && !parameters.is_extern(&it.full_name));
         let mut fields = messages.iter().flat_map(|it| &it.proto.field);
         fields.any(|it| it.type_name() == path) || source.element().services().iter().any(sends)
     })
