@@ -15,21 +15,21 @@ pub struct WithBare {
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::marker::Copy for WithBare
 where
-    for<'a> ::core::option::Option<with_bare::Value>: ::core::marker::Copy,
+    for<'a> ::gorums_runtime::prost_types::Value: ::core::marker::Copy,
 {}
 
 #[automatically_derived]
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::cmp::Eq for WithBare
 where
-    for<'a> ::core::option::Option<with_bare::Value>: ::core::cmp::Eq,
+    for<'a> ::gorums_runtime::prost_types::Value: ::core::cmp::Eq,
 {}
 
 #[automatically_derived]
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::hash::Hash for WithBare
 where
-    for<'a> ::core::option::Option<with_bare::Value>: ::core::hash::Hash,
+    for<'a> ::gorums_runtime::prost_types::Value: ::core::hash::Hash,
 {
     fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
         ::core::hash::Hash::hash(&self.value, state);
@@ -57,7 +57,6 @@ pub mod with_bare {
     impl ::core::marker::Copy for Value
     where
         for<'a> ::gorums_runtime::prost_types::Value: ::core::marker::Copy,
-        for<'a> bool: ::core::marker::Copy,
     {}
 
     #[automatically_derived]
@@ -65,7 +64,6 @@ pub mod with_bare {
     impl ::core::cmp::Eq for Value
     where
         for<'a> ::gorums_runtime::prost_types::Value: ::core::cmp::Eq,
-        for<'a> bool: ::core::cmp::Eq,
     {}
 
     #[automatically_derived]
@@ -73,7 +71,6 @@ pub mod with_bare {
     impl ::core::hash::Hash for Value
     where
         for<'a> ::gorums_runtime::prost_types::Value: ::core::hash::Hash,
-        for<'a> bool: ::core::hash::Hash,
     {
         fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
             ::core::hash::Hash::hash(&::core::mem::discriminant(self), state);
@@ -103,21 +100,21 @@ pub struct WithPlain {
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::marker::Copy for WithPlain
 where
-    for<'a> ::core::option::Option<with_plain::Value>: ::core::marker::Copy,
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
 {}
 
 #[automatically_derived]
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::cmp::Eq for WithPlain
 where
-    for<'a> ::core::option::Option<with_plain::Value>: ::core::cmp::Eq,
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
 {}
 
 #[automatically_derived]
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::hash::Hash for WithPlain
 where
-    for<'a> ::core::option::Option<with_plain::Value>: ::core::hash::Hash,
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
 {
     fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
         ::core::hash::Hash::hash(&self.number, state);
@@ -146,7 +143,6 @@ pub mod with_plain {
     impl ::core::marker::Copy for Value
     where
         for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
-        for<'a> bool: ::core::marker::Copy,
     {}
 
     #[automatically_derived]
@@ -154,7 +150,6 @@ pub mod with_plain {
     impl ::core::cmp::Eq for Value
     where
         for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
-        for<'a> bool: ::core::cmp::Eq,
     {}
 
     #[automatically_derived]
@@ -162,7 +157,6 @@ pub mod with_plain {
     impl ::core::hash::Hash for Value
     where
         for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
-        for<'a> bool: ::core::hash::Hash,
     {
         fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
             ::core::hash::Hash::hash(&::core::mem::discriminant(self), state);
@@ -188,24 +182,130 @@ pub struct Outer {
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::marker::Copy for Outer
 where
-    for<'a> ::core::option::Option<WithPlain>: ::core::marker::Copy,
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
 {}
 
 #[automatically_derived]
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::cmp::Eq for Outer
 where
-    for<'a> ::core::option::Option<WithPlain>: ::core::cmp::Eq,
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
 {}
 
 #[automatically_derived]
 #[allow(deprecated, unused_lifetimes)]
 impl ::core::hash::Hash for Outer
 where
-    for<'a> ::core::option::Option<WithPlain>: ::core::hash::Hash,
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
 {
     fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
         ::core::hash::Hash::hash(&self.inner, state);
+    }
+}
+
+///
+#[allow(clippy::empty_docs)]
+#[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Key {
+    ///
+    #[allow(clippy::empty_docs)]
+    #[prost(oneof = "key::Value", tags = "1")]
+    pub value: ::core::option::Option<key::Value>,
+}
+
+#[automatically_derived]
+#[allow(deprecated, unused_lifetimes)]
+impl ::core::marker::Copy for Key
+where
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
+{}
+
+#[automatically_derived]
+#[allow(deprecated, unused_lifetimes)]
+impl ::core::cmp::Eq for Key
+where
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
+{}
+
+#[automatically_derived]
+#[allow(deprecated, unused_lifetimes)]
+impl ::core::hash::Hash for Key
+where
+    for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
+{
+    fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
+        ::core::hash::Hash::hash(&self.value, state);
+    }
+}
+
+/// Nested message and enum types in `Key`.
+pub mod key {
+    ///
+    #[allow(clippy::empty_docs)]
+    #[derive(Clone, PartialEq, ::gorums_runtime::prost::Oneof)]
+    #[prost(prost_path = "::gorums_runtime::prost")]
+    #[allow(clippy::large_enum_variant)]
+    pub enum Value {
+        ///
+        #[prost(message, tag = "1")]
+        Plain(::gorums_runtime::prost_types::Duration),
+    }
+
+    #[automatically_derived]
+    #[allow(deprecated, unused_lifetimes)]
+    impl ::core::marker::Copy for Value
+    where
+        for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
+    {}
+
+    #[automatically_derived]
+    #[allow(deprecated, unused_lifetimes)]
+    impl ::core::cmp::Eq for Value
+    where
+        for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
+    {}
+
+    #[automatically_derived]
+    #[allow(deprecated, unused_lifetimes)]
+    impl ::core::hash::Hash for Value
+    where
+        for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
+    {
+        fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
+            match self {
+                Self::Plain(value) => ::core::hash::Hash::hash(value, state),
+            }
+        }
+    }
+}
+
+/// Has derives of the user's, which prost omits because of the recursion.
+#[derive(Eq, Hash)]
+#[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Tree {
+    ///
+    #[allow(clippy::empty_docs)]
+    #[prost(oneof = "tree::Value", tags = "1, 2")]
+    pub value: ::core::option::Option<tree::Value>,
+}
+
+/// Nested message and enum types in `Tree`.
+pub mod tree {
+    ///
+    #[allow(clippy::empty_docs)]
+    #[derive(Eq, Hash)]
+    #[derive(Clone, PartialEq, ::gorums_runtime::prost::Oneof)]
+    #[prost(prost_path = "::gorums_runtime::prost")]
+    #[allow(clippy::large_enum_variant)]
+    pub enum Value {
+        ///
+        #[prost(message, tag = "1")]
+        Leaf(::gorums_runtime::prost_types::Duration),
+        ///
+        #[prost(message, tag = "2")]
+        Parent(::gorums_runtime::prost::alloc::boxed::Box<super::Tree>),
     }
 }
 
@@ -234,18 +334,14 @@ mod deprecated_ {
     #[allow(deprecated, unused_lifetimes)]
     impl ::core::cmp::Eq for Old
     where
-        for<'a> ::core::option::Option<
-            ::gorums_runtime::prost_types::Duration,
-        >: ::core::cmp::Eq,
+        for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
     {}
 
     #[automatically_derived]
     #[allow(deprecated, unused_lifetimes)]
     impl ::core::hash::Hash for Old
     where
-        for<'a> ::core::option::Option<
-            ::gorums_runtime::prost_types::Duration,
-        >: ::core::hash::Hash,
+        for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
     {
         fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
             ::core::hash::Hash::hash(&self.plain, state);

@@ -267,6 +267,21 @@ fn unused_message_maps_to_any_primitive_type() {
 }
 
 #[test]
+fn fields_of_another_plugin_map_to_any_primitive_type() {
+    let proto = "message W { optional bool b = 1; } message M { optional W w = 1; }
+        service S { rpc Get(M) returns (M); }";
+    let project = Project::new().proto("a.proto", proto);
+    let parameters = Parameters::parse("messages=false,extern_path=.p.W=()").unwrap();
+    let directory = project.0.path();
+    let builder = protox()
+        .parameters(parameters)
+        .out_dir(directory)
+        .emit_rerun_if_changed(false);
+    builder.compile_protos(&["a.proto"], &[directory]).unwrap();
+    assert!(directory.join("p.gorums.rs").exists());
+}
+
+#[test]
 fn reply_of_a_one_way_method_maps_to_any_primitive_type() {
     for (request, option, is_accepted) in [
         ("M", "multicast", true),
@@ -321,6 +336,27 @@ fn narrower_extern_traits_prevent_a_derive_in_any_order() {
             [false; 2],
             "{wide:?} {narrow:?}"
         );
+    }
+}
+
+#[test]
+fn conditional_traits_depend_on_the_extern_type_itself() {
+    let proto = "message A { message B { message c_id {} } }
+        message Inner { optional A.B.c_id id = 1; } message Outer { optional Inner inner = 1; }";
+    for (path, rust, expected) in [
+        (".p.A", "crate::MyType", "crate::my_type::b::CId"),
+        (".p.A.B", "::other", "::other::CId"),
+        (".p.A.B.c_id", "crate::Id<u8>", "crate::Id<u8>"),
+    ] {
+        let parameters = Parameters::new()
+            .extern_path(path, rust)
+            .extern_traits("c_id", "none");
+        let builder = protox().parameters(parameters.extern_traits(".", "Copy"));
+        let project = Project::new().proto("a.proto", proto);
+        let code = project.compile(builder, "a.proto").unwrap();
+        assert!(code.contains(&format!("Option<{expected}>")), "{code}");
+        let bound = format!("for<'a> {expected}: ::core::marker::Copy");
+        assert_eq!(code.matches(&bound).count(), 2, "{code}");
     }
 }
 

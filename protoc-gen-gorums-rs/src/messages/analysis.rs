@@ -3,7 +3,7 @@
 //! The rules are prost-build's, but its implementation takes exponential time, overlooks recursive
 //! groups and boxed oneof fields, and cannot be told the traits of an extern type.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FileDescriptorProto};
@@ -16,8 +16,9 @@ use crate::parameters::{Parameters, Traits, any_matches};
 pub(super) struct Analysis {
     /// The paths of the boxed fields, for `prost_build::Config::boxed`.
     pub(super) boxed: Vec<String>,
-    /// The paths of the fields and oneofs whose types may lack their declared traits.
-    pub(super) disputed: Vec<String>,
+    /// The path of a field or oneof, and the full name of an extern message in it that may lack its
+    /// declared traits.
+    pub(super) disputed: Vec<(String, String)>,
     /// The traits of each field's Rust type, keyed by the field's full name.
     pub(super) fields: HashMap<String, Traits>,
 }
@@ -36,10 +37,12 @@ pub(super) fn analyze<'a>(
     leaves_first.sort_by_cached_key(|message| without_groups.rank(&message.full_name));
 
     let mut analysis = Analysis::default();
-    let (mut known, mut disputed) = (HashMap::new(), HashSet::new());
+    let mut known = HashMap::new();
+    // The disputed extern messages that each message is or contains.
+    let mut disputed = HashMap::<&str, BTreeSet<&str>>::new();
     for message in leaves_first {
         let name = message.full_name.as_str();
-        let (mut derived, mut has_disputed_field) = (Traits::ALL, false);
+        let (mut derived, mut contained) = (Traits::ALL, BTreeSet::new());
         for field in &message.proto.field {
             let mut traits = scalar_traits(field.r#type());
             traits.copy &= field.label() != Label::Repeated;
@@ -55,12 +58,14 @@ pub(super) fn analyze<'a>(
                     traits = known.get(inner).copied().unwrap_or(Traits::NONE);
                 }
                 let path = message.field_path(field);
-                if disputed.contains(inner) {
-                    has_disputed_field = true;
+                for &leaf in disputed.get(inner).into_iter().flatten() {
+                    contained.insert(leaf);
                     // A oneof is one field of the message. Its path also covers its variants.
                     let oneof = path.rsplit_once('.').filter(|_| in_oneof(field));
                     let path = oneof.map_or(&*path, |(oneof, _)| oneof);
-                    analysis.disputed.push(format!(".{path}"));
+                    analysis
+                        .disputed
+                        .push((format!(".{path}"), leaf.to_owned()));
                 }
                 if is_recursive || any_matches(&parameters.boxed, &path) {
                     analysis.boxed.push(format!(".{path}"));
@@ -73,9 +78,12 @@ pub(super) fn analyze<'a>(
                 .insert(qualified(name, field.name()), traits);
         }
         let (traits, is_disputed) =
-            (parameters.declared_traits(name)).unwrap_or((derived, has_disputed_field));
+            (parameters.declared_traits(name)).unwrap_or((derived, !contained.is_empty()));
         known.insert(name, traits);
-        disputed.extend(is_disputed.then_some(name));
+        if is_disputed {
+            let own = parameters.is_extern(name).then(|| BTreeSet::from([name]));
+            disputed.insert(name, own.unwrap_or(contained));
+        }
     }
     analysis
 }

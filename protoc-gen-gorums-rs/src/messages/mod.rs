@@ -31,7 +31,7 @@ const DERIVED_TYPES: [&str; 5] = [
 ];
 
 /// The attribute that marks a field in prost-build's output if `extern_traits` paths disagree about
-/// the traits of its type.
+/// a type in it. Its argument is that type.
 pub(crate) const DISPUTED: &str = "gorums_disputed";
 
 /// The output of prost-build.

@@ -1,12 +1,14 @@
-//! Replaces the derives of `Copy`, `Eq` and `Hash` with implementations that apply only if the
-//! fields allow them.
+//! Replaces prost's derives of `Copy`, `Eq` and `Hash` with implementations that apply only if an
+//! extern type has the trait.
 //!
 //! If `extern_traits` paths disagree about a type, only rustc can tell which is right. A derive
 //! would not compile if the narrower path is, and programs rely on the traits if the later one is.
 
+use std::collections::BTreeMap;
+
 use proc_macro2::TokenStream;
 use quote::quote;
-use syn::{Attribute, Ident, Item, ItemEnum, ItemStruct, Type};
+use syn::{Attribute, Ident, Item, ItemEnum, ItemStruct};
 
 use super::derives;
 use crate::messages::DISPUTED;
@@ -35,9 +37,7 @@ pub(super) fn replace_derives(items: Vec<Item>) -> Result<Vec<Item>, syn::Error>
 }
 
 fn of_message(message: &mut ItemStruct) -> Vec<TokenStream> {
-    let fields = message.fields.iter_mut();
-    let disputed = fields.filter_map(|it| take_mark(&mut it.attrs).then(|| it.ty.clone()));
-    let disputed: Vec<_> = disputed.collect();
+    let disputed = take_marks(message.fields.iter_mut().map(|it| &mut it.attrs));
     let statements = message.fields.iter().map(|field| {
         let (name, cfg) = (&field.ident, cfg(&field.attrs));
         quote!(#cfg ::core::hash::Hash::hash(&self.#name, state);)
@@ -47,21 +47,16 @@ fn of_message(message: &mut ItemStruct) -> Vec<TokenStream> {
 }
 
 fn of_oneof(oneof: &mut ItemEnum) -> Vec<TokenStream> {
-    let mut disputed = Vec::new();
-    for variant in &mut oneof.variants {
-        if take_mark(&mut variant.attrs) {
-            disputed.extend(variant.fields.iter().map(|it| it.ty.clone()));
-        }
-    }
+    let disputed = take_marks(oneof.variants.iter_mut().map(|it| &mut it.attrs));
     let arms = oneof.variants.iter().map(|variant| {
         let (name, cfg) = (&variant.ident, cfg(&variant.attrs));
         quote!(#cfg Self::#name(value) => ::core::hash::Hash::hash(value, state),)
     });
     let hash = || {
-        quote! {
-            ::core::hash::Hash::hash(&::core::mem::discriminant(self), state);
-            match self { #(#arms)* }
-        }
+        // The derive omits the discriminant of a single variant, and the hashes must agree.
+        let discriminant = (oneof.variants.len() > 1)
+            .then(|| quote!(::core::hash::Hash::hash(&::core::mem::discriminant(self), state);));
+        quote!(#discriminant match self { #(#arms)* })
     };
     impls(&oneof.ident, &mut oneof.attrs, &disputed, hash)
 }
@@ -71,7 +66,7 @@ fn of_oneof(oneof: &mut ItemEnum) -> Vec<TokenStream> {
 fn impls(
     name: &Ident,
     attributes: &mut [Attribute],
-    disputed: &[Type],
+    disputed: &[TokenStream],
     hash: impl FnOnce() -> TokenStream,
 ) -> Vec<TokenStream> {
     if disputed.is_empty() {
@@ -99,11 +94,19 @@ fn impls(
     impls.collect()
 }
 
-/// Removes the mark of a disputed field. Returns whether there was one.
-fn take_mark(attributes: &mut Vec<Attribute>) -> bool {
-    let before = attributes.len();
-    attributes.retain(|it| !it.path().is_ident(DISPUTED));
-    attributes.len() < before
+/// Removes the marks from the attributes of `fields`, and returns the distinct types in them.
+fn take_marks<'a>(fields: impl Iterator<Item = &'a mut Vec<Attribute>>) -> Vec<TokenStream> {
+    let mut types = BTreeMap::new();
+    for attributes in fields {
+        attributes.retain(|attribute| match attribute.meta.require_list() {
+            Ok(mark) if mark.path.is_ident(DISPUTED) => {
+                types.insert(mark.tokens.to_string(), mark.tokens.clone());
+                false
+            }
+            _ => true,
+        });
+    }
+    types.into_values().collect()
 }
 
 /// Returns the `cfg` attributes among `attributes`.

@@ -28,11 +28,14 @@ pub(super) fn deduplicate(attributes: &mut Vec<Attribute>, skips_debug: bool) {
     attributes.retain_mut(|attribute| derived.retain_new_conditional(&mut attribute.meta));
 }
 
-/// Removes the derive of the trait `name`. Returns whether there was one.
+/// Removes the trait `name` from prost's derive, which is the last. Returns whether it was there.
 pub(super) fn remove(attributes: &mut [Attribute], name: &str) -> bool {
     let mut is_found = false;
-    for attribute in attributes {
-        retain_arguments(&mut attribute.meta, "derive", |derive| {
+    if let Some(last) = attributes
+        .iter_mut()
+        .rfind(|it| it.path().is_ident("derive"))
+    {
+        retain_arguments(&mut last.meta, "derive", |derive| {
             let is_match = derive.path().is_ident(name);
             is_found |= is_match;
             !is_match

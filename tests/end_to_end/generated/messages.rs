@@ -229,7 +229,7 @@ async fn deprecated_methods_and_well_known_replies_work() {
 
 #[test]
 fn disputed_extern_traits_apply_if_the_type_has_them() {
-    use tests::golden::extern_traits::{Outer, WithPlain, with_plain};
+    use tests::golden::extern_traits::{Outer, WithPlain, key, with_plain};
 
     let outer = |seconds, number| {
         let value = Some(with_plain::Value::Plain(Duration { seconds, nanos: 0 }));
@@ -240,4 +240,13 @@ fn disputed_extern_traits_apply_if_the_type_has_them() {
     let all = [first, first, outer(2, 1), outer(1, 2)];
     assert_eq!(HashSet::from(all).len(), 3);
     assert_eq!(HashSet::from(all.map(|it| hasher.hash_one(it))).len(), 3);
+
+    #[derive(Hash)]
+    enum Derived {
+        Plain(Duration),
+    }
+    assert_eq!(
+        hasher.hash_one(key::Value::Plain(Duration::default())),
+        hasher.hash_one(Derived::Plain(Duration::default()))
+    );
 }
