@@ -29,6 +29,7 @@ pub struct Builder {
     out_dir: Option<PathBuf>,
     descriptor_set: Option<PathBuf>,
     descriptor_set_out: Option<PathBuf>,
+    merge_descriptor_sets: bool,
     compiler: Option<Compiler>,
     emit_rerun_if_changed: bool,
 }
@@ -40,6 +41,7 @@ impl Default for Builder {
             out_dir: None,
             descriptor_set: None,
             descriptor_set_out: None,
+            merge_descriptor_sets: false,
             compiler: None,
             emit_rerun_if_changed: true,
         }
@@ -70,12 +72,16 @@ impl Builder {
     /// Also writes the descriptor set of the .proto files and their imports to `file`, relative to
     /// the output directory. Pass it to gRPC reflection with
     /// `server.reflection(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))`.
-    ///
-    /// If several calls write one set, it covers the last call and those that it is
-    /// [merged](Self::compile_protos) with. A warning reports any others. Once a call has
-    /// [read](Self::descriptor_set) the set or a copy, the next write starts it afresh.
     pub fn descriptor_set_out(mut self, file: impl Into<PathBuf>) -> Self {
         self.descriptor_set_out = Some(file.into());
+        self
+    }
+
+    /// Sets whether the [`descriptor_set_out`](Self::descriptor_set_out) also covers the earlier
+    /// calls in this process that wrote the same file. Defaults to `false`: a call overwrites the
+    /// set, and warns if that drops a proto.
+    pub fn merge_descriptor_sets(mut self, merge: bool) -> Self {
+        self.merge_descriptor_sets = merge;
         self
     }
 
@@ -96,7 +102,7 @@ impl Builder {
     /// resolved against the `includes` directories. Unchanged output files are not rewritten.
     ///
     /// If this call would drop an item that an earlier call in this process wrote, the two are
-    /// merged: the output covers both. That requires equal parameters, and .proto files that one
+    /// merged: the code covers both. That requires equal parameters, and .proto files that one
     /// call could compile. Otherwise, this call overwrites the file with a warning. Warnings about
     /// the parameters are printed when the program ends, because a path may match in a later call.
     ///
@@ -139,15 +145,14 @@ impl Builder {
         };
         let descriptors = input.descriptors()?;
         self.watch(&imports(&descriptors, &includes));
-        if let Some(file) = &self.descriptor_set {
-            merge::consume_descriptor_set(file);
-        }
 
         let call = Arc::new(Call::new(input.located(), descriptors, &self.parameters)?);
         merge::warn(&call);
-        let merged = merge::write_code(&out_dir, &call)?;
+        merge::write_code(&out_dir, &call)?;
         match &self.descriptor_set_out {
-            Some(file) => merge::write_descriptor_set(&out_dir.join(file), &call, &merged),
+            Some(file) => {
+                merge::write_descriptor_set(&out_dir.join(file), &call, self.merge_descriptor_sets)
+            }
             None => Ok(()),
         }
     }

@@ -43,8 +43,7 @@ struct History {
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
-/// Returns all of these calls.
-pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<Vec<Arc<Call>>, Error> {
+pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error> {
     static HISTORY: Mutex<History> = Mutex::new(History {
         written: BTreeMap::new(),
         unmerged: BTreeMap::new(),
@@ -84,10 +83,9 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<Vec<Arc<C
     by_name.into_values().map(error).for_each(output::warn);
     let records = output.records();
     output.write()?;
-    let calls = output.calls;
     written.extend(records);
     unmerged.extend(lost_service.map(|reason| (directory, reason)));
-    Ok(calls)
+    Ok(())
 }
 
 /// The files that a call is about to write.

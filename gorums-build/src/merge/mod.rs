@@ -2,7 +2,8 @@
 //! process.
 //!
 //! A package has one output file, and all packages share the include file. If two calls write to
-//! one of these, the second generates it from the protos of both. The descriptor set follows suit.
+//! one of these, the second generates it from the protos of both. A descriptor set is merged only
+//! on request, because scripts copy or read it after each call.
 
 mod code;
 mod descriptor_set;
@@ -16,7 +17,7 @@ use std::thread;
 use protoc_gen_gorums_rs::{Coverage, Parameters, Unit};
 
 pub(crate) use self::code::write_code;
-pub(crate) use self::descriptor_set::{consume_descriptor_set, write_descriptor_set};
+pub(crate) use self::descriptor_set::write_descriptor_set;
 use crate::error::Error;
 use crate::output;
 use crate::source::{Descriptors, Input};

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use gorums_build::Builder;
+
 use crate::project::{NUMBER_ID, Project};
 
 #[test]
@@ -11,10 +13,9 @@ fn descriptor_set_declares_no_type_twice() {
         ("a.proto", "import 'd/types.proto';"),
     ]);
     let compile = |out_dir, proto: &str, include: &str| {
-        let builder = project
-            .builder("include_file=mod.rs", out_dir)
-            .descriptor_set_out("set");
+        let builder = project.builder("", out_dir).descriptor_set_out("set");
         builder
+            .merge_descriptor_sets(true)
             .compile_protos(&[proto], &[project.path(include)])
             .unwrap();
         fs::read(project.path(out_dir).join("set")).unwrap()
@@ -46,48 +47,24 @@ fn descriptor_set_declares_no_type_twice() {
 }
 
 #[test]
-fn descriptor_set_covers_only_the_merged_calls_that_write_it() {
-    let project = Project::new(&[
-        ("a.proto", "package p; message A {}"),
-        ("b.proto", "package p; message B {}"),
-        ("c.proto", "package p; message C {}"),
-        ("q.proto", "package q; message Q {}"),
-    ]);
-    let compile = |out_dir: &str, set, protos: &[&str]| {
-        let builder = project.builder("", out_dir).descriptor_set_out(set);
+fn descriptor_set_covers_earlier_calls_only_on_request() {
+    let project = Project::new(&[("a.proto", "message A {}"), ("b.proto", "message B {}")]);
+    let compile = |builder: Builder, set: &str, protos: &[&str]| {
+        let builder = builder.descriptor_set_out(project.path(set));
         builder.compile_protos(protos, &[project.0.path()]).unwrap();
-        fs::read(project.path(out_dir).join(set)).unwrap()
+        fs::read(project.path(set)).unwrap()
     };
-    for (out_dir, set, proto, expected) in [
-        ("out", "set", "a.proto", &["a.proto"][..]),
-        ("out", "set", "q.proto", &["q.proto"]),
-        ("out", "other", "c.proto", &["c.proto"]),
-        ("out", "../out/set", "b.proto", &["a.proto", "b.proto"]),
-        ("apart", "../out/set", "c.proto", &["c.proto"]),
-    ] {
-        let one_call = compile(&format!("{out_dir}-{proto}"), "set", expected);
-        assert!(compile(out_dir, set, &[proto]) == one_call, "{proto}");
-    }
-}
+    let last = compile(project.builder("", "last"), "last/set", &["b.proto"]);
+    let both = compile(
+        project.builder("", "both"),
+        "both/set",
+        &["a.proto", "b.proto"],
+    );
 
-#[test]
-fn scratch_descriptor_set_does_not_undo_earlier_parameters() {
-    let project = Project::new(&[
-        ("a.proto", "package a; message A { bytes x = 1; }"),
-        ("b.proto", "package b; message B {}"),
-    ]);
-    for (proto, parameters) in [("a.proto", "bytes=."), ("b.proto", "")] {
-        let writer = project
-            .builder("include_file=mod.rs", "tmp")
-            .descriptor_set_out("set");
-        writer
-            .compile_protos(&[proto], &[project.0.path()])
-            .unwrap();
-        let copy = project.path(&format!("{proto}.set"));
-        fs::copy(project.path("tmp/set"), &copy).unwrap();
-        let reader = project.builder(parameters, "out").descriptor_set(copy);
-        reader.compile_protos(&[""; 0], &[""; 0]).unwrap();
-    }
-    assert!(project.code("a.rs").contains("::Bytes"));
-    assert!(project.code("b.rs").contains("struct B"));
+    let builder = project.builder("", "out");
+    compile(builder.clone(), "out/set", &["a.proto"]);
+    assert_eq!(compile(builder.clone(), "out/set", &["b.proto"]), last);
+    assert!(project.code("_.rs").contains("struct A"));
+    let merging = builder.merge_descriptor_sets(true);
+    assert_eq!(compile(merging, "out/../out/set", &["b.proto"]), both);
 }

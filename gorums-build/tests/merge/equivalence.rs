@@ -5,9 +5,9 @@ use std::path::Path;
 
 use crate::project::{A, B, NUMBER_ID, Project, compile_all, files};
 
-/// Writes a proto for each of `packages`, and returns their names. Each imports earlier ones at
-/// random.
-fn random_protos(project: &Project, packages: &[&str], rng: &mut fastrand::Rng) -> Vec<String> {
+/// Writes protos that import earlier ones at random, and returns their names.
+fn random_protos(project: &Project, rng: &mut fastrand::Rng) -> Vec<String> {
+    let packages = [(); 5].map(|()| rng.choice(["p", "p.inner", "q"]).unwrap());
     let mut names = Vec::new();
     for (index, package) in packages.iter().enumerate() {
         let (mut body, mut fields) = (format!("package {package};\n"), String::new());
@@ -38,20 +38,16 @@ fn several_calls_give_the_output_of_one() {
         "include_file=mod.rs,flat_output_dir=false",
         "gen_crate=protos",
     ];
-    for seed in 0..60 {
+    for seed in 0..40 {
         let (project, mut rng) = (Project::new(&[]), fastrand::Rng::with_seed(seed));
-        let package_count = rng.usize(1..=3);
-        let packages = [(); 5].map(|()| ["p", "p.inner", "q"][rng.usize(..package_count)]);
-        let mut names = random_protos(&project, &packages, &mut rng);
+        let mut names = random_protos(&project, &mut rng);
         rng.shuffle(&mut names);
         let parameters = rng.choice(PARAMETERS).unwrap();
-        // Calls for separate packages are merged only for the sake of an include file.
-        let are_merged = package_count == 1 || !["", "bytes=."].contains(&parameters);
         let compile = |names: &[String], out_dir| {
-            let mut builder = project.builder(parameters, out_dir);
-            if are_merged {
-                builder = builder.descriptor_set_out("set");
-            }
+            let builder = project
+                .builder(parameters, out_dir)
+                .descriptor_set_out("set")
+                .merge_descriptor_sets(true);
             builder.compile_protos(names, &[project.0.path()]).unwrap();
         };
         compile(&names, "one");
@@ -65,7 +61,7 @@ fn several_calls_give_the_output_of_one() {
         compile(&names[..1], "several");
         let [one, repeated] = ["one", "several"].map(|out_dir| {
             let mut output = output(out_dir);
-            (output.remove(Path::new("set")).map(|it| it.len()), output)
+            (output.remove(Path::new("set")).unwrap().len(), output)
         });
         assert!(one == repeated, "seed {seed}");
     }

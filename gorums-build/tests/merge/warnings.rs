@@ -35,6 +35,7 @@ fn build_script() {
     let project = Project::new(&[("x.proto", &x), ("y.proto", &y)]);
     let builder = project.builder("", "out").descriptor_set_out("set");
     builder
+        .merge_descriptor_sets(true)
         .compile_protos(&["x.proto", "y.proto"], &[project.0.path()])
         .unwrap();
 
@@ -82,5 +83,8 @@ fn warnings_reach_cargo_and_cover_all_calls() {
         warnings[4].contains("`.p.Mesage` matches no bytes field"),
         "{stdout}"
     );
-    assert!(warnings[5].contains("`Later` has no effect"), "{stdout}");
+    assert!(
+        warnings[5].contains("`Later` cannot add traits"),
+        "{stdout}"
+    );
 }

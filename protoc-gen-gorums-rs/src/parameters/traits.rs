@@ -65,7 +65,7 @@ impl Parameters {
             let (wider, winner) = declared[index..].iter().rfind(covers)?;
             (wider != path && !winner.contains(*traits)).then(|| {
                 Problem::new(format!(
-                    "parameter `extern_traits`: `{path}` has no effect, because the last match wins; put it \
+                    "parameter `extern_traits`: `{path}` cannot add traits, because the last match wins; put it \
                      after `{wider}`"
                 ))
             })
