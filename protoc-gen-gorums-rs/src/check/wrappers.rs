@@ -36,7 +36,7 @@ pub(super) fn check(
                         matches(path, &message.full_name).then(|| message.full_name.clone())
                     });
                 } else if !is_wrapper(message.proto, &types, sources)
-                    && is_used(packages, parameters, path)
+                    && is_used(packages, parameters, path, rust)
                 {
                     problems.push(source.problem_of(message, data_loss(rust, &types)));
                 }
@@ -57,8 +57,9 @@ pub(super) fn check(
     }
 }
 
-/// Returns whether a generated method sends the type `path`, or a generated field holds it.
-fn is_used(packages: &[Package<'_>], parameters: &Parameters, path: &str) -> bool {
+/// Returns whether a generated method sends the type `path`, or a generated field holds it. A
+/// reply does not count if its method is one-way, or if `rust` is `()`, which asks to ignore it.
+fn is_used(packages: &[Package<'_>], parameters: &Parameters, path: &str, rust: &str) -> bool {
     let is_one_way = |service: &str, method: &str| {
         let services = packages.iter().flat_map(|it| &it.services);
         let mut methods =
@@ -68,7 +69,9 @@ fn is_used(packages: &[Package<'_>], parameters: &Parameters, path: &str) -> boo
     let sends = |service: &Element<'_, ServiceDescriptorProto>| {
         service.proto.method.iter().any(|it| {
             it.input_type() == path
-                || (it.output_type() == path && !is_one_way(&service.full_name, it.name()))
+                || (it.output_type() == path
+                    && rust != "()"
+                    && !is_one_way(&service.full_name, it.name()))
         })
     };
     packages.iter().flat_map(|it| &it.files).any(|source| {
