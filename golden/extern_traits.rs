@@ -12,24 +12,21 @@ pub struct WithBare {
 }
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::marker::Copy for WithBare
 where
-    for<'a> ::gorums_runtime::prost_types::Value: ::core::marker::Copy,
+    for<'a> <&'a ::gorums_runtime::prost_types::Value as ::core::ops::Deref>::Target: ::core::marker::Copy,
 {}
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::cmp::Eq for WithBare
 where
-    for<'a> ::gorums_runtime::prost_types::Value: ::core::cmp::Eq,
+    for<'a> <&'a ::gorums_runtime::prost_types::Value as ::core::ops::Deref>::Target: ::core::cmp::Eq,
 {}
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::hash::Hash for WithBare
 where
-    for<'a> ::gorums_runtime::prost_types::Value: ::core::hash::Hash,
+    for<'a> <&'a ::gorums_runtime::prost_types::Value as ::core::ops::Deref>::Target: ::core::hash::Hash,
 {
     fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
         ::core::hash::Hash::hash(&self.value, state);
@@ -48,34 +45,33 @@ pub mod with_bare {
         #[prost(message, tag = "1")]
         Bare(::gorums_runtime::prost_types::Value),
         ///
+        #[deprecated]
         #[prost(bool, tag = "2")]
         Flag(bool),
     }
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::marker::Copy for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Value: ::core::marker::Copy,
+        for<'a> <&'a ::gorums_runtime::prost_types::Value as ::core::ops::Deref>::Target: ::core::marker::Copy,
     {}
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::cmp::Eq for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Value: ::core::cmp::Eq,
+        for<'a> <&'a ::gorums_runtime::prost_types::Value as ::core::ops::Deref>::Target: ::core::cmp::Eq,
     {}
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::hash::Hash for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Value: ::core::hash::Hash,
+        for<'a> <&'a ::gorums_runtime::prost_types::Value as ::core::ops::Deref>::Target: ::core::hash::Hash,
     {
         fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
             ::core::hash::Hash::hash(&::core::mem::discriminant(self), state);
             match self {
                 Self::Bare(value) => ::core::hash::Hash::hash(value, state),
+                #[allow(deprecated)]
                 Self::Flag(value) => ::core::hash::Hash::hash(value, state),
             }
         }
@@ -91,33 +87,36 @@ pub struct WithPlain {
     #[prost(uint64, tag = "3")]
     pub number: u64,
     ///
+    #[deprecated]
+    #[prost(bool, tag = "4")]
+    pub old: bool,
+    ///
     #[allow(clippy::empty_docs)]
     #[prost(oneof = "with_plain::Value", tags = "1, 2")]
     pub value: ::core::option::Option<with_plain::Value>,
 }
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::marker::Copy for WithPlain
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::marker::Copy,
 {}
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::cmp::Eq for WithPlain
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::cmp::Eq,
 {}
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::hash::Hash for WithPlain
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::hash::Hash,
 {
     fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
         ::core::hash::Hash::hash(&self.number, state);
+
+        #[allow(deprecated)] ::core::hash::Hash::hash(&self.old, state);
         ::core::hash::Hash::hash(&self.value, state);
     }
 }
@@ -139,24 +138,21 @@ pub mod with_plain {
     }
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::marker::Copy for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
+        for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::marker::Copy,
     {}
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::cmp::Eq for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
+        for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::cmp::Eq,
     {}
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::hash::Hash for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
+        for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::hash::Hash,
     {
         fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
             ::core::hash::Hash::hash(&::core::mem::discriminant(self), state);
@@ -179,24 +175,21 @@ pub struct Outer {
 }
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::marker::Copy for Outer
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::marker::Copy,
 {}
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::cmp::Eq for Outer
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::cmp::Eq,
 {}
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::hash::Hash for Outer
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::hash::Hash,
 {
     fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
         ::core::hash::Hash::hash(&self.inner, state);
@@ -215,24 +208,21 @@ pub struct Key {
 }
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::marker::Copy for Key
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::marker::Copy,
 {}
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::cmp::Eq for Key
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::cmp::Eq,
 {}
 
 #[automatically_derived]
-#[allow(deprecated, unused_lifetimes)]
 impl ::core::hash::Hash for Key
 where
-    for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
+    for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::hash::Hash,
 {
     fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
         ::core::hash::Hash::hash(&self.value, state);
@@ -253,24 +243,21 @@ pub mod key {
     }
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::marker::Copy for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Duration: ::core::marker::Copy,
+        for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::marker::Copy,
     {}
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::cmp::Eq for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
+        for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::cmp::Eq,
     {}
 
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::hash::Hash for Value
     where
-        for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
+        for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::hash::Hash,
     {
         fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
             match self {
@@ -330,18 +317,18 @@ mod deprecated_ {
         pub text: ::gorums_runtime::prost::alloc::string::String,
     }
 
+    #[allow(deprecated)]
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::cmp::Eq for Old
     where
-        for<'a> ::gorums_runtime::prost_types::Duration: ::core::cmp::Eq,
+        for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::cmp::Eq,
     {}
 
+    #[allow(deprecated)]
     #[automatically_derived]
-    #[allow(deprecated, unused_lifetimes)]
     impl ::core::hash::Hash for Old
     where
-        for<'a> ::gorums_runtime::prost_types::Duration: ::core::hash::Hash,
+        for<'a> <&'a ::gorums_runtime::prost_types::Duration as ::core::ops::Deref>::Target: ::core::hash::Hash,
     {
         fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) {
             ::core::hash::Hash::hash(&self.plain, state);

@@ -282,21 +282,22 @@ fn fields_of_another_plugin_map_to_any_primitive_type() {
 }
 
 #[test]
-fn reply_of_a_one_way_method_maps_to_any_primitive_type() {
-    for (request, option, is_accepted) in [
-        ("M", "multicast", true),
-        ("M", "unicast", true),
-        ("M", "quorumcall", false),
-        ("Ack", "multicast", false),
+fn ignored_reply_needs_no_wrapper_shape() {
+    for (request, option, rust, is_accepted) in [
+        ("M", "multicast", "f32", true),
+        ("M", "unicast", "f32", true),
+        ("M", "quorumcall", "()", true),
+        ("M", "quorumcall", "f32", false),
+        ("Ack", "multicast", "()", false),
     ] {
         let proto = format!(
             "import 'gorums.proto'; message M {{}} message Ack {{ optional bool b = 1; }}
              service S {{ rpc Put({request}) returns (Ack) {{ option (gorums.{option}) = true; }} }}"
         );
         let project = Project::new().proto("a.proto", proto);
-        let builder = protox().parameters(Parameters::new().extern_path(".p.Ack", "()"));
+        let builder = protox().parameters(Parameters::new().extern_path(".p.Ack", rust));
         let result = project.compile(builder, "a.proto");
-        assert_eq!(result.is_ok(), is_accepted, "{request} {option}");
+        assert_eq!(result.is_ok(), is_accepted, "{request} {option} {rust}");
     }
 }
 
@@ -355,8 +356,10 @@ fn conditional_traits_depend_on_the_extern_type_itself() {
         let project = Project::new().proto("a.proto", proto);
         let code = project.compile(builder, "a.proto").unwrap();
         assert!(code.contains(&format!("Option<{expected}>")), "{code}");
-        let bound = format!("for<'a> {expected}: ::core::marker::Copy");
+        let bound = format!("<&'a {expected} as ");
         assert_eq!(code.matches(&bound).count(), 2, "{code}");
+        // A crate may forbid these lints.
+        assert!(!code.contains("deprecated") && !code.contains("unused_lifetimes"));
     }
 }
 

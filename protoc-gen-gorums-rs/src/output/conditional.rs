@@ -10,6 +10,7 @@ use proc_macro2::TokenStream;
 use quote::quote;
 use syn::{Attribute, Ident, Item, ItemEnum, ItemStruct};
 
+use super::deprecated::is_deprecated;
 use super::derives;
 use crate::messages::DISPUTED;
 
@@ -39,8 +40,8 @@ pub(super) fn replace_derives(items: Vec<Item>) -> Result<Vec<Item>, syn::Error>
 fn of_message(message: &mut ItemStruct) -> Vec<TokenStream> {
     let disputed = take_marks(message.fields.iter_mut().map(|it| &mut it.attrs));
     let statements = message.fields.iter().map(|field| {
-        let (name, cfg) = (&field.ident, cfg(&field.attrs));
-        quote!(#cfg ::core::hash::Hash::hash(&self.#name, state);)
+        let (name, attributes) = (&field.ident, of_use(&field.attrs));
+        quote!(#attributes ::core::hash::Hash::hash(&self.#name, state);)
     });
     let hash = || statements.collect();
     impls(&message.ident, &mut message.attrs, &disputed, hash)
@@ -49,8 +50,8 @@ fn of_message(message: &mut ItemStruct) -> Vec<TokenStream> {
 fn of_oneof(oneof: &mut ItemEnum) -> Vec<TokenStream> {
     let disputed = take_marks(oneof.variants.iter_mut().map(|it| &mut it.attrs));
     let arms = oneof.variants.iter().map(|variant| {
-        let (name, cfg) = (&variant.ident, cfg(&variant.attrs));
-        quote!(#cfg Self::#name(value) => ::core::hash::Hash::hash(value, state),)
+        let (name, attributes) = (&variant.ident, of_use(&variant.attrs));
+        quote!(#attributes Self::#name(value) => ::core::hash::Hash::hash(value, state),)
     });
     let hash = || {
         // The derive omits the discriminant of a single variant, and the hashes must agree.
@@ -72,7 +73,7 @@ fn impls(
     if disputed.is_empty() {
         return Vec::new();
     }
-    let (cfg, hash) = (cfg(attributes), hash());
+    let (inherited, hash) = (of_use(attributes), hash());
     // No proto name maps to one that ends with an underscore.
     let hash = quote!(fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) { #hash });
     let traits = [
@@ -82,13 +83,16 @@ fn impls(
     ];
     let derived = traits.into_iter();
     let derived = derived.filter(|(name, ..)| derives::remove(attributes, name));
-    // Without the unused lifetime, rustc would reject a false bound instead of skipping the impl.
+    // Without a lifetime in it, rustc would reject a false bound instead of skipping the impl.
+    let types = disputed
+        .iter()
+        .map(|it| quote!(for<'a> <&'a #it as ::core::ops::Deref>::Target));
+    let types: Vec<_> = types.collect();
     let impls = derived.map(|(_, path, body)| {
         quote! {
-            #cfg
+            #inherited
             #[automatically_derived]
-            #[allow(deprecated, unused_lifetimes)]
-            impl #path for #name where #(for<'a> #disputed: #path),* { #body }
+            impl #path for #name where #(#types: #path),* { #body }
         }
     });
     impls.collect()
@@ -109,8 +113,9 @@ fn take_marks<'a>(fields: impl Iterator<Item = &'a mut Vec<Attribute>>) -> Vec<T
     types.into_values().collect()
 }
 
-/// Returns the `cfg` attributes among `attributes`.
-fn cfg(attributes: &[Attribute]) -> TokenStream {
+/// Returns the attributes for a use of a type, field or variant that has `attributes`.
+fn of_use(attributes: &[Attribute]) -> TokenStream {
     let conditions = attributes.iter().filter(|it| it.path().is_ident("cfg"));
-    quote!(#(#conditions)*)
+    let allow = is_deprecated(attributes).then(|| quote!(#[allow(deprecated)]));
+    quote!(#(#conditions)* #allow)
 }

@@ -233,7 +233,11 @@ fn disputed_extern_traits_apply_if_the_type_has_them() {
 
     let outer = |seconds, number| {
         let value = Some(with_plain::Value::Plain(Duration { seconds, nanos: 0 }));
-        let inner = Some(WithPlain { number, value });
+        let inner = Some(WithPlain {
+            number,
+            value,
+            ..WithPlain::default()
+        });
         Outer { inner }
     };
     let (first, hasher) = (outer(1, 1), RandomState::new());
