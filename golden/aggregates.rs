@@ -147,13 +147,13 @@ pub mod aggregates_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`AggregatesNode`](super::AggregatesNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct AggregatesHandle(pub(super) super::AggregatesNode);
     }
 
-    impl each::AggregatesHandle {
+    impl each_::AggregatesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: AggregatesNode) -> Self {
             Self(node)
@@ -197,7 +197,7 @@ pub mod aggregates_gorums {
         }
     }
 
-    impl std::ops::Deref for each::AggregatesHandle {
+    impl std::ops::Deref for each_::AggregatesHandle {
         type Target = AggregatesNode;
         fn deref(&self) -> &AggregatesNode {
             &self.0
@@ -205,12 +205,12 @@ pub mod aggregates_gorums {
     }
 
     impl gorums_runtime::Each for AggregatesConfiguration {
-        type Handle = each::AggregatesHandle;
+        type Handle = each_::AggregatesHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.Aggregates/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::AggregatesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::AggregatesHandle(
             AggregatesNode(node),
         );
 
@@ -669,13 +669,13 @@ pub mod mixed_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`MixedNode`](super::MixedNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct MixedHandle(pub(super) super::MixedNode);
     }
 
-    impl each::MixedHandle {
+    impl each_::MixedHandle {
         /// Creates a handle for `node`.
         pub fn new(node: MixedNode) -> Self {
             Self(node)
@@ -703,7 +703,7 @@ pub mod mixed_gorums {
         }
     }
 
-    impl std::ops::Deref for each::MixedHandle {
+    impl std::ops::Deref for each_::MixedHandle {
         type Target = MixedNode;
         fn deref(&self) -> &MixedNode {
             &self.0
@@ -711,12 +711,12 @@ pub mod mixed_gorums {
     }
 
     impl<Q> gorums_runtime::Each for MixedConfiguration<Q> {
-        type Handle = each::MixedHandle;
+        type Handle = each_::MixedHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.Mixed/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::MixedHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::MixedHandle(
             MixedNode(node),
         );
 
@@ -1034,13 +1034,13 @@ pub mod deciding_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`DecidingNode`](super::DecidingNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct DecidingHandle(pub(super) super::DecidingNode);
     }
 
-    impl each::DecidingHandle {
+    impl each_::DecidingHandle {
         /// Creates a handle for `node`.
         pub fn new(node: DecidingNode) -> Self {
             Self(node)
@@ -1068,7 +1068,7 @@ pub mod deciding_gorums {
         }
     }
 
-    impl std::ops::Deref for each::DecidingHandle {
+    impl std::ops::Deref for each_::DecidingHandle {
         type Target = DecidingNode;
         fn deref(&self) -> &DecidingNode {
             &self.0
@@ -1076,12 +1076,12 @@ pub mod deciding_gorums {
     }
 
     impl<Q> gorums_runtime::Each for DecidingConfiguration<Q> {
-        type Handle = each::DecidingHandle;
+        type Handle = each_::DecidingHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.Deciding/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::DecidingHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::DecidingHandle(
             DecidingNode(node),
         );
 
@@ -1405,13 +1405,13 @@ pub mod named_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`NamedNode`](super::NamedNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct NamedHandle(pub(super) super::NamedNode);
     }
 
-    impl each::NamedHandle {
+    impl each_::NamedHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NamedNode) -> Self {
             Self(node)
@@ -1450,7 +1450,7 @@ pub mod named_gorums {
         }
     }
 
-    impl std::ops::Deref for each::NamedHandle {
+    impl std::ops::Deref for each_::NamedHandle {
         type Target = NamedNode;
         fn deref(&self) -> &NamedNode {
             &self.0
@@ -1458,12 +1458,12 @@ pub mod named_gorums {
     }
 
     impl gorums_runtime::Each for NamedConfiguration {
-        type Handle = each::NamedHandle;
+        type Handle = each_::NamedHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.Named/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NamedHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NamedHandle(
             NamedNode(node),
         );
 
@@ -1741,13 +1741,13 @@ pub mod named_on_node_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`NamedOnNodeNode`](super::NamedOnNodeNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct NamedOnNodeHandle(pub(super) super::NamedOnNodeNode);
     }
 
-    impl each::NamedOnNodeHandle {
+    impl each_::NamedOnNodeHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NamedOnNodeNode) -> Self {
             Self(node)
@@ -1759,7 +1759,7 @@ pub mod named_on_node_gorums {
         }
     }
 
-    impl std::ops::Deref for each::NamedOnNodeHandle {
+    impl std::ops::Deref for each_::NamedOnNodeHandle {
         type Target = NamedOnNodeNode;
         fn deref(&self) -> &NamedOnNodeNode {
             &self.0
@@ -1767,12 +1767,12 @@ pub mod named_on_node_gorums {
     }
 
     impl gorums_runtime::Each for NamedOnNodeConfiguration {
-        type Handle = each::NamedOnNodeHandle;
+        type Handle = each_::NamedOnNodeHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/aggregates.NamedOnNode/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NamedOnNodeHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NamedOnNodeHandle(
             NamedOnNodeNode(node),
         );
 

@@ -157,13 +157,13 @@ pub mod names_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`NamesNode`](super::NamesNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct NamesHandle(pub(super) super::NamesNode);
     }
 
-    impl each::NamesHandle {
+    impl each_::NamesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NamesNode) -> Self {
             Self(node)
@@ -196,7 +196,7 @@ pub mod names_gorums {
         }
     }
 
-    impl std::ops::Deref for each::NamesHandle {
+    impl std::ops::Deref for each_::NamesHandle {
         type Target = NamesNode;
         fn deref(&self) -> &NamesNode {
             &self.0
@@ -204,12 +204,12 @@ pub mod names_gorums {
     }
 
     impl<Q> gorums_runtime::Each for NamesConfiguration<Q> {
-        type Handle = each::NamesHandle;
+        type Handle = each_::NamesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/calls_trait_names.Names/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NamesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NamesHandle(
             NamesNode(node),
         );
 

@@ -203,13 +203,13 @@ pub mod comments_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`CommentsNode`](super::CommentsNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct CommentsHandle(pub(super) super::CommentsNode);
     }
 
-    impl each::CommentsHandle {
+    impl each_::CommentsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: CommentsNode) -> Self {
             Self(node)
@@ -229,7 +229,7 @@ pub mod comments_gorums {
         }
     }
 
-    impl std::ops::Deref for each::CommentsHandle {
+    impl std::ops::Deref for each_::CommentsHandle {
         type Target = CommentsNode;
         fn deref(&self) -> &CommentsNode {
             &self.0
@@ -237,12 +237,12 @@ pub mod comments_gorums {
     }
 
     impl<Q> gorums_runtime::Each for CommentsConfiguration<Q> {
-        type Handle = each::CommentsHandle;
+        type Handle = each_::CommentsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/comments.Comments/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::CommentsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::CommentsHandle(
             CommentsNode(node),
         );
 

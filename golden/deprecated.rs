@@ -351,13 +351,13 @@ pub mod old_service_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`OldServiceNode`](super::OldServiceNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct OldServiceHandle(pub(super) super::OldServiceNode);
     }
 
-    impl each::OldServiceHandle {
+    impl each_::OldServiceHandle {
         /// Creates a handle for `node`.
         pub fn new(node: OldServiceNode) -> Self {
             Self(node)
@@ -377,7 +377,7 @@ pub mod old_service_gorums {
         }
     }
 
-    impl std::ops::Deref for each::OldServiceHandle {
+    impl std::ops::Deref for each_::OldServiceHandle {
         type Target = OldServiceNode;
         fn deref(&self) -> &OldServiceNode {
             &self.0
@@ -385,12 +385,12 @@ pub mod old_service_gorums {
     }
 
     impl<Q> gorums_runtime::Each for OldServiceConfiguration<Q> {
-        type Handle = each::OldServiceHandle;
+        type Handle = each_::OldServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/deprecated.OldService/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::OldServiceHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OldServiceHandle(
             OldServiceNode(node),
         );
 
@@ -1078,13 +1078,13 @@ pub mod new_service_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`NewServiceNode`](super::NewServiceNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct NewServiceHandle(pub(super) super::NewServiceNode);
     }
 
-    impl each::NewServiceHandle {
+    impl each_::NewServiceHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NewServiceNode) -> Self {
             Self(node)
@@ -1104,7 +1104,7 @@ pub mod new_service_gorums {
         }
     }
 
-    impl std::ops::Deref for each::NewServiceHandle {
+    impl std::ops::Deref for each_::NewServiceHandle {
         type Target = NewServiceNode;
         fn deref(&self) -> &NewServiceNode {
             &self.0
@@ -1112,12 +1112,12 @@ pub mod new_service_gorums {
     }
 
     impl<Q> gorums_runtime::Each for NewServiceConfiguration<Q> {
-        type Handle = each::NewServiceHandle;
+        type Handle = each_::NewServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/deprecated.NewService/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NewServiceHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NewServiceHandle(
             NewServiceNode(node),
         );
 

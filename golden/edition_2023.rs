@@ -237,13 +237,13 @@ pub mod edition2023_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`Edition2023Node`](super::Edition2023Node) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct Edition2023Handle(pub(super) super::Edition2023Node);
     }
 
-    impl each::Edition2023Handle {
+    impl each_::Edition2023Handle {
         /// Creates a handle for `node`.
         pub fn new(node: Edition2023Node) -> Self {
             Self(node)
@@ -263,7 +263,7 @@ pub mod edition2023_gorums {
         }
     }
 
-    impl std::ops::Deref for each::Edition2023Handle {
+    impl std::ops::Deref for each_::Edition2023Handle {
         type Target = Edition2023Node;
         fn deref(&self) -> &Edition2023Node {
             &self.0
@@ -271,12 +271,12 @@ pub mod edition2023_gorums {
     }
 
     impl<Q> gorums_runtime::Each for Edition2023Configuration<Q> {
-        type Handle = each::Edition2023Handle;
+        type Handle = each_::Edition2023Handle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/edition_2023.Edition2023/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::Edition2023Handle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::Edition2023Handle(
             Edition2023Node(node),
         );
 

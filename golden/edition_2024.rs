@@ -145,13 +145,13 @@ pub mod edition2024_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`Edition2024Node`](super::Edition2024Node) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct Edition2024Handle(pub(super) super::Edition2024Node);
     }
 
-    impl each::Edition2024Handle {
+    impl each_::Edition2024Handle {
         /// Creates a handle for `node`.
         pub fn new(node: Edition2024Node) -> Self {
             Self(node)
@@ -171,7 +171,7 @@ pub mod edition2024_gorums {
         }
     }
 
-    impl std::ops::Deref for each::Edition2024Handle {
+    impl std::ops::Deref for each_::Edition2024Handle {
         type Target = Edition2024Node;
         fn deref(&self) -> &Edition2024Node {
             &self.0
@@ -179,12 +179,12 @@ pub mod edition2024_gorums {
     }
 
     impl<Q> gorums_runtime::Each for Edition2024Configuration<Q> {
-        type Handle = each::Edition2024Handle;
+        type Handle = each_::Edition2024Handle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/edition_2024.Edition2024/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::Edition2024Handle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::Edition2024Handle(
             Edition2024Node(node),
         );
 

@@ -100,13 +100,13 @@ pub mod store_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`StoreNode`](super::StoreNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct StoreHandle(pub(super) super::StoreNode);
     }
 
-    impl each::StoreHandle {
+    impl each_::StoreHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StoreNode) -> Self {
             Self(node)
@@ -118,7 +118,7 @@ pub mod store_gorums {
         }
     }
 
-    impl std::ops::Deref for each::StoreHandle {
+    impl std::ops::Deref for each_::StoreHandle {
         type Target = StoreNode;
         fn deref(&self) -> &StoreNode {
             &self.0
@@ -126,12 +126,12 @@ pub mod store_gorums {
     }
 
     impl gorums_runtime::Each for StoreConfiguration {
-        type Handle = each::StoreHandle;
+        type Handle = each_::StoreHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/extern_types.Store/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StoreHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StoreHandle(
             StoreNode(node),
         );
 

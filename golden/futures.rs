@@ -215,13 +215,13 @@ pub mod futures_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`FuturesNode`](super::FuturesNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct FuturesHandle(pub(super) super::FuturesNode);
     }
 
-    impl each::FuturesHandle {
+    impl each_::FuturesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: FuturesNode) -> Self {
             Self(node)
@@ -265,7 +265,7 @@ pub mod futures_gorums {
         }
     }
 
-    impl std::ops::Deref for each::FuturesHandle {
+    impl std::ops::Deref for each_::FuturesHandle {
         type Target = FuturesNode;
         fn deref(&self) -> &FuturesNode {
             &self.0
@@ -273,12 +273,12 @@ pub mod futures_gorums {
     }
 
     impl<Q> gorums_runtime::Each for FuturesConfiguration<Q> {
-        type Handle = each::FuturesHandle;
+        type Handle = each_::FuturesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/futures.Futures/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::FuturesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::FuturesHandle(
             FuturesNode(node),
         );
 

@@ -237,13 +237,13 @@ pub mod type_service_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`TypeServiceNode`](super::TypeServiceNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct TypeServiceHandle(pub(super) super::TypeServiceNode);
     }
 
-    impl each::TypeServiceHandle {
+    impl each_::TypeServiceHandle {
         /// Creates a handle for `node`.
         pub fn new(node: TypeServiceNode) -> Self {
             Self(node)
@@ -271,7 +271,7 @@ pub mod type_service_gorums {
         }
     }
 
-    impl std::ops::Deref for each::TypeServiceHandle {
+    impl std::ops::Deref for each_::TypeServiceHandle {
         type Target = TypeServiceNode;
         fn deref(&self) -> &TypeServiceNode {
             &self.0
@@ -279,12 +279,12 @@ pub mod type_service_gorums {
     }
 
     impl<Q> gorums_runtime::Each for TypeServiceConfiguration<Q> {
-        type Handle = each::TypeServiceHandle;
+        type Handle = each_::TypeServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/keywords.type_service/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::TypeServiceHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::TypeServiceHandle(
             TypeServiceNode(node),
         );
 
@@ -924,13 +924,13 @@ pub mod own_names_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`OwnNamesNode`](super::OwnNamesNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct OwnNamesHandle(pub(super) super::OwnNamesNode);
     }
 
-    impl each::OwnNamesHandle {
+    impl each_::OwnNamesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: OwnNamesNode) -> Self {
             Self(node)
@@ -986,7 +986,7 @@ pub mod own_names_gorums {
         }
     }
 
-    impl std::ops::Deref for each::OwnNamesHandle {
+    impl std::ops::Deref for each_::OwnNamesHandle {
         type Target = OwnNamesNode;
         fn deref(&self) -> &OwnNamesNode {
             &self.0
@@ -994,12 +994,12 @@ pub mod own_names_gorums {
     }
 
     impl<Q> gorums_runtime::Each for OwnNamesConfiguration<Q> {
-        type Handle = each::OwnNamesHandle;
+        type Handle = each_::OwnNamesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/keywords.OwnNames/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::OwnNamesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OwnNamesHandle(
             OwnNamesNode(node),
         );
 
@@ -1804,13 +1804,13 @@ pub mod http_server2_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`HttpServer2Node`](super::HttpServer2Node) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct HttpServer2Handle(pub(super) super::HttpServer2Node);
     }
 
-    impl each::HttpServer2Handle {
+    impl each_::HttpServer2Handle {
         /// Creates a handle for `node`.
         pub fn new(node: HttpServer2Node) -> Self {
             Self(node)
@@ -1830,7 +1830,7 @@ pub mod http_server2_gorums {
         }
     }
 
-    impl std::ops::Deref for each::HttpServer2Handle {
+    impl std::ops::Deref for each_::HttpServer2Handle {
         type Target = HttpServer2Node;
         fn deref(&self) -> &HttpServer2Node {
             &self.0
@@ -1838,12 +1838,12 @@ pub mod http_server2_gorums {
     }
 
     impl<Q> gorums_runtime::Each for HttpServer2Configuration<Q> {
-        type Handle = each::HttpServer2Handle;
+        type Handle = each_::HttpServer2Handle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/keywords.HTTPServer2/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::HttpServer2Handle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::HttpServer2Handle(
             HttpServer2Node(node),
         );
 
@@ -2640,13 +2640,13 @@ pub mod unknown_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`UnknownNode`](super::UnknownNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct UnknownHandle(pub(super) super::UnknownNode);
     }
 
-    impl each::UnknownHandle {
+    impl each_::UnknownHandle {
         /// Creates a handle for `node`.
         pub fn new(node: UnknownNode) -> Self {
             Self(node)
@@ -2666,7 +2666,7 @@ pub mod unknown_gorums {
         }
     }
 
-    impl std::ops::Deref for each::UnknownHandle {
+    impl std::ops::Deref for each_::UnknownHandle {
         type Target = UnknownNode;
         fn deref(&self) -> &UnknownNode {
             &self.0
@@ -2674,12 +2674,12 @@ pub mod unknown_gorums {
     }
 
     impl<Q> gorums_runtime::Each for UnknownConfiguration<Q> {
-        type Handle = each::UnknownHandle;
+        type Handle = each_::UnknownHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/keywords.Unknown/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::UnknownHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::UnknownHandle(
             UnknownNode(node),
         );
 

@@ -415,13 +415,13 @@ pub mod sink_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`SinkNode`](super::SinkNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct SinkHandle(pub(super) super::SinkNode);
     }
 
-    impl each::SinkHandle {
+    impl each_::SinkHandle {
         /// Creates a handle for `node`.
         pub fn new(node: SinkNode) -> Self {
             Self(node)
@@ -458,7 +458,7 @@ pub mod sink_gorums {
         }
     }
 
-    impl std::ops::Deref for each::SinkHandle {
+    impl std::ops::Deref for each_::SinkHandle {
         type Target = SinkNode;
         fn deref(&self) -> &SinkNode {
             &self.0
@@ -466,12 +466,12 @@ pub mod sink_gorums {
     }
 
     impl<Q> gorums_runtime::Each for SinkConfiguration<Q> {
-        type Handle = each::SinkHandle;
+        type Handle = each_::SinkHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/kitchen_sink.Sink/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::SinkHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::SinkHandle(
             SinkNode(node),
         );
 

@@ -252,13 +252,13 @@ pub mod blobs_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`BlobsNode`](super::BlobsNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct BlobsHandle(pub(super) super::BlobsNode);
     }
 
-    impl each::BlobsHandle {
+    impl each_::BlobsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: BlobsNode) -> Self {
             Self(node)
@@ -307,7 +307,7 @@ pub mod blobs_gorums {
         }
     }
 
-    impl std::ops::Deref for each::BlobsHandle {
+    impl std::ops::Deref for each_::BlobsHandle {
         type Target = BlobsNode;
         fn deref(&self) -> &BlobsNode {
             &self.0
@@ -315,12 +315,12 @@ pub mod blobs_gorums {
     }
 
     impl<Q> gorums_runtime::Each for BlobsConfiguration<Q> {
-        type Handle = each::BlobsHandle;
+        type Handle = each_::BlobsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/lanes.Blobs/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::BlobsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::BlobsHandle(
             BlobsNode(node),
         );
 

@@ -155,13 +155,13 @@ pub mod pinger_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`PingerNode`](super::PingerNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct PingerHandle(pub(super) super::PingerNode);
     }
 
-    impl each::PingerHandle {
+    impl each_::PingerHandle {
         /// Creates a handle for `node`.
         pub fn new(node: PingerNode) -> Self {
             Self(node)
@@ -181,7 +181,7 @@ pub mod pinger_gorums {
         }
     }
 
-    impl std::ops::Deref for each::PingerHandle {
+    impl std::ops::Deref for each_::PingerHandle {
         type Target = PingerNode;
         fn deref(&self) -> &PingerNode {
             &self.0
@@ -189,12 +189,12 @@ pub mod pinger_gorums {
     }
 
     impl<Q> gorums_runtime::Each for PingerConfiguration<Q> {
-        type Handle = each::PingerHandle;
+        type Handle = each_::PingerHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/Pinger/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::PingerHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::PingerHandle(
             PingerNode(node),
         );
 

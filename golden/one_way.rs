@@ -163,13 +163,13 @@ pub mod one_way_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`OneWayNode`](super::OneWayNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct OneWayHandle(pub(super) super::OneWayNode);
     }
 
-    impl each::OneWayHandle {
+    impl each_::OneWayHandle {
         /// Creates a handle for `node`.
         pub fn new(node: OneWayNode) -> Self {
             Self(node)
@@ -191,7 +191,7 @@ pub mod one_way_gorums {
         }
     }
 
-    impl std::ops::Deref for each::OneWayHandle {
+    impl std::ops::Deref for each_::OneWayHandle {
         type Target = OneWayNode;
         fn deref(&self) -> &OneWayNode {
             &self.0
@@ -199,12 +199,12 @@ pub mod one_way_gorums {
     }
 
     impl gorums_runtime::Each for OneWayConfiguration {
-        type Handle = each::OneWayHandle;
+        type Handle = each_::OneWayHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/one_way.OneWay/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::OneWayHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OneWayHandle(
             OneWayNode(node),
         );
 

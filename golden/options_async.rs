@@ -407,13 +407,13 @@ pub mod asyncs_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`AsyncsNode`](super::AsyncsNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct AsyncsHandle(pub(super) super::AsyncsNode);
     }
 
-    impl each::AsyncsHandle {
+    impl each_::AsyncsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: AsyncsNode) -> Self {
             Self(node)
@@ -537,7 +537,7 @@ pub mod asyncs_gorums {
         }
     }
 
-    impl std::ops::Deref for each::AsyncsHandle {
+    impl std::ops::Deref for each_::AsyncsHandle {
         type Target = AsyncsNode;
         fn deref(&self) -> &AsyncsNode {
             &self.0
@@ -545,12 +545,12 @@ pub mod asyncs_gorums {
     }
 
     impl<Q> gorums_runtime::Each for AsyncsConfiguration<Q> {
-        type Handle = each::AsyncsHandle;
+        type Handle = each_::AsyncsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_async.Asyncs/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::AsyncsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::AsyncsHandle(
             AsyncsNode(node),
         );
 

@@ -592,13 +592,13 @@ pub mod correctables_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`CorrectablesNode`](super::CorrectablesNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct CorrectablesHandle(pub(super) super::CorrectablesNode);
     }
 
-    impl each::CorrectablesHandle {
+    impl each_::CorrectablesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: CorrectablesNode) -> Self {
             Self(node)
@@ -682,7 +682,7 @@ pub mod correctables_gorums {
         }
     }
 
-    impl std::ops::Deref for each::CorrectablesHandle {
+    impl std::ops::Deref for each_::CorrectablesHandle {
         type Target = CorrectablesNode;
         fn deref(&self) -> &CorrectablesNode {
             &self.0
@@ -690,12 +690,12 @@ pub mod correctables_gorums {
     }
 
     impl<Q> gorums_runtime::Each for CorrectablesConfiguration<Q> {
-        type Handle = each::CorrectablesHandle;
+        type Handle = each_::CorrectablesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_correctable.Correctables/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::CorrectablesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::CorrectablesHandle(
             CorrectablesNode(node),
         );
 

@@ -359,7 +359,7 @@ pub mod streamed_correctables_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`StreamedCorrectablesNode`](super::StreamedCorrectablesNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct StreamedCorrectablesHandle(
@@ -367,7 +367,7 @@ pub mod streamed_correctables_gorums {
         );
     }
 
-    impl each::StreamedCorrectablesHandle {
+    impl each_::StreamedCorrectablesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StreamedCorrectablesNode) -> Self {
             Self(node)
@@ -379,7 +379,7 @@ pub mod streamed_correctables_gorums {
         }
     }
 
-    impl std::ops::Deref for each::StreamedCorrectablesHandle {
+    impl std::ops::Deref for each_::StreamedCorrectablesHandle {
         type Target = StreamedCorrectablesNode;
         fn deref(&self) -> &StreamedCorrectablesNode {
             &self.0
@@ -387,12 +387,12 @@ pub mod streamed_correctables_gorums {
     }
 
     impl<Q> gorums_runtime::Each for StreamedCorrectablesConfiguration<Q> {
-        type Handle = each::StreamedCorrectablesHandle;
+        type Handle = each_::StreamedCorrectablesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_correctable_pr.StreamedCorrectables/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StreamedCorrectablesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StreamedCorrectablesHandle(
             StreamedCorrectablesNode(node),
         );
 

@@ -174,13 +174,13 @@ pub mod multicasts_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`MulticastsNode`](super::MulticastsNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct MulticastsHandle(pub(super) super::MulticastsNode);
     }
 
-    impl each::MulticastsHandle {
+    impl each_::MulticastsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: MulticastsNode) -> Self {
             Self(node)
@@ -217,7 +217,7 @@ pub mod multicasts_gorums {
         }
     }
 
-    impl std::ops::Deref for each::MulticastsHandle {
+    impl std::ops::Deref for each_::MulticastsHandle {
         type Target = MulticastsNode;
         fn deref(&self) -> &MulticastsNode {
             &self.0
@@ -225,12 +225,12 @@ pub mod multicasts_gorums {
     }
 
     impl gorums_runtime::Each for MulticastsConfiguration {
-        type Handle = each::MulticastsHandle;
+        type Handle = each_::MulticastsHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_multicast.Multicasts/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::MulticastsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::MulticastsHandle(
             MulticastsNode(node),
         );
 

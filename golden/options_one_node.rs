@@ -148,13 +148,13 @@ pub mod one_node_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`OneNodeNode`](super::OneNodeNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct OneNodeHandle(pub(super) super::OneNodeNode);
     }
 
-    impl each::OneNodeHandle {
+    impl each_::OneNodeHandle {
         /// Creates a handle for `node`.
         pub fn new(node: OneNodeNode) -> Self {
             Self(node)
@@ -166,7 +166,7 @@ pub mod one_node_gorums {
         }
     }
 
-    impl std::ops::Deref for each::OneNodeHandle {
+    impl std::ops::Deref for each_::OneNodeHandle {
         type Target = OneNodeNode;
         fn deref(&self) -> &OneNodeNode {
             &self.0
@@ -174,12 +174,12 @@ pub mod one_node_gorums {
     }
 
     impl gorums_runtime::Each for OneNodeConfiguration {
-        type Handle = each::OneNodeHandle;
+        type Handle = each_::OneNodeHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_one_node.OneNode/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::OneNodeHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OneNodeHandle(
             OneNodeNode(node),
         );
 

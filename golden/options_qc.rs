@@ -303,13 +303,13 @@ pub mod quorum_calls_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`QuorumCallsNode`](super::QuorumCallsNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct QuorumCallsHandle(pub(super) super::QuorumCallsNode);
     }
 
-    impl each::QuorumCallsHandle {
+    impl each_::QuorumCallsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: QuorumCallsNode) -> Self {
             Self(node)
@@ -393,7 +393,7 @@ pub mod quorum_calls_gorums {
         }
     }
 
-    impl std::ops::Deref for each::QuorumCallsHandle {
+    impl std::ops::Deref for each_::QuorumCallsHandle {
         type Target = QuorumCallsNode;
         fn deref(&self) -> &QuorumCallsNode {
             &self.0
@@ -401,12 +401,12 @@ pub mod quorum_calls_gorums {
     }
 
     impl<Q> gorums_runtime::Each for QuorumCallsConfiguration<Q> {
-        type Handle = each::QuorumCallsHandle;
+        type Handle = each_::QuorumCallsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_qc.QuorumCalls/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::QuorumCallsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::QuorumCallsHandle(
             QuorumCallsNode(node),
         );
 

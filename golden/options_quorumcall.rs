@@ -350,13 +350,13 @@ pub mod aggregates_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`AggregatesNode`](super::AggregatesNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct AggregatesHandle(pub(super) super::AggregatesNode);
     }
 
-    impl each::AggregatesHandle {
+    impl each_::AggregatesHandle {
         /// Creates a handle for `node`.
         pub fn new(node: AggregatesNode) -> Self {
             Self(node)
@@ -424,7 +424,7 @@ pub mod aggregates_gorums {
         }
     }
 
-    impl std::ops::Deref for each::AggregatesHandle {
+    impl std::ops::Deref for each_::AggregatesHandle {
         type Target = AggregatesNode;
         fn deref(&self) -> &AggregatesNode {
             &self.0
@@ -432,12 +432,12 @@ pub mod aggregates_gorums {
     }
 
     impl<Q> gorums_runtime::Each for AggregatesConfiguration<Q> {
-        type Handle = each::AggregatesHandle;
+        type Handle = each_::AggregatesHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/options_quorumcall.Aggregates/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::AggregatesHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::AggregatesHandle(
             AggregatesNode(node),
         );
 

@@ -80,13 +80,13 @@ pub mod s_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`SNode`](super::SNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct SHandle(pub(super) super::SNode);
     }
 
-    impl each::SHandle {
+    impl each_::SHandle {
         /// Creates a handle for `node`.
         pub fn new(node: SNode) -> Self {
             Self(node)
@@ -103,7 +103,7 @@ pub mod s_gorums {
         }
     }
 
-    impl std::ops::Deref for each::SHandle {
+    impl std::ops::Deref for each_::SHandle {
         type Target = SNode;
         fn deref(&self) -> &SNode {
             &self.0
@@ -111,12 +111,12 @@ pub mod s_gorums {
     }
 
     impl gorums_runtime::Each for SConfiguration {
-        type Handle = each::SHandle;
+        type Handle = each_::SHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/own_option_numbers.S/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::SHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::SHandle(
             SNode(node),
         );
 

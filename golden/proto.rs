@@ -186,13 +186,13 @@ pub mod storage_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`StorageNode`](super::StorageNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct StorageHandle(pub(super) super::StorageNode);
     }
 
-    impl each::StorageHandle {
+    impl each_::StorageHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StorageNode) -> Self {
             Self(node)
@@ -228,7 +228,7 @@ pub mod storage_gorums {
         }
     }
 
-    impl std::ops::Deref for each::StorageHandle {
+    impl std::ops::Deref for each_::StorageHandle {
         type Target = StorageNode;
         fn deref(&self) -> &StorageNode {
             &self.0
@@ -236,12 +236,12 @@ pub mod storage_gorums {
     }
 
     impl gorums_runtime::Each for StorageConfiguration {
-        type Handle = each::StorageHandle;
+        type Handle = each_::StorageHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/proto.Storage/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StorageHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StorageHandle(
             StorageNode(node),
         );
 

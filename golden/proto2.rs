@@ -341,13 +341,13 @@ pub mod proto2_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`Proto2Node`](super::Proto2Node) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct Proto2Handle(pub(super) super::Proto2Node);
     }
 
-    impl each::Proto2Handle {
+    impl each_::Proto2Handle {
         /// Creates a handle for `node`.
         pub fn new(node: Proto2Node) -> Self {
             Self(node)
@@ -367,7 +367,7 @@ pub mod proto2_gorums {
         }
     }
 
-    impl std::ops::Deref for each::Proto2Handle {
+    impl std::ops::Deref for each_::Proto2Handle {
         type Target = Proto2Node;
         fn deref(&self) -> &Proto2Node {
             &self.0
@@ -375,12 +375,12 @@ pub mod proto2_gorums {
     }
 
     impl<Q> gorums_runtime::Each for Proto2Configuration<Q> {
-        type Handle = each::Proto2Handle;
+        type Handle = each_::Proto2Handle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/proto2.Proto2/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::Proto2Handle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::Proto2Handle(
             Proto2Node(node),
         );
 

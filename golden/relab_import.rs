@@ -144,13 +144,13 @@ pub mod relab_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`RelabNode`](super::RelabNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct RelabHandle(pub(super) super::RelabNode);
     }
 
-    impl each::RelabHandle {
+    impl each_::RelabHandle {
         /// Creates a handle for `node`.
         pub fn new(node: RelabNode) -> Self {
             Self(node)
@@ -170,7 +170,7 @@ pub mod relab_gorums {
         }
     }
 
-    impl std::ops::Deref for each::RelabHandle {
+    impl std::ops::Deref for each_::RelabHandle {
         type Target = RelabNode;
         fn deref(&self) -> &RelabNode {
             &self.0
@@ -178,12 +178,12 @@ pub mod relab_gorums {
     }
 
     impl<Q> gorums_runtime::Each for RelabConfiguration<Q> {
-        type Handle = each::RelabHandle;
+        type Handle = each_::RelabHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/relab_import.Relab/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::RelabHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RelabHandle(
             RelabNode(node),
         );
 

@@ -185,13 +185,13 @@ pub mod imports_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`ImportsNode`](super::ImportsNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct ImportsHandle(pub(super) super::ImportsNode);
     }
 
-    impl each::ImportsHandle {
+    impl each_::ImportsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: ImportsNode) -> Self {
             Self(node)
@@ -235,7 +235,7 @@ pub mod imports_gorums {
         }
     }
 
-    impl std::ops::Deref for each::ImportsHandle {
+    impl std::ops::Deref for each_::ImportsHandle {
         type Target = ImportsNode;
         fn deref(&self) -> &ImportsNode {
             &self.0
@@ -243,12 +243,12 @@ pub mod imports_gorums {
     }
 
     impl<Q> gorums_runtime::Each for ImportsConfiguration<Q> {
-        type Handle = each::ImportsHandle;
+        type Handle = each_::ImportsHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/imports.Imports/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::ImportsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::ImportsHandle(
             ImportsNode(node),
         );
 

@@ -126,13 +126,13 @@ pub mod limited_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`LimitedNode`](super::LimitedNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct LimitedHandle(pub(super) super::LimitedNode);
     }
 
-    impl each::LimitedHandle {
+    impl each_::LimitedHandle {
         /// Creates a handle for `node`.
         pub fn new(node: LimitedNode) -> Self {
             Self(node)
@@ -165,7 +165,7 @@ pub mod limited_gorums {
         }
     }
 
-    impl std::ops::Deref for each::LimitedHandle {
+    impl std::ops::Deref for each_::LimitedHandle {
         type Target = LimitedNode;
         fn deref(&self) -> &LimitedNode {
             &self.0
@@ -173,12 +173,12 @@ pub mod limited_gorums {
     }
 
     impl gorums_runtime::Each for LimitedConfiguration {
-        type Handle = each::LimitedHandle;
+        type Handle = each_::LimitedHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/size_limits.Limited/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::LimitedHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::LimitedHandle(
             LimitedNode(node),
         );
 

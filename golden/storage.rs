@@ -209,13 +209,13 @@ pub mod storage_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`StorageNode`](super::StorageNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct StorageHandle(pub(super) super::StorageNode);
     }
 
-    impl each::StorageHandle {
+    impl each_::StorageHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StorageNode) -> Self {
             Self(node)
@@ -243,7 +243,7 @@ pub mod storage_gorums {
         }
     }
 
-    impl std::ops::Deref for each::StorageHandle {
+    impl std::ops::Deref for each_::StorageHandle {
         type Target = StorageNode;
         fn deref(&self) -> &StorageNode {
             &self.0
@@ -251,12 +251,12 @@ pub mod storage_gorums {
     }
 
     impl<Q> gorums_runtime::Each for StorageConfiguration<Q> {
-        type Handle = each::StorageHandle;
+        type Handle = each_::StorageHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/storage.Storage/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StorageHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StorageHandle(
             StorageNode(node),
         );
 

@@ -162,13 +162,13 @@ pub mod transfer_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`TransferNode`](super::TransferNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct TransferHandle(pub(super) super::TransferNode);
     }
 
-    impl each::TransferHandle {
+    impl each_::TransferHandle {
         /// Creates a handle for `node`.
         pub fn new(node: TransferNode) -> Self {
             Self(node)
@@ -188,7 +188,7 @@ pub mod transfer_gorums {
         }
     }
 
-    impl std::ops::Deref for each::TransferHandle {
+    impl std::ops::Deref for each_::TransferHandle {
         type Target = TransferNode;
         fn deref(&self) -> &TransferNode {
             &self.0
@@ -196,12 +196,12 @@ pub mod transfer_gorums {
     }
 
     impl<Q> gorums_runtime::Each for TransferConfiguration<Q> {
-        type Handle = each::TransferHandle;
+        type Handle = each_::TransferHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/streaming.Transfer/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::TransferHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::TransferHandle(
             TransferNode(node),
         );
 

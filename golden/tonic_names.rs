@@ -89,13 +89,13 @@ pub mod body_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`BodyNode`](super::BodyNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct BodyHandle(pub(super) super::BodyNode);
     }
 
-    impl each::BodyHandle {
+    impl each_::BodyHandle {
         /// Creates a handle for `node`.
         pub fn new(node: BodyNode) -> Self {
             Self(node)
@@ -107,7 +107,7 @@ pub mod body_gorums {
         }
     }
 
-    impl std::ops::Deref for each::BodyHandle {
+    impl std::ops::Deref for each_::BodyHandle {
         type Target = BodyNode;
         fn deref(&self) -> &BodyNode {
             &self.0
@@ -115,12 +115,12 @@ pub mod body_gorums {
     }
 
     impl gorums_runtime::Each for BodyConfiguration {
-        type Handle = each::BodyHandle;
+        type Handle = each_::BodyHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.Body/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::BodyHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::BodyHandle(
             BodyNode(node),
         );
 
@@ -569,13 +569,13 @@ pub mod context_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`ContextNode`](super::ContextNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct ContextHandle(pub(super) super::ContextNode);
     }
 
-    impl each::ContextHandle {
+    impl each_::ContextHandle {
         /// Creates a handle for `node`.
         pub fn new(node: ContextNode) -> Self {
             Self(node)
@@ -587,7 +587,7 @@ pub mod context_gorums {
         }
     }
 
-    impl std::ops::Deref for each::ContextHandle {
+    impl std::ops::Deref for each_::ContextHandle {
         type Target = ContextNode;
         fn deref(&self) -> &ContextNode {
             &self.0
@@ -595,12 +595,12 @@ pub mod context_gorums {
     }
 
     impl gorums_runtime::Each for ContextConfiguration {
-        type Handle = each::ContextHandle;
+        type Handle = each_::ContextHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.context/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::ContextHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::ContextHandle(
             ContextNode(node),
         );
 
@@ -1131,13 +1131,13 @@ pub mod t_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`TNode`](super::TNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct THandle(pub(super) super::TNode);
     }
 
-    impl each::THandle {
+    impl each_::THandle {
         /// Creates a handle for `node`.
         pub fn new(node: TNode) -> Self {
             Self(node)
@@ -1159,7 +1159,7 @@ pub mod t_gorums {
         }
     }
 
-    impl std::ops::Deref for each::THandle {
+    impl std::ops::Deref for each_::THandle {
         type Target = TNode;
         fn deref(&self) -> &TNode {
             &self.0
@@ -1167,12 +1167,12 @@ pub mod t_gorums {
     }
 
     impl<Q> gorums_runtime::Each for TConfiguration<Q> {
-        type Handle = each::THandle;
+        type Handle = each_::THandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.T/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::THandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::THandle(
             TNode(node),
         );
 
@@ -1722,13 +1722,13 @@ pub mod b_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`BNode`](super::BNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct BHandle(pub(super) super::BNode);
     }
 
-    impl each::BHandle {
+    impl each_::BHandle {
         /// Creates a handle for `node`.
         pub fn new(node: BNode) -> Self {
             Self(node)
@@ -1740,7 +1740,7 @@ pub mod b_gorums {
         }
     }
 
-    impl std::ops::Deref for each::BHandle {
+    impl std::ops::Deref for each_::BHandle {
         type Target = BNode;
         fn deref(&self) -> &BNode {
             &self.0
@@ -1748,12 +1748,12 @@ pub mod b_gorums {
     }
 
     impl gorums_runtime::Each for BConfiguration {
-        type Handle = each::BHandle;
+        type Handle = each_::BHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.B/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::BHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::BHandle(
             BNode(node),
         );
 
@@ -2223,13 +2223,13 @@ pub mod self_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`SelfNode`](super::SelfNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct SelfHandle(pub(super) super::SelfNode);
     }
 
-    impl each::SelfHandle {
+    impl each_::SelfHandle {
         /// Creates a handle for `node`.
         pub fn new(node: SelfNode) -> Self {
             Self(node)
@@ -2241,7 +2241,7 @@ pub mod self_gorums {
         }
     }
 
-    impl std::ops::Deref for each::SelfHandle {
+    impl std::ops::Deref for each_::SelfHandle {
         type Target = SelfNode;
         fn deref(&self) -> &SelfNode {
             &self.0
@@ -2249,12 +2249,12 @@ pub mod self_gorums {
     }
 
     impl gorums_runtime::Each for SelfConfiguration {
-        type Handle = each::SelfHandle;
+        type Handle = each_::SelfHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.Self/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::SelfHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::SelfHandle(
             SelfNode(node),
         );
 
@@ -2715,13 +2715,13 @@ pub mod read_svc_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`ReadSvcNode`](super::ReadSvcNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct ReadSvcHandle(pub(super) super::ReadSvcNode);
     }
 
-    impl each::ReadSvcHandle {
+    impl each_::ReadSvcHandle {
         /// Creates a handle for `node`.
         pub fn new(node: ReadSvcNode) -> Self {
             Self(node)
@@ -2733,7 +2733,7 @@ pub mod read_svc_gorums {
         }
     }
 
-    impl std::ops::Deref for each::ReadSvcHandle {
+    impl std::ops::Deref for each_::ReadSvcHandle {
         type Target = ReadSvcNode;
         fn deref(&self) -> &ReadSvcNode {
             &self.0
@@ -2741,12 +2741,12 @@ pub mod read_svc_gorums {
     }
 
     impl gorums_runtime::Each for ReadSvcConfiguration {
-        type Handle = each::ReadSvcHandle;
+        type Handle = each_::ReadSvcHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/tonic_names.ReadSvc/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::ReadSvcHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::ReadSvcHandle(
             ReadSvcNode(node),
         );
 

@@ -30,6 +30,20 @@ pub struct LogHandle {
     pub id: u64,
 }
 
+/// Has a module that is named like the method `each`.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Each {}
+
+/// Nested message and enum types in `Each`.
+pub mod each {
+    ///
+    #[allow(clippy::empty_docs)]
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+    #[prost(prost_path = "::gorums_runtime::prost")]
+    pub struct Step {}
+}
+
 /// Quorum calls and single-node calls for the `two_services.Log` service.
 pub mod log_gorums {
     #![allow(dead_code)]
@@ -170,13 +184,13 @@ pub mod log_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`LogNode`](super::LogNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct LogHandle(pub(super) super::LogNode);
     }
 
-    impl each::LogHandle {
+    impl each_::LogHandle {
         /// Creates a handle for `node`.
         pub fn new(node: LogNode) -> Self {
             Self(node)
@@ -201,7 +215,7 @@ pub mod log_gorums {
         }
     }
 
-    impl std::ops::Deref for each::LogHandle {
+    impl std::ops::Deref for each_::LogHandle {
         type Target = LogNode;
         fn deref(&self) -> &LogNode {
             &self.0
@@ -209,12 +223,12 @@ pub mod log_gorums {
     }
 
     impl<Q> gorums_runtime::Each for LogConfiguration<Q> {
-        type Handle = each::LogHandle;
+        type Handle = each_::LogHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/two_services.Log/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::LogHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::LogHandle(
             LogNode(node),
         );
 
@@ -455,13 +469,13 @@ pub mod journal_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`JournalNode`](super::JournalNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct JournalHandle(pub(super) super::JournalNode);
     }
 
-    impl each::JournalHandle {
+    impl each_::JournalHandle {
         /// Creates a handle for `node`.
         pub fn new(node: JournalNode) -> Self {
             Self(node)
@@ -478,7 +492,7 @@ pub mod journal_gorums {
         }
     }
 
-    impl std::ops::Deref for each::JournalHandle {
+    impl std::ops::Deref for each_::JournalHandle {
         type Target = JournalNode;
         fn deref(&self) -> &JournalNode {
             &self.0
@@ -486,12 +500,12 @@ pub mod journal_gorums {
     }
 
     impl<Q> gorums_runtime::Each for JournalConfiguration<Q> {
-        type Handle = each::JournalHandle;
+        type Handle = each_::JournalHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/two_services.Journal/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::JournalHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::JournalHandle(
             JournalNode(node),
         );
 
@@ -668,13 +682,13 @@ pub mod nothing_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`NothingNode`](super::NothingNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct NothingHandle(pub(super) super::NothingNode);
     }
 
-    impl each::NothingHandle {
+    impl each_::NothingHandle {
         /// Creates a handle for `node`.
         pub fn new(node: NothingNode) -> Self {
             Self(node)
@@ -686,7 +700,7 @@ pub mod nothing_gorums {
         }
     }
 
-    impl std::ops::Deref for each::NothingHandle {
+    impl std::ops::Deref for each_::NothingHandle {
         type Target = NothingNode;
         fn deref(&self) -> &NothingNode {
             &self.0
@@ -694,12 +708,12 @@ pub mod nothing_gorums {
     }
 
     impl gorums_runtime::Each for NothingConfiguration {
-        type Handle = each::NothingHandle;
+        type Handle = each_::NothingHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/two_services.Nothing/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::NothingHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NothingHandle(
             NothingNode(node),
         );
 

@@ -176,13 +176,13 @@ pub mod wrappers_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`WrappersNode`](super::WrappersNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct WrappersHandle(pub(super) super::WrappersNode);
     }
 
-    impl each::WrappersHandle {
+    impl each_::WrappersHandle {
         /// Creates a handle for `node`.
         pub fn new(node: WrappersNode) -> Self {
             Self(node)
@@ -215,7 +215,7 @@ pub mod wrappers_gorums {
         }
     }
 
-    impl std::ops::Deref for each::WrappersHandle {
+    impl std::ops::Deref for each_::WrappersHandle {
         type Target = WrappersNode;
         fn deref(&self) -> &WrappersNode {
             &self.0
@@ -223,12 +223,12 @@ pub mod wrappers_gorums {
     }
 
     impl<Q> gorums_runtime::Each for WrappersConfiguration<Q> {
-        type Handle = each::WrappersHandle;
+        type Handle = each_::WrappersHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/wrappers.Wrappers/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::WrappersHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::WrappersHandle(
             WrappersNode(node),
         );
 

@@ -112,13 +112,13 @@ pub mod register_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`RegisterNode`](super::RegisterNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct RegisterHandle(pub(super) super::RegisterNode);
     }
 
-    impl each::RegisterHandle {
+    impl each_::RegisterHandle {
         /// Creates a handle for `node`.
         pub fn new(node: RegisterNode) -> Self {
             Self(node)
@@ -146,7 +146,7 @@ pub mod register_gorums {
         }
     }
 
-    impl std::ops::Deref for each::RegisterHandle {
+    impl std::ops::Deref for each_::RegisterHandle {
         type Target = RegisterNode;
         fn deref(&self) -> &RegisterNode {
             &self.0
@@ -154,12 +154,12 @@ pub mod register_gorums {
     }
 
     impl gorums_runtime::Each for RegisterConfiguration {
-        type Handle = each::RegisterHandle;
+        type Handle = each_::RegisterHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/register.Register/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::RegisterHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RegisterHandle(
             RegisterNode(node),
         );
 

@@ -314,13 +314,13 @@ pub mod storage_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`StorageNode`](super::StorageNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct StorageHandle(pub(super) super::StorageNode);
     }
 
-    impl each::StorageHandle {
+    impl each_::StorageHandle {
         /// Creates a handle for `node`.
         pub fn new(node: StorageNode) -> Self {
             Self(node)
@@ -372,7 +372,7 @@ pub mod storage_gorums {
         }
     }
 
-    impl std::ops::Deref for each::StorageHandle {
+    impl std::ops::Deref for each_::StorageHandle {
         type Target = StorageNode;
         fn deref(&self) -> &StorageNode {
             &self.0
@@ -380,12 +380,12 @@ pub mod storage_gorums {
     }
 
     impl<Q> gorums_runtime::Each for StorageConfiguration<Q> {
-        type Handle = each::StorageHandle;
+        type Handle = each_::StorageHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/proto.Storage/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::StorageHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StorageHandle(
             StorageNode(node),
         );
 
@@ -1038,13 +1038,13 @@ pub mod membership_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`MembershipNode`](super::MembershipNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct MembershipHandle(pub(super) super::MembershipNode);
     }
 
-    impl each::MembershipHandle {
+    impl each_::MembershipHandle {
         /// Creates a handle for `node`.
         pub fn new(node: MembershipNode) -> Self {
             Self(node)
@@ -1061,7 +1061,7 @@ pub mod membership_gorums {
         }
     }
 
-    impl std::ops::Deref for each::MembershipHandle {
+    impl std::ops::Deref for each_::MembershipHandle {
         type Target = MembershipNode;
         fn deref(&self) -> &MembershipNode {
             &self.0
@@ -1069,12 +1069,12 @@ pub mod membership_gorums {
     }
 
     impl gorums_runtime::Each for MembershipConfiguration {
-        type Handle = each::MembershipHandle;
+        type Handle = each_::MembershipHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/proto.Membership/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::MembershipHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::MembershipHandle(
             MembershipNode(node),
         );
 
@@ -1386,13 +1386,13 @@ pub mod watcher_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`WatcherNode`](super::WatcherNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct WatcherHandle(pub(super) super::WatcherNode);
     }
 
-    impl each::WatcherHandle {
+    impl each_::WatcherHandle {
         /// Creates a handle for `node`.
         pub fn new(node: WatcherNode) -> Self {
             Self(node)
@@ -1409,7 +1409,7 @@ pub mod watcher_gorums {
         }
     }
 
-    impl std::ops::Deref for each::WatcherHandle {
+    impl std::ops::Deref for each_::WatcherHandle {
         type Target = WatcherNode;
         fn deref(&self) -> &WatcherNode {
             &self.0
@@ -1417,12 +1417,12 @@ pub mod watcher_gorums {
     }
 
     impl gorums_runtime::Each for WatcherConfiguration {
-        type Handle = each::WatcherHandle;
+        type Handle = each_::WatcherHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/proto.Watcher/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::WatcherHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::WatcherHandle(
             WatcherNode(node),
         );
 

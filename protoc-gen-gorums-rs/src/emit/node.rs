@@ -61,7 +61,8 @@ pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -
 ///
 /// Neither adds an inherent method to the node or configuration type, where it could clash with one
 /// of the user's. The type has its own module, because a name such as `LockHandle` is likely to be
-/// a message too, and glob imports would make it ambiguous.
+/// a message too, and glob imports would make it ambiguous. No proto name maps to one that ends
+/// with an underscore, so the module is safe from that.
 pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let Names {
         handle,
@@ -83,13 +84,13 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     };
     quote! {
         /// The client for the steps of `each`.
-        pub mod each {
+        pub mod each_ {
             #type_doc
             #[derive(Clone, Debug)]
             pub struct #handle(pub(super) super::#node);
         }
 
-        impl each::#handle {
+        impl each_::#handle {
             /// Creates a handle for `node`.
             pub fn new(node: #node) -> Self {
                 Self(node)
@@ -103,7 +104,7 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
             #(#calls)*
         }
 
-        impl std::ops::Deref for each::#handle {
+        impl std::ops::Deref for each_::#handle {
             type Target = #node;
 
             fn deref(&self) -> &#node {
@@ -112,10 +113,10 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         }
 
         impl #generics gorums_runtime::Each for #configuration #generics {
-            type Handle = each::#handle;
+            type Handle = each_::#handle;
             type Spec = #spec;
             const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(#path);
-            const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::#handle(#node(node));
+            const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::#handle(#node(node));
 
             fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<#spec> {
                 &configuration.0

@@ -163,9 +163,10 @@ async fn a_service_without_methods_has_the_nodes_of_its_configuration() {
 }
 
 #[test]
-fn glob_imports_keep_a_message_that_is_named_like_a_handle() {
+fn glob_imports_of_messages_and_service_do_not_clash() {
     use tests::golden::two_services::{log_gorums::*, *};
 
     assert_eq!(LogHandle::default(), LogHandle { id: 0 });
-    let _: fn(LogNode) -> each::LogHandle = each::LogHandle::new;
+    assert_eq!(size_of::<each::Step>(), 0);
+    let _: fn(LogNode) -> each_::LogHandle = each_::LogHandle::new;
 }

@@ -10,7 +10,7 @@ use gorums_runtime::errors::{NodeError, QuorumCallErrorKind};
 use gorums_runtime::metrics::Metrics;
 use gorums_runtime::{Each, Transport};
 use tests::generated::disk::Job;
-use tests::generated::disk::disk_gorums::each::DiskHandle;
+use tests::generated::disk::disk_gorums::each_::DiskHandle;
 use tests::{MS, SECOND, on_both};
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};

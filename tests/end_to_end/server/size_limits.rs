@@ -11,7 +11,7 @@ use prost::bytes::{Buf, BufMut};
 use prost::encoding::{DecodeContext, WireType, skip_field};
 use tests::golden::size_limits::Blob;
 use tests::golden::size_limits::limited_gorums::{
-    LimitedConfiguration, LimitedReplica, LimitedReplicaServer, each::LimitedHandle,
+    LimitedConfiguration, LimitedReplica, LimitedReplicaServer, each_::LimitedHandle,
 };
 use tests::network::Network;
 use tests::on_both;

@@ -19,7 +19,7 @@ use rcgen::{CertificateParams, KeyPair, PKCS_ED25519, PublicKeyData, SanType};
 use tests::authority::Authority;
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{
-    DiskConfiguration, DiskNode, DiskReplica, DiskReplicaServer, each::DiskHandle,
+    DiskConfiguration, DiskNode, DiskReplica, DiskReplicaServer, each_::DiskHandle,
 };
 use tests::{SECOND, on_both};
 use tokio::time::sleep;

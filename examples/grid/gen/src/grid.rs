@@ -173,13 +173,13 @@ pub mod register_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`RegisterNode`](super::RegisterNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct RegisterHandle(pub(super) super::RegisterNode);
     }
 
-    impl each::RegisterHandle {
+    impl each_::RegisterHandle {
         /// Creates a handle for `node`.
         pub fn new(node: RegisterNode) -> Self {
             Self(node)
@@ -207,7 +207,7 @@ pub mod register_gorums {
         }
     }
 
-    impl std::ops::Deref for each::RegisterHandle {
+    impl std::ops::Deref for each_::RegisterHandle {
         type Target = RegisterNode;
         fn deref(&self) -> &RegisterNode {
             &self.0
@@ -215,12 +215,12 @@ pub mod register_gorums {
     }
 
     impl<Q> gorums_runtime::Each for RegisterConfiguration<Q> {
-        type Handle = each::RegisterHandle;
+        type Handle = each_::RegisterHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/grid.Register/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::RegisterHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RegisterHandle(
             RegisterNode(node),
         );
 

@@ -142,13 +142,13 @@ pub mod log_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`LogNode`](super::LogNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct LogHandle(pub(super) super::LogNode);
     }
 
-    impl each::LogHandle {
+    impl each_::LogHandle {
         /// Creates a handle for `node`.
         pub fn new(node: LogNode) -> Self {
             Self(node)
@@ -173,7 +173,7 @@ pub mod log_gorums {
         }
     }
 
-    impl std::ops::Deref for each::LogHandle {
+    impl std::ops::Deref for each_::LogHandle {
         type Target = LogNode;
         fn deref(&self) -> &LogNode {
             &self.0
@@ -181,12 +181,12 @@ pub mod log_gorums {
     }
 
     impl gorums_runtime::Each for LogConfiguration {
-        type Handle = each::LogHandle;
+        type Handle = each_::LogHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/log.Log/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::LogHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::LogHandle(
             LogNode(node),
         );
 
@@ -572,13 +572,13 @@ pub mod snapshots_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`SnapshotsNode`](super::SnapshotsNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct SnapshotsHandle(pub(super) super::SnapshotsNode);
     }
 
-    impl each::SnapshotsHandle {
+    impl each_::SnapshotsHandle {
         /// Creates a handle for `node`.
         pub fn new(node: SnapshotsNode) -> Self {
             Self(node)
@@ -590,7 +590,7 @@ pub mod snapshots_gorums {
         }
     }
 
-    impl std::ops::Deref for each::SnapshotsHandle {
+    impl std::ops::Deref for each_::SnapshotsHandle {
         type Target = SnapshotsNode;
         fn deref(&self) -> &SnapshotsNode {
             &self.0
@@ -598,12 +598,12 @@ pub mod snapshots_gorums {
     }
 
     impl gorums_runtime::Each for SnapshotsConfiguration {
-        type Handle = each::SnapshotsHandle;
+        type Handle = each_::SnapshotsHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/log.Snapshots/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::SnapshotsHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::SnapshotsHandle(
             SnapshotsNode(node),
         );
 
@@ -876,13 +876,13 @@ pub mod follower_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`FollowerNode`](super::FollowerNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct FollowerHandle(pub(super) super::FollowerNode);
     }
 
-    impl each::FollowerHandle {
+    impl each_::FollowerHandle {
         /// Creates a handle for `node`.
         pub fn new(node: FollowerNode) -> Self {
             Self(node)
@@ -899,7 +899,7 @@ pub mod follower_gorums {
         }
     }
 
-    impl std::ops::Deref for each::FollowerHandle {
+    impl std::ops::Deref for each_::FollowerHandle {
         type Target = FollowerNode;
         fn deref(&self) -> &FollowerNode {
             &self.0
@@ -907,12 +907,12 @@ pub mod follower_gorums {
     }
 
     impl gorums_runtime::Each for FollowerConfiguration {
-        type Handle = each::FollowerHandle;
+        type Handle = each_::FollowerHandle;
         type Spec = ();
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/log.Follower/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::FollowerHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::FollowerHandle(
             FollowerNode(node),
         );
 

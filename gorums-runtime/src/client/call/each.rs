@@ -31,7 +31,7 @@ use crate::util::debug_fields;
 
 /// Calls with several steps for each node. Every generated configuration implements this trait.
 pub trait Each {
-    /// The generated client that the steps use to call their node, such as `each::RegisterHandle`.
+    /// The generated client that the steps use to call their node, such as `each_::RegisterHandle`.
     type Handle: 'static;
 
     #[doc(hidden)]

@@ -151,13 +151,13 @@ pub mod register_service_gorums {
     }
 
     /// The client for the steps of `each`.
-    pub mod each {
+    pub mod each_ {
         /// A [`RegisterServiceNode`](super::RegisterServiceNode) that can also call the methods that are meant for many nodes.
         #[derive(Clone, Debug)]
         pub struct RegisterServiceHandle(pub(super) super::RegisterServiceNode);
     }
 
-    impl each::RegisterServiceHandle {
+    impl each_::RegisterServiceHandle {
         /// Creates a handle for `node`.
         pub fn new(node: RegisterServiceNode) -> Self {
             Self(node)
@@ -185,7 +185,7 @@ pub mod register_service_gorums {
         }
     }
 
-    impl std::ops::Deref for each::RegisterServiceHandle {
+    impl std::ops::Deref for each_::RegisterServiceHandle {
         type Target = RegisterServiceNode;
         fn deref(&self) -> &RegisterServiceNode {
             &self.0
@@ -193,12 +193,12 @@ pub mod register_service_gorums {
     }
 
     impl<Q> gorums_runtime::Each for RegisterServiceConfiguration<Q> {
-        type Handle = each::RegisterServiceHandle;
+        type Handle = each_::RegisterServiceHandle;
         type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/register.v1.RegisterService/each",
         );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each::RegisterServiceHandle(
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RegisterServiceHandle(
             RegisterServiceNode(node),
         );
 
