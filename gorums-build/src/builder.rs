@@ -106,14 +106,16 @@ impl Builder {
     /// call could compile. Otherwise, this call overwrites the file with a warning. Warnings about
     /// the parameters are printed when the program ends, because a path may match in a later call.
     ///
+    /// Calls are not merged either if one would send the other's type of the same name. A file that
+    /// remains from the earlier call then fails to compile beside the new type.
+    ///
     /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo
     /// only watches `protos` and `includes`.
     ///
     /// # Errors
     ///
     /// Returns an error if a file cannot be read, compiled or written, or if an option or parameter
-    /// is invalid. Returns [`Error::Overwrite`] if it finds that one of two calls would send the
-    /// other's type of the same name.
+    /// is invalid.
     pub fn compile_protos(
         &self,
         protos: &[impl AsRef<Path>],

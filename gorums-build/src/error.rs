@@ -84,8 +84,8 @@ pub enum Error {
         /// The decoding error.
         source: prost::DecodeError,
     },
-    /// A call would replace a type that an earlier call uses with an incompatible one of the same
-    /// name.
+    /// A call drops or changes an item of an earlier call. This is printed as a warning, and not
+    /// returned.
     #[error(
         "overwriting {} drops or changes `{item}`, which an earlier compile_protos call generated; give each call its own \
          Builder::out_dir, or pass all files of a package in one call if they agree. The calls cannot be merged without loss: {reason}",

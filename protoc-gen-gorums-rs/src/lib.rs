@@ -48,7 +48,7 @@ pub use problem::Problem;
 pub use problems::Problems;
 // For gorums-build, and not part of the stable API.
 #[doc(hidden)]
-pub use {check::Coverage, redeclared::Redeclared, unit::Unit};
+pub use {check::Coverage, redeclared::Redeclared, redeclared::Reference, unit::Unit};
 
 /// The contents of `gorums.proto`, which declares the method options.
 pub const GORUMS_PROTO: &str = include_str!("../proto/gorums.proto");

@@ -1,6 +1,6 @@
 //! Finds the declarations of one compiler run that a later run replaces with different ones.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{FieldDescriptorProto, MethodDescriptorProto};
@@ -9,6 +9,7 @@ use crate::descriptor::{Element, Sources, WELL_KNOWN, decodable_types};
 use crate::graph::reachable;
 use crate::lower::{Aliases, lower};
 use crate::model::Package;
+use crate::names::{package_modules, upper_camel};
 use crate::output::file_name;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
@@ -24,6 +25,21 @@ pub struct Redeclared {
     /// The full names and output files of the earlier run's services and messages that would send
     /// the wrong type. Empty if the encoding stays the same.
     pub broken: Vec<(String, String)>,
+    /// The references between files that lead to this declaration, if its encoding changes.
+    pub references: Vec<Reference>,
+}
+
+/// The use of a type by a message or service in another output file.
+#[derive(Clone, Debug)]
+pub struct Reference {
+    /// The full name and output file of the message or service.
+    pub user: (String, String),
+    /// The full name and output file of the type.
+    pub target: (String, String),
+    /// The Rust path of the type in the user's file.
+    pub path: String,
+    /// The Rust path of the type in its own file.
+    pub own_path: String,
 }
 
 /// The messages, enums and services of a compiler run by their full names, including nested ones.
@@ -32,6 +48,7 @@ pub(crate) struct Declarations(BTreeMap<String, Declaration>);
 
 #[derive(Debug)]
 struct Declaration {
+    package: String,
     /// The output file, if the run generates code for the declaration.
     file: Option<String>,
     /// Whether the program is likely to use it. Most of an import is unused, but any service may be
@@ -81,6 +98,7 @@ impl Declarations {
             let mut add = |name: String, is_service: bool, members| {
                 let is_generated = is_service || (has_messages && !parameters.is_extern(&name));
                 let declaration = Declaration {
+                    package: package.name.clone(),
                     file: is_generated.then(|| file.clone()),
                     is_used: is_service || !imported.contains(source.name()),
                     members,
@@ -109,8 +127,8 @@ impl Declarations {
         Self(all)
     }
 
-    /// Returns the declarations that differ in `output`. `writer` returns the run that a file comes
-    /// from once `output` is written.
+    /// Returns the declarations that differ once `output` is written. `writer` returns the run that
+    /// a file then comes from.
     pub(crate) fn redeclared_by<'a>(
         &'a self,
         output: &'a Self,
@@ -134,19 +152,36 @@ impl Declarations {
         };
         let redeclared = self.0.iter().filter_map(|(name, old)| {
             let file = old.file.clone()?;
-            let new = output.generated(name, &file)?;
+            let new = writer(&file).unwrap_or(output).generated(name, &file)?;
             if old.members.iter().all(|it| new.members.contains(it)) {
                 return None;
             }
             let conflict = conflicts.get(&**name).copied();
-            let affected = reachable(conflict, |it| users.get(it).into_iter().flatten().copied());
+            let users = |name| users.get(name).into_iter().flatten().copied();
+            let affected = BTreeSet::from_iter(reachable(conflict, users));
+            let references = (affected.iter())
+                .flat_map(|target| users(target).filter_map(|user| self.reference(user, target)));
             Some(Redeclared {
                 name: name.clone(),
                 file,
+                references: references.collect(),
                 broken: affected.into_iter().filter_map(if_used).collect(),
             })
         });
         redeclared.collect()
+    }
+
+    /// Describes the use of `target` by `user`, if their code is in different files.
+    fn reference(&self, user: &str, target: &str) -> Option<Reference> {
+        let (from, to) = (self.0.get(user)?, self.0.get(target)?);
+        let own_path = path_in_package(target.strip_prefix(&to.package)?);
+        Some(Reference {
+            user: (user.to_owned(), from.file.clone()?),
+            target: (target.to_owned(), to.file.clone()?),
+            path: path_between(&from.package, &to.package) + &own_path,
+            own_path,
+        })
+        .filter(|_| from.file != to.file)
     }
 
     /// Compares the declaration `name` with the one that the program has once `output` is written.
@@ -240,6 +275,20 @@ impl Member {
             && (self.is_repeated == old.is_repeated || (is_unpacked && self.is_repeated[0]))
             && types.is_none_or(|(old, new)| decodable_types(new).contains(&old))
     }
+}
+
+/// Returns the Rust path of a type, given its name without the package.
+fn path_in_package(name: &str) -> String {
+    let (parents, name) = name.rsplit_once('.').unwrap_or(("", name));
+    path_between("", parents) + &upper_camel(name)
+}
+
+/// Returns the prefix of a Rust path from the module of one package to an item of another.
+fn path_between(from: &str, to: &str) -> String {
+    let (from, to) = (package_modules(from), package_modules(to));
+    let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
+    let down: String = to[shared..].iter().map(|it| format!("{it}::")).collect();
+    "super::".repeat(from.len() - shared) + &down
 }
 
 fn full_names<'a>(type_names: impl IntoIterator<Item = &'a String>) -> Vec<String> {

@@ -54,8 +54,8 @@ impl Unit {
         self.cache = Cache::union(others.into_iter().map(|unit| &unit.cache));
     }
 
-    /// Returns the declarations of this unit that differ in `output`. `writer` returns the unit
-    /// that a file comes from once `output` is written.
+    /// Returns the declarations of this unit that differ once `output` is written. `writer` returns
+    /// the unit that a file then comes from.
     pub fn redeclared_by<'a>(
         &'a self,
         output: &'a Self,

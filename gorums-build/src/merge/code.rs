@@ -6,7 +6,9 @@
 //!
 //! * That release failed if a service was lost. From such a call on, nothing is merged in its
 //!   directory, as in ab29a1e.
-//! * A merge is skipped if the earlier call's inputs would change a wire type of another call.
+//! * A merge is skipped if it would change a wire type.
+//!
+//! A call never fails because of another, since the script may have copied the earlier output.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashSet};
@@ -14,9 +16,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use protoc_gen_gorums_rs::{GeneratedFile, Redeclared};
+use protoc_gen_gorums_rs::GeneratedFile;
 
-use super::Call;
+use super::conflicts::{self, Conflict};
+use super::guards::Guards;
+use super::{Call, Written};
 use crate::error::Error;
 use crate::output;
 
@@ -25,36 +29,40 @@ const CONFLICT: &str =
 const SHADOWED: &str =
     "they have different files with one import name, or the script has added the item";
 
-/// The record of an output file.
-struct Written {
-    /// The call that generated the file. It may be the result of a merge.
-    source: Arc<Call>,
-    /// The script's calls whose items the file has. An item comes from the first call that has it.
-    calls: Vec<Arc<Call>>,
-    /// The generated code, before any edits by the script.
-    code: String,
-}
-
 /// The output of this process so far.
 struct History {
     written: BTreeMap<PathBuf, Written>,
-    /// The directories in which a service was lost, and the reason.
-    unmerged: BTreeMap<PathBuf, String>,
+    directories: BTreeMap<PathBuf, Directory>,
+}
+
+/// The record of an output directory.
+#[derive(Default)]
+struct Directory {
+    calls: Vec<Arc<Call>>,
+    /// The reason why calls are no longer merged: the loss of a service.
+    unmerged: Option<String>,
+    guards: Guards,
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
 pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error> {
     static HISTORY: Mutex<History> = Mutex::new(History {
         written: BTreeMap::new(),
-        unmerged: BTreeMap::new(),
+        directories: BTreeMap::new(),
     });
     let files = call.unit.generate()?;
     output::create_directory(directory)?;
     let directory = directory.canonicalize().map_err(Error::io(directory))?;
     let mut history = HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
-    let History { written, unmerged } = &mut *history;
+    let History {
+        written,
+        directories,
+    } = &mut *history;
+    let state = directories.entry(directory.clone()).or_default();
+    state.calls.push(Arc::clone(call));
     let own = Output {
         directory: &directory,
+        state,
         written,
         call,
         own_files: &files,
@@ -64,34 +72,33 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         conflicts: OnceCell::new(),
     };
     let all = own.merge(|_| None);
-    let lost_service = (unmerged.get(&directory).cloned()).or_else(|| all.lost_service());
+    let lost_service = state.unmerged.clone().or_else(|| all.lost_service());
     let Merged { output, losses } = match &lost_service {
         Some(reason) => own.merge(|_| Some(reason.clone())),
-        None if all.output.side_effect().is_some() => own.merge(Output::side_effect),
+        None if all.output.harm(&own).is_some() => own.merge(|it| it.harm(&own)),
         None => all,
     };
-    let conflicts = output.conflicts();
-    let error = |it: &Redeclared| output.overwrite(&it.file, &it.name, CONFLICT);
-    if let Some((_, breaking)) = conflicts.iter().find(|(_, it)| !it.broken.is_empty()) {
-        return Err(error(breaking));
-    }
-    // A loss is no error, because a program that uses the item fails to compile.
+    // A program that uses a lost item fails to compile.
     for (loss, reason) in losses {
         output::warn(output.overwrite(&loss.file, &loss.item, &reason));
     }
-    let by_name: BTreeMap<_, _> = conflicts.iter().map(|(_, it)| (&it.name, it)).collect();
-    by_name.into_values().map(error).for_each(output::warn);
-    let records = output.records();
-    output.write()?;
+    for (name, file) in output.redeclared() {
+        output::warn(output.overwrite(&file, &name, CONFLICT));
+    }
+    let (records, conflicts) = (output.records(), output.conflicts().to_vec());
+    let files = output.write()?;
     written.extend(records);
-    unmerged.extend(lost_service.map(|reason| (directory, reason)));
-    Ok(())
+    state.unmerged = lost_service;
+    let code = |file: &str| Some(&*written.get(&directory.join(file))?.code);
+    let guards = Guards::new(&conflicts, code);
+    state.guards.replace(guards, &directory, &files)
 }
 
 /// The files that a call is about to write.
 #[derive(Clone)]
 struct Output<'a> {
     directory: &'a Path,
+    state: &'a Directory,
     written: &'a BTreeMap<PathBuf, Written>,
     call: &'a Arc<Call>,
     /// The files of `call` without any merge.
@@ -101,7 +108,7 @@ struct Output<'a> {
     calls: Vec<Arc<Call>>,
     /// The files of `source`.
     files: Vec<GeneratedFile>,
-    conflicts: OnceCell<Vec<(Arc<Call>, Redeclared)>>,
+    conflicts: OnceCell<Vec<Conflict>>,
 }
 
 /// A file of an earlier call that is about to change.
@@ -188,11 +195,12 @@ impl<'a> Output<'a> {
         written.calls.iter().filter(|it| !self.call.supersedes(it))
     }
 
-    /// Returns the record of `file` and its current content, if an earlier call wrote it and it
-    /// still exists.
+    /// Returns the record of `file` and its current content without guards, if an earlier call wrote
+    /// it and it still exists.
     fn existing(&self, file: &GeneratedFile) -> Option<(&'a Written, String)> {
         let path = self.directory.join(&file.name);
-        Some((self.written.get(&path)?, fs::read_to_string(&path).ok()?))
+        let (written, on_disk) = (self.written.get(&path)?, fs::read_to_string(&path).ok()?);
+        Some((written, self.state.guards.strip(&file.name, on_disk)))
     }
 
     /// Returns whether `file` only comes with a merge, and is up to date apart from any edits by
@@ -250,50 +258,49 @@ impl<'a> Output<'a> {
         records.collect()
     }
 
-    /// Returns the declarations that change, each with the affected call. `broken` has only the
-    /// code of that call that remains in the output.
-    fn conflicts(&self) -> &[(Arc<Call>, Redeclared)] {
+    /// Returns the names and files of the declarations that this output changes.
+    fn redeclared(&self) -> BTreeMap<String, String> {
+        let changes: Vec<_> = self.changes().collect();
+        let changed: HashSet<_> = changes.iter().map(|it| &it.file.name).collect();
+        let of = |call: &Arc<Call>| call.unit.redeclared_by(&self.source.unit, |_| None);
+        let earlier = distinct(changes.iter().flat_map(|it| self.earlier_calls(it.written)));
+        let earlier = earlier.iter().flat_map(of);
+        // This call is affected too if the imports of a merged one shadow `PROTOC_INCLUDE`.
+        let all = (earlier.filter(|it| changed.contains(&it.file))).chain(of(self.call));
+        all.map(|it| (it.name, it.file)).collect()
+    }
+
+    /// Returns the conflicts in the directory once this output is written.
+    fn conflicts(&self) -> &[Conflict] {
         self.conflicts.get_or_init(|| self.find_conflicts())
     }
 
-    fn find_conflicts(&self) -> Vec<(Arc<Call>, Redeclared)> {
+    fn find_conflicts(&self) -> Vec<Conflict> {
         let records = self.records();
-        let changes: Vec<_> = self.changes().collect();
-        let changed: HashSet<_> = changes.iter().map(|it| &it.file.name).collect();
-        let earlier = changes.iter().flat_map(|it| self.earlier_calls(it.written));
+        let is_changed = |(path, new): (_, &Written)| {
+            self.written.get(path).is_some_and(|it| it.code != new.code)
+        };
+        if self.state.guards.is_empty() && !records.iter().any(is_changed) {
+            return Vec::new();
+        }
         let record = |file: &str| {
             let path = self.directory.join(file);
             records.get(&path).or_else(|| self.written.get(&path))
         };
-        let writer = |file: &str| record(file).map(|it| &it.source.unit);
-        let mut conflicts = Vec::new();
-        // This call is affected too if the imports of a merged one shadow `PROTOC_INCLUDE`.
-        let affected = distinct(earlier.chain([self.call]));
-        for call in &affected {
-            let survives = |(name, file): &(String, String)| {
-                let mut calls = record(file).into_iter().flat_map(|it| &it.calls);
-                let provider = calls.find(|it| it.unit.generates(name, file));
-                provider.is_some_and(|it| Arc::ptr_eq(it, call))
-            };
-            for mut redeclared in call.unit.redeclared_by(&self.source.unit, writer) {
-                if changed.contains(&redeclared.file) || Arc::ptr_eq(call, self.call) {
-                    redeclared.broken.retain(survives);
-                    conflicts.push((Arc::clone(call), redeclared));
-                }
-            }
-        }
-        conflicts
+        conflicts::find(&self.state.calls, &self.source, record)
     }
 
-    /// Describes a change of a wire type that the inputs of an earlier call cause, if there is one.
-    fn side_effect(&self) -> Option<String> {
-        let (_, conflict) = self.conflicts().iter().find(|(affected, it)| {
-            !it.broken.is_empty() && !self.call.breaks(affected, &it.name)
+    /// Describes a wrong wire type that this output has or causes, and `unmerged` does not.
+    fn harm(&self, unmerged: &Self) -> Option<String> {
+        let is_written = |(_, file): &(_, String)| self.files.iter().any(|it| it.name == *file);
+        let conflict = self.conflicts().iter().find(|ours| {
+            let is_same =
+                |it: &Conflict| it.call == ours.call && it.redeclared.name == ours.redeclared.name;
+            ours.redeclared.broken.iter().any(is_written)
+                || !unmerged.conflicts().iter().any(is_same)
         })?;
-        Some(format!(
-            "that would change the encoding of `{}`",
-            conflict.name
-        ))
+        let name = &conflict.redeclared.name;
+        Some(format!("that would change the encoding of `{name}`"))
     }
 
     fn overwrite(&self, file: &str, item: &str, reason: &str) -> Error {
@@ -304,7 +311,8 @@ impl<'a> Output<'a> {
         }
     }
 
-    fn write(&self) -> Result<(), Error> {
+    /// Writes the files, and returns those that it has not spared.
+    fn write(&self) -> Result<Vec<GeneratedFile>, Error> {
         for change in self.changes() {
             if !self.is_own(&change.file.name) && change.on_disk != change.written.code {
                 output::warn(format!(
@@ -315,7 +323,9 @@ impl<'a> Output<'a> {
             }
         }
         let files = self.files.iter().filter(|it| !self.is_spared(it));
-        output::write(self.directory, &files.cloned().collect::<Vec<_>>())
+        let files: Vec<_> = files.cloned().collect();
+        output::write(self.directory, &files)?;
+        Ok(files)
     }
 }
 

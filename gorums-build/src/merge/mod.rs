@@ -6,7 +6,9 @@
 //! on request, because scripts copy or read it after each call.
 
 mod code;
+mod conflicts;
 mod descriptor_set;
+mod guards;
 mod symbols;
 
 use std::cell::RefCell;
@@ -89,29 +91,28 @@ impl Call {
         if !is_known {
             // The include directories of one call can shadow an import of the other.
             let compiled = compile()?;
-            if self.broken_by(&compiled).is_empty() && earlier.broken_by(&compiled).is_empty() {
+            if !self.is_broken_by(&compiled) && !earlier.is_broken_by(&compiled) {
                 return Ok(compiled);
             }
         }
         merged(own_imports)
     }
 
-    /// Returns whether the inputs of this call alone break the code of `other` by changing the
-    /// declaration `name`.
-    fn breaks(&self, other: &Self, name: &str) -> bool {
-        // An import can shadow one of `other` without declaring the same names.
-        let both = self.merge(other).ok();
-        let broken = other.broken_by(both.as_ref().unwrap_or(self));
-        broken.iter().any(|it| it == name)
+    /// Returns whether the declarations in `other` would change the encoding of this call's code.
+    fn is_broken_by(&self, other: &Self) -> bool {
+        let redeclared = self.unit.redeclared_by(&other.unit, |_| None);
+        redeclared.iter().any(|it| !it.broken.is_empty())
     }
+}
 
-    /// Returns the names of the declarations in `other` that would change the encoding of this
-    /// call's code.
-    fn broken_by(&self, other: &Self) -> Vec<String> {
-        let redeclared = self.unit.redeclared_by(&other.unit, |_| None).into_iter();
-        let breaking = redeclared.filter(|it| !it.broken.is_empty());
-        breaking.map(|it| it.name).collect()
-    }
+/// The record of an output file.
+struct Written {
+    /// The call that generated the file. It may be the result of a merge.
+    source: Arc<Call>,
+    /// The script's calls whose items the file has. An item comes from the first call that has it.
+    calls: Vec<Arc<Call>>,
+    /// The generated code, before any edits by the script.
+    code: String,
 }
 
 fn union(first: &[PathBuf], second: &[PathBuf]) -> Vec<PathBuf> {

@@ -1,31 +1,29 @@
 //! Calls that declare one name differently.
 
-use gorums_build::Error;
-
 use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, files};
 
 #[test]
-fn two_declarations_of_one_name_are_refused() {
-    let other_package = "package q; import 'types.proto'; message M { p.Id id = 1; }";
-    for (a, parameters) in [
-        (A, ""),
-        (other_package, ""),
-        (other_package, "client=false"),
-    ] {
+fn merge_that_changes_a_wire_type_is_refused() {
+    for (a, parameters) in [(A, ""), (USES_ID, "include_file=mod.rs")] {
         let project = Project::new(&[
             ("a/a.proto", a),
             ("a/types.proto", NUMBER_ID),
             ("b/b.proto", B),
             ("b/types.proto", TEXT_ID),
         ]);
-        project.compile(parameters, "a/a.proto").unwrap();
-        let before = files(&project.path("out"));
-        let error = project.compile("", "b/b.proto").unwrap_err().to_string();
-        assert!(
-            error.contains("`p.Id`") && error.contains("out_dir"),
-            "{error}"
+        compile_all(
+            &project,
+            &["a/a.proto", "b/b.proto"].map(|it| (parameters, it)),
         );
-        assert!(files(&project.path("out")) == before);
+        let builder = project.builder(parameters, "last");
+        builder
+            .compile_protos(&["b.proto"], &[project.path("b")])
+            .unwrap();
+        for (name, code) in files(&project.path("last")) {
+            let both = project.code(name.to_str().unwrap());
+            let rest = both.strip_prefix(str::from_utf8(&code).unwrap()).unwrap();
+            assert!(!rest.contains("mod "), "{rest}");
+        }
     }
 }
 
@@ -60,13 +58,15 @@ fn call_never_gets_another_wire_type_from_a_shadowed_import() {
             ("b/types.proto", &types(&theirs)),
         ]);
         project.compile("", "a/a.proto").unwrap();
-        let before = project.all_code();
-        let is_merged = project.compile("", "b/b.proto").is_ok();
-        assert_eq!(is_merged, ours.2 == theirs.2, "{ours:?} {theirs:?}");
+        project.compile("", "b/b.proto").unwrap();
         let code = project.all_code();
-        assert_eq!(code == before, !is_merged);
+        assert_eq!(
+            code.contains("struct Uses"),
+            ours.2 == theirs.2,
+            "{ours:?} {theirs:?}"
+        );
         assert!(
-            code.contains("struct Uses") && code.contains(ours.2),
+            code.contains("struct Other") && code.to_lowercase().contains(theirs.2),
             "{code}"
         );
     }
@@ -115,17 +115,10 @@ fn later_declaration_wins_if_the_earlier_call_is_unharmed() {
             ("b/b.proto", B),
             ("b/types.proto", &second),
         ]);
-        project.compile("", "a/a.proto").unwrap();
-        assert_eq!(
-            project.compile("", "b/b.proto").is_ok(),
-            expected.is_some(),
-            "{second}"
-        );
+        compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
         let code = project.code("p.rs");
-        assert!(
-            code.contains("a_gorums") && code.contains(expected.unwrap_or("pub s:")),
-            "{code}"
-        );
+        assert_eq!(code.contains("a_gorums"), expected.is_some(), "{second}");
+        assert!(code.contains(expected.unwrap_or("pub s:")), "{code}");
     }
 }
 
@@ -220,8 +213,11 @@ fn changed_type_is_refused_only_if_its_encoding_changes() {
                 ("b/types.proto", &types(&second)),
             ]);
             let calls = ["a/x.proto", "b/types.proto"].map(|it| (parameters, it));
-            let result = compile_all(&project, &calls);
-            assert_eq!(result.is_ok(), is_accepted, "{first} {second} {result:?}");
+            compile_all(&project, &calls);
+            assert_eq!(project.is_refused("x.rs"), !is_accepted, "{first} {second}");
+            if !parameters.is_empty() {
+                assert_eq!(project.code("mod.rs").contains("x.rs"), is_accepted);
+            }
         }
     }
 }
@@ -238,8 +234,11 @@ fn unchanged_file_keeps_protecting_its_first_call() {
     project.compile("", "x.proto").unwrap();
     project.compile("", "y.proto").unwrap();
     project.write("types.proto", TEXT_ID);
-    let result = project.compile("", "y.proto");
-    assert!(matches!(result, Err(Error::Overwrite { .. })), "{result:?}");
+    project.compile("", "y.proto").unwrap();
+    assert_eq!(
+        ["x.rs", "y.rs"].map(|it| project.is_refused(it)),
+        [true, false]
+    );
 }
 
 #[test]
@@ -250,11 +249,11 @@ fn call_in_between_does_not_hide_a_conflict() {
         ("types.proto", NUMBER_ID),
         ("ids.proto", TEXT_ID),
     ]);
-    let result = compile_all(
+    compile_all(
         &project,
         &[("", "x.proto"), ("", "y.proto"), ("", "ids.proto")],
     );
-    assert!(matches!(result, Err(Error::Overwrite { .. })), "{result:?}");
+    assert!(project.is_refused("x.rs"));
 }
 
 #[test]
@@ -288,7 +287,7 @@ fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
             ("b/b.proto", b),
             ("b/types.proto", b_types),
         ]);
-        compile_all(&project, &[(parameters, "a/a.proto"), ("", "b/b.proto")]).unwrap();
+        compile_all(&project, &[(parameters, "a/a.proto"), ("", "b/b.proto")]);
         let has = ["mod a_gorums", "mod b_gorums"].map(|it| project.all_code().contains(it));
         assert_eq!(has, [keeps_a, true], "{parameters}: {a}");
     }
@@ -313,8 +312,10 @@ fn conflict_counts_only_if_the_remaining_code_leads_to_it() {
             ("b/types.proto", TEXT_ID),
         ]);
         let calls = ["a/x.proto", between, "b/types.proto"].map(|it| (parameters, it));
-        let result = compile_all(&project, &calls);
-        assert_eq!(result.is_ok(), is_accepted, "{parameters} {between}");
+        compile_all(&project, &calls);
+        let is_refused = project.path("out/m.rs").exists() && project.is_refused("m.rs");
+        assert_eq!(is_refused, !is_accepted, "{parameters} {between}");
+        assert!(!project.is_refused("x.rs"));
     }
 }
 
@@ -341,7 +342,7 @@ fn replaced_service_does_not_stop_a_third_call() {
                 ),
             ]);
             let calls = [first, second, "v2/tag.proto"].map(|it| (parameters, it));
-            compile_all(&project, &calls).unwrap();
+            compile_all(&project, &calls);
             assert!(project.code("p.rs").contains("pub text"));
         }
     }

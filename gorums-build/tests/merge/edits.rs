@@ -115,6 +115,6 @@ fn rereading_a_descriptor_set_is_a_repetition() {
         let reader = project.builder("", "out").descriptor_set(&set);
         reader.compile_protos(&[""; 0], &[""; 0]).unwrap();
     }
-    compile_all(&project, &[("", "a.proto"), ("", "b.proto")]).unwrap();
+    compile_all(&project, &[("", "a.proto"), ("", "b.proto")]);
     assert!(project.code("p.rs").contains("a_gorums"));
 }

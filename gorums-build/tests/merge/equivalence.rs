@@ -83,8 +83,7 @@ fn calls_with_shadowed_imports_give_the_output_of_one() {
     compile_all(
         &project,
         &[(parameters, "a/a.proto"), (parameters, "b/b.proto")],
-    )
-    .unwrap();
+    );
     let includes = ["b", "a"].map(|it| project.path(it));
     let one = project.builder(parameters, "one");
     one.compile_protos(&["a.proto", "b.proto"], &includes)

@@ -21,7 +21,7 @@ fn merge_keeps_a_compatible_newer_import() {
             ("new/more.proto", "package x; message More {}"),
         ]);
         let calls = [order[0], order[1], "new/more.proto"].map(|it| ("", it));
-        compile_all(&project, &calls).unwrap();
+        compile_all(&project, &calls);
         assert!(project.code("p.rs").contains("pub shard"), "{order:?}");
     }
 }
@@ -38,7 +38,7 @@ fn incompatible_file_that_a_call_does_not_import_shadows_nothing() {
             ("b/other.proto", "package y; message N {}"),
             ("b/types.proto", TEXT_ID),
         ]);
-        compile_all(&project, &order.map(|it| ("include_file=mod.rs", it))).unwrap();
+        compile_all(&project, &order.map(|it| ("include_file=mod.rs", it)));
         assert_eq!(project.code("mod.rs").matches("include!").count(), 3);
         assert!(project.code("p.rs").contains("pub number: u64"));
     }
@@ -72,7 +72,7 @@ fn only_the_merge_that_causes_a_conflict_is_skipped() {
         builder
             .compile_protos(&["y.proto", "w.proto"], &[project.path("b")])
             .unwrap();
-        compile_all(&project, &[("", "s/s.proto"), ("", "c/z.proto")]).unwrap();
+        compile_all(&project, &[("", "s/s.proto"), ("", "c/z.proto")]);
         let has = |item| project.all_code().contains(item);
         assert_eq!(
             ["pub text", "struct New", "kept_gorums", "struct Old"].map(has),
@@ -93,7 +93,7 @@ fn earlier_call_does_not_silently_shadow_protoc_include() {
         ] {
             let protos = [("a/a.proto", a), ("a/types.proto", types), ("b/b.proto", B)];
             let project = Project::new(&protos);
-            compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]).unwrap();
+            compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
             assert_eq!(project.code("p.rs").contains("pub text"), !is_shadowed);
         }
     };

@@ -4,6 +4,7 @@ mod conflicts;
 mod descriptor_set;
 mod edits;
 mod equivalence;
+mod guards;
 mod imports;
 mod overwritten;
 mod project;

@@ -98,7 +98,7 @@ fn protos_of_one_name_are_alternatives_whatever_they_declare() {
             ("b/types.proto", b),
         ]);
         let calls = ["a/api.proto", "b/api.proto"].map(|it| ("include_file=mod.rs", it));
-        compile_all(&project, &calls).unwrap();
+        compile_all(&project, &calls);
         let has = |item| project.code("mod.rs").contains(item);
         assert_eq!(["mod a", "mod b"].map(has), [false, true], "{a_api}");
     }
@@ -114,7 +114,7 @@ fn file_is_overwritten_as_a_whole_if_one_of_its_calls_cannot_be_merged() {
         ("b/api.proto", "package p; message B {}"),
     ]);
     for between in [("", "a/api.proto"), ("bytes=.", "a/same.proto")] {
-        compile_all(&project, &[("", "s/s.proto"), between, ("", "b/api.proto")]).unwrap();
+        compile_all(&project, &[("", "s/s.proto"), between, ("", "b/api.proto")]);
         let has = |item| project.code("p.rs").contains(item);
         assert_eq!(
             ["struct S ", "struct B "].map(has),
@@ -136,7 +136,7 @@ fn call_with_other_parameters_does_not_stop_later_merges() {
         ("", "types.proto"),
         ("", "tag.proto"),
     ];
-    compile_all(&project, &calls).unwrap();
+    compile_all(&project, &calls);
     let code = project.code("p.rs");
     assert!(
         code.contains("struct Id") && code.contains("struct Tag"),
@@ -154,7 +154,7 @@ fn restored_call_gets_back_the_files_that_its_code_needs() {
     ]);
     for between in ["types.proto", "tag.proto"] {
         let calls = [("", "x.proto"), ("bytes=.", between), ("", "more.proto")];
-        compile_all(&project, &calls).unwrap();
+        compile_all(&project, &calls);
         assert!(project.code("x.rs").contains("struct M "));
         assert!(project.code("p.rs").contains("Vec<u8>"), "{between}");
     }
@@ -180,8 +180,7 @@ fn call_is_not_restored_if_one_call_cannot_have_both_inputs() {
         compile_all(
             &project,
             &[("bytes=.", "a/types.proto"), ("", "b/api.proto")],
-        )
-        .unwrap();
+        );
         let has = |item| project.all_code().contains(item);
         assert_eq!(
             ["::Bytes", "struct M "].map(has),
@@ -205,7 +204,7 @@ fn call_is_not_restored_at_the_cost_of_a_service() {
         ("server=true", "service.proto"),
         ("", "more.proto"),
     ];
-    compile_all(&project, &calls).unwrap();
+    compile_all(&project, &calls);
     let has = |item| project.all_code().contains(item);
     assert_eq!(
         ["s_gorums", "struct More", "struct M "].map(has),
@@ -231,7 +230,7 @@ fn nothing_is_merged_after_a_service_is_lost() {
         ("bytes=.", "tag.proto"),
         ("", "more.proto"),
     ];
-    compile_all(&project, &calls).unwrap();
+    compile_all(&project, &calls);
     let has = |item| project.all_code().contains(item);
     assert_eq!(
         ["struct Tag", "struct More", "struct M "].map(has),
@@ -259,7 +258,7 @@ fn overwritten_call_is_not_restored_if_it_would_lose_nothing_more() {
         ("bytes=.", "second.proto"),
         ("", "third.proto"),
     ];
-    compile_all(&project, &calls).unwrap();
+    compile_all(&project, &calls);
     let has = |item| project.all_code().contains(item);
     assert_eq!(
         ["struct Tag", "struct O ", "struct M "].map(has),
@@ -281,7 +280,7 @@ fn overwritten_call_is_not_restored_if_another_one_has_the_lost_item() {
         ("bytes=.", "more.proto"),
         ("", "tag.proto"),
     ];
-    compile_all(&project, &calls).unwrap();
+    compile_all(&project, &calls);
     let has = |item| project.all_code().contains(item);
     assert_eq!(
         ["struct Id", "struct Tag", "struct More"].map(has),
@@ -304,7 +303,7 @@ fn third_call_does_not_restore_a_message_with_another_field() {
         ("tag.proto", "package p; message Tag {}"),
     ]);
     let calls = [("", "a.proto"), ("", "b.proto"), ("", "tag.proto")];
-    compile_all(&project, &calls).unwrap();
+    compile_all(&project, &calls);
     let has = |item| (project.code("x.rs") + &project.code("p.rs")).contains(item);
     assert_eq!(
         ["struct A ", "struct B ", "struct Id", "struct Tag"].map(has),

@@ -61,6 +61,15 @@ impl Project {
         let contents = files(&self.path("out")).into_values();
         String::from_utf8(contents.flatten().collect()).unwrap()
     }
+
+    /// Returns whether rustc would refuse `file` beside the other files in `out`.
+    pub(crate) fn is_refused(&self, file: &str) -> bool {
+        let (code, all) = (self.code(file), self.all_code());
+        let mut checks = code
+            .split(": bool = false")
+            .filter_map(|it| it.rsplit_once("const "));
+        checks.any(|(_, name)| all.contains(&format!("const {name}: bool = true")))
+    }
 }
 
 /// Returns the contents of all files below `directory`, by their relative paths.
@@ -79,13 +88,11 @@ pub(crate) fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     all
 }
 
-/// Compiles each proto with its parameters, and returns the result of the last call.
-pub(crate) fn compile_all(project: &Project, calls: &[(&str, &str)]) -> Result<(), Error> {
-    let ((parameters, name), earlier) = calls.split_last().unwrap();
-    for (parameters, name) in earlier {
+/// Compiles each proto with its parameters.
+pub(crate) fn compile_all(project: &Project, calls: &[(&str, &str)]) {
+    for (parameters, name) in calls {
         project.compile(parameters, name).unwrap();
     }
-    project.compile(parameters, name)
 }
 
 /// Runs `script` as a build script, in a child process that repeats `test`. Returns its output, or

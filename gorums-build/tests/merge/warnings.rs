@@ -1,7 +1,7 @@
 //! The warnings that cargo shows.
 
 use crate::edits::outdate_an_edited_file;
-use crate::project::{A, B, NUMBER_ID, Project, compile_all, in_child};
+use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, compile_all, in_child};
 
 fn build_script() {
     let later = "package q; message Later { bytes data = 1; }";
@@ -58,7 +58,31 @@ fn build_script() {
         ("b/b.proto", B),
         ("b/types.proto", "package p; message Id {}"),
     ]);
-    compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]).unwrap();
+    compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
+}
+
+#[test]
+fn refused_merge_names_the_type_and_the_remedy() {
+    let script = || {
+        let project = Project::new(&[
+            ("a/a.proto", A),
+            ("a/types.proto", NUMBER_ID),
+            ("b/b.proto", B),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
+    };
+    let test = "warnings::refused_merge_names_the_type_and_the_remedy";
+    if let Some(stdout) = in_child(test, script, None) {
+        let warning = stdout.split("cargo:warning=").nth(1).unwrap();
+        for part in [
+            "`pub mod a_gorums`",
+            "the encoding of `p.Id`",
+            "its own Builder::out_dir",
+        ] {
+            assert!(warning.contains(part), "{stdout}");
+        }
+    }
 }
 
 #[test]
