@@ -178,6 +178,7 @@ fn data_loss(rust: &str, types: &[Type]) -> String {
 #[cfg(test)]
 mod tests {
     use prost::Message;
+    use prost_types::MethodDescriptorProto;
 
     use super::*;
     use crate::descriptor::mirror::{self, FeatureSet};
@@ -189,19 +190,35 @@ mod tests {
             type_name: Some(".a.W".to_owned()),
             ..testing::field("w", Type::Message)
         };
-        let mut imported = testing::file("a.proto", "a", &[]);
-        imported.message_type = vec![
-            testing::message("W", vec![testing::field("x", Type::Float)]),
-            testing::message("M", vec![user]),
-        ];
-        let files = [imported, testing::file("b.proto", "b", &["a.proto"])];
+        let mut with_field = testing::file("a.proto", "a", &[]);
+        with_field.message_type = vec![testing::message(
+            "W",
+            vec![testing::field("x", Type::Float)],
+        )];
+        let mut with_method = with_field.clone();
+        with_field
+            .message_type
+            .push(testing::message("M", vec![user]));
+        with_method.service = vec![ServiceDescriptorProto {
+            name: Some("S".to_owned()),
+            method: vec![MethodDescriptorProto {
+                name: Some("Get".to_owned()),
+                input_type: Some(".a.W".to_owned()),
+                output_type: Some(".a.W".to_owned()),
+                ..Default::default()
+            }],
+            options: None,
+        }];
         let parameters = Parameters::new().extern_path(".a.W", "()");
-        for (generated, is_accepted) in [("a.proto", false), ("b.proto", true)] {
-            let (sources, mut problems) =
-                (testing::sources(&files, &[generated]), Problems::default());
-            let packages = model::read(&sources, &parameters, &mut problems);
-            check(&packages, &sources, &parameters, &mut problems);
-            assert_eq!(problems.into_result().is_ok(), is_accepted, "{generated}");
+        for imported in [with_field, with_method] {
+            let files = [imported, testing::file("b.proto", "b", &["a.proto"])];
+            for (generated, is_accepted) in [("a.proto", false), ("b.proto", true)] {
+                let (sources, mut problems) =
+                    (testing::sources(&files, &[generated]), Problems::default());
+                let packages = model::read(&sources, &parameters, &mut problems);
+                check(&packages, &sources, &parameters, &mut problems);
+                assert_eq!(problems.into_result().is_ok(), is_accepted, "{generated}");
+            }
         }
     }
 
