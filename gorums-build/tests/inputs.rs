@@ -364,16 +364,13 @@ fn conditional_traits_depend_on_the_extern_type_itself() {
 }
 
 #[test]
-fn last_extern_traits_win_otherwise() {
+fn last_extern_traits_win_if_the_type_allows_it() {
     for (first, last) in [("Id", ".p"), (".p", "Id"), (".p", "p.Id"), (".p", ".p")] {
-        for (before, after) in [("none", "Copy"), ("Copy", "none")] {
-            let impls = copy_impls([(first, before), (last, after)]);
-            assert_eq!(
-                impls,
-                [after == "Copy", false],
-                "{first}={before} {last}={after}"
-            );
-        }
+        let impls = copy_impls([(first, "Copy"), (last, "none")]);
+        assert_eq!(impls, [false; 2], "{first} {last}");
+        // Of two paths that only overlap, either can be the specific one.
+        let impls = copy_impls([(first, "none"), (last, "Copy")]);
+        assert_eq!(impls, [first == last, first != last], "{first} {last}");
     }
     assert_eq!(copy_impls([(".p.Id", "Copy"), (".", "none")]), [false; 2]);
 }

@@ -2,7 +2,7 @@
 //! extern type has the trait.
 //!
 //! If `extern_traits` paths disagree about a type, only rustc can tell which is right. A derive
-//! would not compile if the narrower path is, and programs rely on the traits if the later one is.
+//! would not compile if the earlier path is, and programs rely on the traits if the later one is.
 
 use std::collections::BTreeMap;
 

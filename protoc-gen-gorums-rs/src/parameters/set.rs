@@ -153,8 +153,8 @@ parameters! {
     /// Declares which of `Copy`, `Eq` and `Hash` the matching [`extern_path`](Self::extern_path)
     /// messages implement: `none`, `Copy`, `Eq+Hash` or `Copy+Eq+Hash`. Messages that contain them
     /// derive at most these traits. The last match wins, so put `.p.Id` after `.p`. If the last
-    /// match has a trait that an earlier, narrower path lacks, the messages implement it only if the
-    /// Rust type does.
+    /// match has a trait that an earlier path lacks, and is not narrower than that path, the
+    /// messages implement the trait only if the Rust type does.
     ///
     /// By default, an extern message is assumed to implement the traits that prost would derive for
     /// it.

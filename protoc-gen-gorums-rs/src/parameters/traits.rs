@@ -47,14 +47,14 @@ impl Traits {
 }
 
 impl Parameters {
-    /// Returns the traits that `extern_traits` declares for a message, and whether a narrower path
-    /// disputes one of them.
+    /// Returns the traits that `extern_traits` declares for a message, and whether an earlier path
+    /// disputes one of them. A path cannot dispute a narrower one.
     pub(crate) fn declared_traits(&self, full_name: &str) -> Option<(Traits, bool)> {
         let mut matching = self.parsed_traits();
         matching.retain(|(path, _)| matches(path, full_name));
         let (path, traits) = matching.pop().filter(|_| self.is_extern(full_name))?;
-        let mut narrower = matching.iter().filter(|(it, _)| is_narrower(it, path));
-        Some((traits, narrower.any(|(_, it)| !it.contains(traits))))
+        matching.retain(|(it, _)| *it != path && !is_narrower(path, it));
+        Some((traits, matching.iter().any(|(_, it)| !it.contains(traits))))
     }
 
     /// Returns a warning for each `extern_traits` path that loses a trait to a later, wider one.
