@@ -1,6 +1,6 @@
 //! Finds the declarations of one compiler run that a later run replaces with different ones.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{FieldDescriptorProto, MethodDescriptorProto};
@@ -25,18 +25,19 @@ pub struct Redeclared {
     /// The full names and output files of the earlier run's services and messages that would send
     /// the wrong type. Empty if the encoding stays the same.
     pub broken: Vec<(String, String)>,
-    /// The references between files that lead to this declaration, if its encoding changes.
-    pub references: Vec<Reference>,
+    /// For each affected declaration in another file, the first type outside that file on the way
+    /// to this declaration.
+    pub references: BTreeMap<String, Reference>,
 }
 
-/// The use of a type by a message or service in another output file.
+/// A reference to a type in another output file.
 #[derive(Clone, Debug)]
 pub struct Reference {
-    /// The full name and output file of the message or service.
-    pub user: (String, String),
-    /// The full name and output file of the type.
-    pub target: (String, String),
-    /// The Rust path of the type in the user's file.
+    /// The full name of the type.
+    pub name: String,
+    /// The output file of the type.
+    pub file: String,
+    /// The Rust path of the type in the file that refers to it.
     pub path: String,
     /// The Rust path of the type in its own file.
     pub own_path: String,
@@ -157,18 +158,39 @@ impl Declarations {
                 return None;
             }
             let conflict = conflicts.get(&**name).copied();
-            let users = |name| users.get(name).into_iter().flatten().copied();
-            let affected = BTreeSet::from_iter(reachable(conflict, users));
-            let references = (affected.iter())
-                .flat_map(|target| users(target).filter_map(|user| self.reference(user, target)));
+            let affected = self.affected(conflict, &users);
+            let references =
+                (affected.iter()).filter_map(|(&name, it)| Some((name.to_owned(), it.clone()?)));
             Some(Redeclared {
                 name: name.clone(),
                 file,
                 references: references.collect(),
-                broken: affected.into_iter().filter_map(if_used).collect(),
+                broken: affected.into_keys().filter_map(if_used).collect(),
             })
         });
         redeclared.collect()
+    }
+
+    /// Returns the declarations that lead to `conflict`, inclusive, each with the reference through
+    /// which it leaves its file. These references have no cycles.
+    fn affected<'a>(
+        &self,
+        conflict: Option<&'a str>,
+        users: &HashMap<&str, Vec<&'a str>>,
+    ) -> BTreeMap<&'a str, Option<Reference>> {
+        let mut affected = BTreeMap::from_iter(conflict.map(|it| (it, None)));
+        let mut open = VecDeque::from_iter(conflict);
+        while let Some(target) = open.pop_front() {
+            for &user in users.get(target).into_iter().flatten() {
+                if !affected.contains_key(user) {
+                    let reference =
+                        (self.reference(user, target)).or_else(|| affected[target].clone());
+                    affected.insert(user, reference);
+                    open.push_back(user);
+                }
+            }
+        }
+        affected
     }
 
     /// Describes the use of `target` by `user`, if their code is in different files.
@@ -176,12 +198,11 @@ impl Declarations {
         let (from, to) = (self.0.get(user)?, self.0.get(target)?);
         let own_path = path_in_package(target.strip_prefix(&to.package)?);
         Some(Reference {
-            user: (user.to_owned(), from.file.clone()?),
-            target: (target.to_owned(), to.file.clone()?),
+            name: target.to_owned(),
+            file: to.file.clone().filter(|_| from.file != to.file)?,
             path: path_between(&from.package, &to.package) + &own_path,
             own_path,
         })
-        .filter(|_| from.file != to.file)
     }
 
     /// Compares the declaration `name` with the one that the program has once `output` is written.

@@ -65,7 +65,7 @@ impl Unit {
             let namesake = output.sources.iter().find(|it| it.name() == ours.name());
             namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
         };
-        if self.sources.iter().all(is_unchanged) {
+        if self.parameters == output.parameters && self.sources.iter().all(is_unchanged) {
             return Vec::new();
         }
         let writer = |file: &str| writer(file).map(Self::declarations);

@@ -86,12 +86,10 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         output::warn(output.overwrite(&file, &name, CONFLICT));
     }
     let (records, conflicts) = (output.records(), output.conflicts().to_vec());
-    let files = output.write()?;
+    output.write()?;
     written.extend(records);
     state.unmerged = lost_service;
-    let code = |file: &str| Some(&*written.get(&directory.join(file))?.code);
-    let guards = Guards::new(&conflicts, code);
-    state.guards.replace(guards, &directory, &files)
+    state.guards.update(&directory, &conflicts, written)
 }
 
 /// The files that a call is about to write.
@@ -311,8 +309,7 @@ impl<'a> Output<'a> {
         }
     }
 
-    /// Writes the files, and returns those that it has not spared.
-    fn write(&self) -> Result<Vec<GeneratedFile>, Error> {
+    fn write(&self) -> Result<(), Error> {
         for change in self.changes() {
             if !self.is_own(&change.file.name) && change.on_disk != change.written.code {
                 output::warn(format!(
@@ -323,9 +320,7 @@ impl<'a> Output<'a> {
             }
         }
         let files = self.files.iter().filter(|it| !self.is_spared(it));
-        let files: Vec<_> = files.cloned().collect();
-        output::write(self.directory, &files)?;
-        Ok(files)
+        output::write(self.directory, &files.cloned().collect::<Vec<_>>())
     }
 }
 

@@ -11,8 +11,7 @@ use super::{Call, Written};
 pub(super) struct Conflict {
     /// The position of the call among those of its directory.
     pub(super) call: usize,
-    /// The declaration, with only the code that remains. Its references lead from code for the
-    /// original to code for the replacement.
+    /// The declaration, with only the code that remains.
     pub(super) redeclared: Redeclared,
 }
 
@@ -24,32 +23,19 @@ pub(super) fn find<'a>(
     record: impl Fn(&str) -> Option<&'a Written>,
 ) -> Vec<Conflict> {
     let writer = |file: &str| record(file).map(|it| &it.source.unit);
-    let provider = |(name, file): &(String, String)| {
-        let provider = (record(file)?.calls.iter()).find(|it| it.unit.generates(name, file))?;
-        calls.iter().position(|it| Arc::ptr_eq(it, provider))
-    };
-    let redeclared: Vec<_> = (calls.iter())
-        .map(|call| call.unit.redeclared_by(&output.unit, writer))
-        .collect();
     let mut conflicts = Vec::new();
-    for (call, all) in redeclared.iter().enumerate() {
-        for mut ours in all.iter().cloned() {
-            ours.broken.retain(|it| provider(it) == Some(call));
-            // A shared import can come from another call that has the original too.
-            let has_original = |call: usize| {
-                (redeclared[call].iter())
-                    .any(|it| it.name == ours.name && !it.references.is_empty())
-            };
-            ours.references.retain(|it| {
-                let (name, file) = &it.target;
-                writer(file).is_some_and(|it| it.generates(name, file))
-                    && provider(&it.user).is_some_and(has_original)
-                    && !provider(&it.target).is_some_and(has_original)
-            });
-            if !ours.broken.is_empty() {
+    for (index, call) in calls.iter().enumerate() {
+        let remains = |(name, file): &(String, String)| {
+            let mut calls = record(file).into_iter().flat_map(|it| &it.calls);
+            let provider = calls.find(|it| it.unit.generates(name, file));
+            provider.is_some_and(|it| Arc::ptr_eq(it, call))
+        };
+        for mut redeclared in call.unit.redeclared_by(&output.unit, writer) {
+            redeclared.broken.retain(remains);
+            if !redeclared.broken.is_empty() {
                 conflicts.push(Conflict {
-                    call,
-                    redeclared: ours,
+                    call: index,
+                    redeclared,
                 });
             }
         }

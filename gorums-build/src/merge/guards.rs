@@ -1,140 +1,176 @@
 //! Makes rustc refuse a file beside an incompatible replacement of a type that it uses.
 //!
 //! The build script cannot fail instead: the program may include the file beside a copy of the
-//! original type, or not at all. A *guard* therefore has two parts. The replacement gets an inherent
-//! constant, and the earlier file checks that its type has no such constant.
+//! original type, or not at all. So the replacement gets an inherent constant that is `true`, the
+//! types that contain it forward that constant, and the earlier file asserts that it is `false`. A
+//! trait supplies that value to a type without the constant.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use protoc_gen_gorums_rs::{GeneratedFile, Reference};
+use protoc_gen_gorums_rs::{Redeclared, Reference};
 
+use super::Written;
 use super::conflicts::Conflict;
 use crate::error::Error;
 use crate::output;
 
 /// The guards in an output directory.
 #[derive(Default)]
-pub(super) struct Guards(BTreeSet<Part>);
-
-/// The code that a guard appends to one file.
-#[derive(Eq, Ord, PartialEq, PartialOrd)]
-struct Part {
-    file: String,
-    code: String,
-    /// A path that the file must contain. The script may have redirected it to a copy.
-    requires: Option<String>,
+pub(super) struct Guards {
+    /// The call and the declaration of each conflict so far. A position is the number of a constant,
+    /// and must not change, because the script may copy a guarded file.
+    known: Vec<(usize, String)>,
+    /// The code that is appended to each file.
+    appended: BTreeMap<String, String>,
 }
 
 impl Guards {
-    /// Creates the guards for `conflicts`. `code` returns the generated code of a file.
-    pub(super) fn new<'a>(conflicts: &[Conflict], code: impl Fn(&str) -> Option<&'a str>) -> Self {
-        // Only such a file can have a deprecated type, and otherwise the crate may forbid the lint.
-        let attribute = |file: &str| match code(file) {
-            Some(code) if code.contains("#[allow(deprecated") => "#[allow(deprecated)]\n",
-            _ => "",
-        };
-        let parts = conflicts.iter().flat_map(|Conflict { call, redeclared }| {
-            (redeclared.references.iter()).flat_map(|it| guard(*call, it, attribute))
-        });
-        Self(parts.collect())
-    }
-
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.appended.is_empty()
     }
 
     /// Removes the guards from the `content` of `file`.
     pub(super) fn strip(&self, file: &str, content: String) -> String {
-        let parts = self.0.iter().filter(|it| it.file == file);
-        parts.fold(content, |content, it| content.replace(&it.code, ""))
+        match self.appended.get(file) {
+            Some(code) => content.replace(code, ""),
+            None => content,
+        }
     }
 
-    /// Replaces the guards in `directory`. The files in `written` have just lost theirs.
-    pub(super) fn replace(
+    /// Replaces the guards with those for `conflicts`.
+    pub(super) fn update(
         &mut self,
-        Self(parts): Self,
         directory: &Path,
-        written: &[GeneratedFile],
+        conflicts: &[Conflict],
+        written: &BTreeMap<PathBuf, Written>,
     ) -> Result<(), Error> {
-        for part in self.0.difference(&parts) {
-            edit(&directory.join(&part.file), |it| it.replace(&part.code, ""))?;
+        let record = |file: &str| written.get(&directory.join(file));
+        let mut items: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for conflict in conflicts {
+            let constant = self.constant(conflict);
+            for (file, item) in guard(&conflict.redeclared, &constant, record) {
+                items.entry(file.clone()).or_default().insert(item);
+            }
         }
-        let is_missing =
-            |part: &&Part| !self.0.contains(part) || written.iter().any(|it| it.name == part.file);
-        for part in parts.iter().filter(is_missing) {
-            edit(&directory.join(&part.file), |content| {
-                match &part.requires {
-                    Some(path) if !content.contains(path) => content,
-                    _ => content + &part.code,
-                }
-            })?;
+        let appended = items.into_iter().filter_map(|(file, items)| {
+            let code = code_for(&record(&file)?.code, &items)?;
+            Some((file, code))
+        });
+        let appended: BTreeMap<_, _> = appended.collect();
+        for file in BTreeSet::from_iter(self.appended.keys().chain(appended.keys())) {
+            let path = directory.join(file);
+            // The script may have removed the file.
+            let Ok(content) = fs::read_to_string(&path) else {
+                continue;
+            };
+            let mut content = self.strip(file, content);
+            // After an edit, the paths of a guard may not resolve.
+            if record(file).is_some_and(|it| it.code == content) {
+                content.extend(appended.get(file).map(String::as_str));
+            }
+            output::write_file(&path, content.as_bytes())?;
         }
-        self.0 = parts;
+        self.appended = appended;
         Ok(())
     }
+
+    /// Returns the name of a conflict's constant. Its underscore suppresses `dead_code`.
+    fn constant(&mut self, conflict: &Conflict) -> String {
+        let key = (conflict.call, conflict.redeclared.name.clone());
+        let position = self.known.iter().position(|it| *it == key);
+        let number = position.unwrap_or_else(|| {
+            self.known.push(key);
+            self.known.len() - 1
+        });
+        format!("_CONFLICT_{number}")
+    }
 }
 
-/// Returns the guard for a reference in the code of a call. `attribute` returns the attribute for
-/// the items in a file.
-fn guard(
-    call: usize,
-    reference: &Reference,
-    attribute: impl Fn(&str) -> &'static str,
-) -> [Part; 2] {
-    let Reference {
-        user: (_, user_file),
-        target: (name, file),
-        path,
-        own_path,
-    } = reference;
-    let (of_mark, of_check) = (attribute(file), attribute(user_file));
-    // The underscore suppresses `dead_code`.
-    let constant = format!("_CONFLICTS_WITH_CALL_{}", call + 1);
-    let mark = format!(
-        "
-{of_mark}impl {own_path} {{
-    /// Keeps the code of an earlier `compile_protos` call from using this type.
-    pub const {constant}: bool = true;
-}}
-"
-    );
-    let check = format!(
-        "
-// An inherent constant takes precedence over that of a trait.
-{of_check}const _: () = {{
-    trait Original_ {{
+/// Returns the items of a guard, each with its file.
+fn guard<'a>(
+    redeclared: &'a Redeclared,
+    constant: &str,
+    record: impl Fn(&str) -> Option<&'a Written>,
+) -> Vec<(&'a String, String)> {
+    let Redeclared {
+        name,
+        broken,
+        references,
+        ..
+    } = redeclared;
+    let mut items = Vec::new();
+    for (user, file) in broken {
+        let mut next = references.get(user);
+        items.extend(next.map(|it| (file, check(it, constant, name))));
+        while let Some(it @ Reference { name, file, .. }) = next {
+            next = references.get(name);
+            // Another call may have written the file, without one of the two types.
+            let has_both = |it: &Written| {
+                it.source.unit.generates(name, file)
+                    && next.is_none_or(|next| it.code.contains(&next.path))
+            };
+            if record(file).is_some_and(has_both) {
+                items.push((file, mark(it, constant, next)));
+            }
+        }
+    }
+    items
+}
+
+/// Returns the code to append to a file with the `generated` code, or `None` if it could break the
+/// file.
+fn code_for(generated: &str, items: &BTreeSet<String>) -> Option<String> {
+    // A crate may forbid the lint, but not if it includes such a file.
+    let attribute = if generated.contains("#[allow(deprecated") {
+        "#[allow(deprecated)]\n"
+    } else {
+        ""
+    };
+    let code = items.iter().map(|it| format!("\n{attribute}{it}\n"));
+    // An attribute may disable the type or the field.
+    (!generated.contains("#[cfg(")).then(|| code.collect())
+}
+
+/// Returns an assertion that `used` does not lead to a replacement of the declaration `name`.
+fn check(used: &Reference, constant: &str, name: &str) -> String {
+    let path = &used.path;
+    format!(
+        r#"const _: () = {{
+    trait _Original {{
         const {constant}: bool = false;
     }}
-    impl Original_ for {path} {{}}
-    if {path}::{constant} {{
-        ::core::panic!(
-            \"a later compile_protos call changed the encoding of `{name}`, which this file uses; \\
-             give each call its own Builder::out_dir\"
-        );
-    }}
-}};
-"
+    impl _Original for {path} {{}}
+    ::core::assert!(
+        !{path}::{constant},
+        "a later compile_protos call changed the encoding of `{name}`, which this file uses; \
+         give each call its own Builder::out_dir"
     );
-    [
-        Part {
-            file: file.clone(),
-            code: mark,
-            requires: None,
-        },
-        Part {
-            file: user_file.clone(),
-            code: check,
-            requires: Some(path.clone()),
-        },
-    ]
+}};"#
+    )
 }
 
-/// Changes the content of a file, unless the script has removed it.
-fn edit(path: &Path, change: impl FnOnce(String) -> String) -> Result<(), Error> {
-    match fs::read_to_string(path) {
-        Ok(content) => output::write_file(path, change(content).as_bytes()),
-        Err(_) => Ok(()),
-    }
+/// Returns the constant of `marked`, which is that of `next` if the replacement is in another file.
+fn mark(marked: &Reference, constant: &str, next: Option<&Reference>) -> String {
+    let value = match next {
+        None => "true".to_owned(),
+        Some(Reference { path, .. }) => format!(
+            "{{
+        trait _Original {{
+            const {constant}: bool = false;
+        }}
+        impl _Original for {path} {{}}
+        {path}::{constant}
+    }}"
+        ),
+    };
+    format!(
+        "impl {} {{
+    // Whether an earlier compile_protos call needs another version of this type.
+    #[doc(hidden)]
+    pub const {constant}: bool = {value};
+}}",
+        marked.own_path
+    )
 }

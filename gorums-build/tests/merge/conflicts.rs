@@ -313,9 +313,11 @@ fn conflict_counts_only_if_the_remaining_code_leads_to_it() {
         ]);
         let calls = ["a/x.proto", between, "b/types.proto"].map(|it| (parameters, it));
         compile_all(&project, &calls);
-        let is_refused = project.path("out/m.rs").exists() && project.is_refused("m.rs");
-        assert_eq!(is_refused, !is_accepted, "{parameters} {between}");
-        assert!(!project.is_refused("x.rs"));
+        assert_eq!(
+            project.is_refused("x.rs"),
+            !is_accepted,
+            "{parameters} {between}"
+        );
     }
 }
 

@@ -74,6 +74,71 @@ fn earlier_code_compiles_only_beside_its_own_type() {
 }
 
 #[test]
+fn guard_follows_a_shared_import_to_the_type_beside_it() {
+    let user = |package| format!("package {package}; import 'w.proto'; message M {{ w.W w = 1; }}");
+    let shared = "package w; import 'types.proto';
+        message W { Inner inner = 1; } message Inner { W next = 1; p.Id id = 2; }";
+    let project = Project::new(&[
+        ("a/x.proto", &user("x")),
+        ("a/w.proto", shared),
+        (
+            "a/types.proto",
+            "package p; message Id { uint64 number = 1; string node = 2; }",
+        ),
+        ("b/y.proto", &user("y")),
+        ("b/w.proto", shared),
+        ("b/types.proto", TEXT_ID),
+    ]);
+    let program = |user, types| rustc(&project, &[("user", user), ("w", "w.rs"), ("p", types)]);
+    project.compile("", "a/x.proto").unwrap();
+    fs::copy(project.path("out/p.rs"), project.path("out/copy.rs")).unwrap();
+    project.compile("", "b/y.proto").unwrap();
+    assert!(program("x.rs", "p.rs").unwrap_err().contains("`p.Id`"));
+    assert_eq!(program("x.rs", "copy.rs"), Ok(()));
+    assert_eq!(program("y.rs", "p.rs"), Ok(()));
+
+    project.compile("", "a/types.proto").unwrap();
+    assert!(program("y.rs", "p.rs").unwrap_err().contains("`p.Id`"));
+    assert_eq!(program("x.rs", "p.rs"), Ok(()));
+
+    project
+        .compile("extern_path=.p.Id=crate::ids::Id", "a/w.proto")
+        .unwrap();
+    assert_eq!(
+        rustc(&project, &[("w", "w.rs"), ("ids", "copy.rs")]),
+        Ok(())
+    );
+}
+
+#[test]
+fn guard_outlasts_a_call_that_leaves_its_file_alone() {
+    for parameters in ["flat_output_dir=false", "messages=false"] {
+        let project = two_versions(USES_ID, NUMBER_ID, TEXT_ID);
+        project.compile(parameters, "a/x.proto").unwrap();
+        assert!(project.is_refused("x.rs"), "{parameters}");
+    }
+}
+
+#[test]
+fn conditional_code_is_not_guarded() {
+    for (first, second, types) in [
+        ("field_attribute=.x.M.id=#[cfg(any())]", "", "p.rs"),
+        ("", "type_attribute=.p.Id=#[cfg(any())]", "copy.rs"),
+    ] {
+        let project = Project::new(&[
+            ("a/x.proto", USES_ID),
+            ("a/types.proto", NUMBER_ID),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        project.compile(first, "a/x.proto").unwrap();
+        fs::copy(project.path("out/p.rs"), project.path("out/copy.rs")).unwrap();
+        project.compile(second, "b/types.proto").unwrap();
+        let modules = [("x", "x.rs"), ("p", types), ("later", "p.rs")];
+        assert_eq!(rustc(&project, &modules), Ok(()));
+    }
+}
+
+#[test]
 fn restored_type_leaves_no_guard() {
     let project = two_versions(USES_ID, NUMBER_ID, TEXT_ID);
     project.compile("", "a/types.proto").unwrap();
@@ -94,7 +159,8 @@ fn file_that_the_script_has_restored_or_redirected_is_not_refused() {
     assert!(!project.is_refused("x.rs"));
 
     project.compile("", "a/x.proto").unwrap();
-    let redirected = project.code("x.rs").replace("super::p::", "crate::first::");
+    let redirected =
+        project.code("x.rs").replace("super::p::", "crate::first::") + "// Not super::p::Id.\n";
     fs::write(project.path("out/x.rs"), redirected).unwrap();
     project.compile("", "b/types.proto").unwrap();
     let modules = [("x", "x.rs"), ("first", "copy.rs"), ("p", "p.rs")];
@@ -108,11 +174,16 @@ fn message_is_refused_exactly_if_it_would_send_another_type() {
     for seed in 0..60 {
         let mut rng = fastrand::Rng::with_seed(seed);
         let project = Project::new(&[("0/types.proto", IDS[0].0), ("1/types.proto", IDS[1].0)]);
+        for version in ["0", "1"] {
+            let shared = "package w; import 'types.proto'; message W { p.Id id = 1; }";
+            project.write(&format!("{version}/w.proto"), shared);
+        }
         let mut users = Vec::new();
         for index in 0..5 {
             let (version, package) = (rng.usize(..2), rng.choice(["p", "p.q", "x", "y"]).unwrap());
             let body = match rng.u8(..4) {
                 0 => format!("message Other{index} {{}}"),
+                1 => format!("import 'w.proto'; message M{index} {{ w.W w = 1; }}"),
                 _ => format!("import 'types.proto'; message M{index} {{ p.Id id = 1; }}"),
             };
             let proto = format!("{version}/{index}.proto");

@@ -65,9 +65,8 @@ impl Project {
     /// Returns whether rustc would refuse `file` beside the other files in `out`.
     pub(crate) fn is_refused(&self, file: &str) -> bool {
         let (code, all) = (self.code(file), self.all_code());
-        let mut checks = code
-            .split(": bool = false")
-            .filter_map(|it| it.rsplit_once("const "));
+        let conditions = code.lines().filter_map(|it| it.trim().strip_prefix('!'));
+        let mut checks = conditions.filter_map(|it| it.trim_end_matches(',').rsplit_once("::"));
         checks.any(|(_, name)| all.contains(&format!("const {name}: bool = true")))
     }
 }
