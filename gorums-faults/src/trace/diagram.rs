@@ -114,7 +114,7 @@ impl<'a> Diagram<'a> {
         index: usize,
         tag: &str,
         class: &str,
-        geometry: fmt::Arguments<'_>,
+        geometry: impl Display,
     ) -> fmt::Result {
         let tooltip = xml(&line(self.excerpt.events, index));
         writeln!(
@@ -134,7 +134,7 @@ impl<'a> Diagram<'a> {
     ) -> fmt::Result {
         let (x, y) = (self.x(start), self.y(host) - height / 2);
         let width = (self.x(end) - x).max(4);
-        let geometry = format_args!(r#"x="{x}" y="{y}" width="{width}" height="{height}" rx="3""#);
+        let geometry = format!(r#"x="{x}" y="{y}" width="{width}" height="{height}" rx="3""#);
         self.shape(f, index, "rect", class, geometry)
     }
 
@@ -281,11 +281,11 @@ impl<'a> Diagram<'a> {
                     )?;
                 }
                 (Event::Fact { .. }, _) => {
-                    let geometry = format_args!(r#"d="M{x} {y}m0 -10l4 4l-4 4l-4 -4z""#);
+                    let geometry = format!(r#"d="M{x} {y}m0 -10l4 4l-4 4l-4 -4z""#);
                     self.shape(f, index, "path", "fact", geometry)?;
                 }
                 (Event::Restart { .. }, _) => {
-                    let geometry = format_args!(r#"d="M{x} {y}m0 -7l10 7l-10 7z""#);
+                    let geometry = format!(r#"d="M{x} {y}m0 -7l10 7l-10 7z""#);
                     self.shape(f, index, "path", "restart", geometry)?;
                 }
                 _ => {}

@@ -22,7 +22,7 @@ pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<To
         quorum_spec,
         ..
     } = names;
-    let doc = doc(&[
+    let doc = doc::<&str>(&[
         &format!(
             "The calls of the `{}` service as a trait.",
             service.service.full_name

@@ -16,7 +16,7 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
         .iter()
         .filter(|code| code.method.has_quorum_function());
     let functions = functions.map(|code| function(code, names));
-    let doc = doc(&[
+    let doc = doc::<&str>(&[
         &format!(
             "The quorum functions of the `{}` service.",
             service.service.full_name

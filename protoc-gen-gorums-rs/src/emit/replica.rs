@@ -16,7 +16,7 @@ pub(super) fn replica(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         replica_server,
         ..
     } = names;
-    let trait_doc = doc(&[
+    let trait_doc = doc::<&str>(&[
         &format!("The request handlers of a `{full_name}` replica."),
         "",
         "A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.",

@@ -271,8 +271,9 @@ impl ReplyEncoder {
     pub(crate) fn failure(self, status: &Status) -> Option<GrpcFrame> {
         let shorter = shortened(status);
         let status = shorter.as_ref().unwrap_or(status);
+        let encoded = RpcStatus::from_status(status);
         let head = MessageHeader {
-            status: Some(&RpcStatus::from_status(status)),
+            status: Some(&encoded),
             metadata: self.extended.then(|| status.metadata()),
             ..self.last()
         };
@@ -322,10 +323,11 @@ pub(crate) fn failure(
     method: MethodName<'_>,
     status: &Status,
 ) -> Result<GrpcFrame, Status> {
+    let status = RpcStatus::from_status(status);
     let head = MessageHeader {
         call_id,
         method: Some(method),
-        status: Some(&RpcStatus::from_status(status)),
+        status: Some(&status),
         ..MessageHeader::default()
     };
     head.encode_empty()
