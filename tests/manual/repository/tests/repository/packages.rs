@@ -49,8 +49,13 @@ fn packaged_gorums_proto_matches_the_original() {
 
 #[test]
 fn documented_msrv_matches_the_manifests() {
-    let version = env!("CARGO_PKG_RUST_VERSION");
-    let readme = format!("[Rust](https://rustup.rs) {version} or later");
+    let (libraries, harness) = (
+        env!("CARGO_PKG_RUST_VERSION"),
+        read("examples/harness/Cargo.toml"),
+    );
+    let (_, version) = harness.split_once("rust-version = \"").expect("a version");
+    let (version, _) = version.split_once('"').expect("an end");
+    let readme = format!("[Rust](https://rustup.rs) {version} or later, or {libraries} for");
     assert!(read("README.md").contains(&readme), "{readme}");
     let contributing = format!("You need Rust {version} or later");
     assert!(read("CONTRIBUTING.md").contains(&contributing));
