@@ -1,6 +1,7 @@
 //! Finds the declarations of one compiler run that a later run replaces with different ones.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{FieldDescriptorProto, MethodDescriptorProto};
@@ -8,7 +9,7 @@ use prost_types::{FieldDescriptorProto, MethodDescriptorProto};
 use crate::descriptor::{Element, Sources, WELL_KNOWN, decodable_types};
 use crate::graph::reachable;
 use crate::lower::{Aliases, lower};
-use crate::model::Package;
+use crate::model::{self, Package};
 use crate::names::{package_modules, upper_camel};
 use crate::output::file_name;
 use crate::parameters::Parameters;
@@ -22,6 +23,8 @@ pub struct Redeclared {
     pub name: String,
     /// The output file.
     pub file: String,
+    /// A hash of the earlier run's version.
+    pub version: u64,
     /// The full names and output files of the earlier run's services and messages that would send
     /// the wrong type. Empty if the encoding stays the same.
     pub broken: Vec<(String, String)>,
@@ -59,7 +62,7 @@ struct Declaration {
 }
 
 /// A field, enum value or method.
-#[derive(Debug, Default, PartialEq)]
+#[derive(Debug, Default, Hash, PartialEq)]
 struct Member {
     name: String,
     /// `None` for a method.
@@ -67,7 +70,7 @@ struct Member {
     field_type: Option<Type>,
     /// Whether the field is repeated, or whether the request and the reply are streams.
     is_repeated: [bool; 2],
-    /// The full names of the field's type, or of the request and the reply.
+    /// The full names of the field's type, or of the request and any reply.
     references: Vec<String>,
     /// The properties that do not decide whether a peer can decode the member.
     details: String,
@@ -86,6 +89,7 @@ impl Declarations {
         let aliases = Aliases::new(sources);
         let imports = sources.iter().flat_map(|it| &it.proto.dependency);
         let imported: HashSet<_> = imports.map(String::as_str).collect();
+        let packages = model::read(sources, parameters, &mut Problems::default());
         let mut all = BTreeMap::new();
         for source in sources.iter() {
             // Changes to well-known types do not count, because compilers differ in their copies.
@@ -121,8 +125,13 @@ impl Declarations {
                 add(parent.full_name, false, values.collect());
             }
             for service in root.services() {
-                let methods = service.proto.method.iter().map(Member::method);
-                add(service.full_name, true, methods.collect());
+                let methods = service.proto.method.iter().map(|it| {
+                    Member::method(
+                        it,
+                        model::is_one_way(&packages, &service.full_name, it.name()),
+                    )
+                });
+                add(service.full_name.clone(), true, methods.collect());
             }
         }
         Self(all)
@@ -164,6 +173,7 @@ impl Declarations {
             Some(Redeclared {
                 name: name.clone(),
                 file,
+                version: BuildHasherDefault::<DefaultHasher>::new().hash_one((name, &old.members)),
                 references: references.collect(),
                 broken: affected.into_keys().filter_map(if_used).collect(),
             })
@@ -267,11 +277,12 @@ impl Member {
         }
     }
 
-    fn method(method: &MethodDescriptorProto) -> Self {
+    fn method(method: &MethodDescriptorProto, is_one_way: bool) -> Self {
+        let reply = method.output_type.iter().filter(|_| !is_one_way);
         Self {
             name: method.name().to_owned(),
             is_repeated: [method.client_streaming(), method.server_streaming()],
-            references: full_names(method.input_type.iter().chain(&method.output_type)),
+            references: full_names(method.input_type.iter().chain(reply)),
             ..Self::default()
         }
     }

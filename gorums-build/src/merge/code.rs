@@ -19,8 +19,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use protoc_gen_gorums_rs::GeneratedFile;
 
 use super::conflicts::{self, Conflict};
-use super::guards::Guards;
-use super::{Call, Written};
+use super::{Call, Written, deferred, guards};
 use crate::error::Error;
 use crate::output;
 
@@ -28,6 +27,11 @@ const CONFLICT: &str =
     "they declare a type differently, so only separate directories or another name can keep both";
 const SHADOWED: &str =
     "they have different files with one import name, or the script has added the item";
+
+static HISTORY: Mutex<History> = Mutex::new(History {
+    written: BTreeMap::new(),
+    directories: BTreeMap::new(),
+});
 
 /// The output of this process so far.
 struct History {
@@ -41,15 +45,11 @@ struct Directory {
     calls: Vec<Arc<Call>>,
     /// The reason why calls are no longer merged: the loss of a service.
     unmerged: Option<String>,
-    guards: Guards,
+    conflicts: Vec<Conflict>,
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
 pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error> {
-    static HISTORY: Mutex<History> = Mutex::new(History {
-        written: BTreeMap::new(),
-        directories: BTreeMap::new(),
-    });
     let files = call.unit.generate()?;
     output::create_directory(directory)?;
     let directory = directory.canonicalize().map_err(Error::io(directory))?;
@@ -89,7 +89,16 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     output.write()?;
     written.extend(records);
     state.unmerged = lost_service;
-    state.guards.update(&directory, &conflicts, written)
+    state.conflicts = conflicts;
+    deferred::guard(directory);
+    Ok(())
+}
+
+/// Appends the guards for the conflicts in `directory`.
+pub(super) fn write_guards(directory: &Path) -> Result<(), Error> {
+    let history = HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
+    let conflicts = &history.directories[directory].conflicts;
+    guards::append(directory, conflicts, &history.written)
 }
 
 /// The files that a call is about to write.
@@ -110,8 +119,8 @@ struct Output<'a> {
 }
 
 /// A file of an earlier call that is about to change.
-struct Change<'a> {
-    file: &'a GeneratedFile,
+struct Change<'a, 'b> {
+    file: &'b GeneratedFile,
     written: &'a Written,
     on_disk: String,
 }
@@ -193,12 +202,11 @@ impl<'a> Output<'a> {
         written.calls.iter().filter(|it| !self.call.supersedes(it))
     }
 
-    /// Returns the record of `file` and its current content without guards, if an earlier call wrote
-    /// it and it still exists.
+    /// Returns the record of `file` and its current content, if an earlier call wrote it and it
+    /// still exists.
     fn existing(&self, file: &GeneratedFile) -> Option<(&'a Written, String)> {
         let path = self.directory.join(&file.name);
-        let (written, on_disk) = (self.written.get(&path)?, fs::read_to_string(&path).ok()?);
-        Some((written, self.state.guards.strip(&file.name, on_disk)))
+        Some((self.written.get(&path)?, fs::read_to_string(&path).ok()?))
     }
 
     /// Returns whether `file` only comes with a merge, and is up to date apart from any edits by
@@ -208,7 +216,7 @@ impl<'a> Output<'a> {
         !self.is_own(&file.name) && self.existing(file).is_some_and(is_current)
     }
 
-    fn changes(&self) -> impl Iterator<Item = Change<'_>> {
+    fn changes(&self) -> impl Iterator<Item = Change<'a, '_>> {
         let files = self.files.iter().filter(|it| !self.is_spared(it));
         files.filter_map(|file| {
             let (written, on_disk) = self.existing(file)?;
@@ -229,14 +237,20 @@ impl<'a> Output<'a> {
 
     /// Returns one lost item per file.
     fn losses(&self) -> Vec<Loss<'a>> {
-        let losses = self.changes().filter_map(|Change { file, on_disk, .. }| {
-            let written = self.written.get(&self.directory.join(&file.name));
-            Some(Loss {
-                written: written.filter(|it| !self.is_repetition(it))?,
-                item: lost_item(&on_disk, &file.content)?.trim().to_owned(),
-                file: file.name.clone(),
-            })
-        });
+        let changes = self.changes().filter(|it| !self.is_repetition(it.written));
+        let losses = changes.filter_map(
+            |Change {
+                 file,
+                 written,
+                 on_disk,
+             }| {
+                Some(Loss {
+                    written,
+                    item: lost_item(&on_disk, &file.content)?.trim().to_owned(),
+                    file: file.name.clone(),
+                })
+            },
+        );
         losses.collect()
     }
 
@@ -278,7 +292,7 @@ impl<'a> Output<'a> {
         let is_changed = |(path, new): (_, &Written)| {
             self.written.get(path).is_some_and(|it| it.code != new.code)
         };
-        if self.state.guards.is_empty() && !records.iter().any(is_changed) {
+        if self.state.conflicts.is_empty() && !records.iter().any(is_changed) {
             return Vec::new();
         }
         let record = |file: &str| {

@@ -5,7 +5,7 @@
 //! types that contain it forward that constant, and the earlier file asserts that it is `false`. A
 //! trait supplies that value to a type without the constant.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -16,121 +16,75 @@ use super::conflicts::Conflict;
 use crate::error::Error;
 use crate::output;
 
-/// The guards in an output directory.
-#[derive(Default)]
-pub(super) struct Guards {
-    /// The call and the declaration of each conflict so far. A position is the number of a constant,
-    /// and must not change, because the script may copy a guarded file.
-    known: Vec<(usize, String)>,
-    /// The code that is appended to each file.
-    appended: BTreeMap<String, String>,
+/// The items to append, by their file, constant and type.
+type Items<'a> = BTreeMap<&'a str, BTreeMap<(String, &'a str), String>>;
+
+/// Appends the guards for `conflicts` to the files in `directory`.
+pub(super) fn append(
+    directory: &Path,
+    conflicts: &[Conflict],
+    written: &BTreeMap<PathBuf, Written>,
+) -> Result<(), Error> {
+    let record = |file: &str| written.get(&directory.join(file));
+    let mut items = Items::new();
+    for conflict in conflicts {
+        add_guard(&mut items, &conflict.redeclared, record);
+    }
+    for (file, items) in items {
+        let path = directory.join(file);
+        let Ok(mut code) = fs::read_to_string(&path) else {
+            continue;
+        };
+        // An edit or a `cfg` may have resolved the conflict, or removed a type of the guard.
+        if record(file).is_none_or(|it| it.code != code) || has_attribute(&code, "cfg", "") {
+            continue;
+        }
+        // A crate may forbid the lint, but not if it includes a file that allows it.
+        let allow = has_attribute(&code, "allow", "deprecated");
+        let attribute = if allow { "#[allow(deprecated)]\n" } else { "" };
+        code.extend(items.values().map(|it| format!("\n{attribute}{it}\n")));
+        output::write_file(&path, code.as_bytes())?;
+    }
+    Ok(())
 }
 
-impl Guards {
-    pub(super) fn is_empty(&self) -> bool {
-        self.appended.is_empty()
-    }
-
-    /// Removes the guards from the `content` of `file`.
-    pub(super) fn strip(&self, file: &str, content: String) -> String {
-        match self.appended.get(file) {
-            Some(code) => content.replace(code, ""),
-            None => content,
-        }
-    }
-
-    /// Replaces the guards with those for `conflicts`.
-    pub(super) fn update(
-        &mut self,
-        directory: &Path,
-        conflicts: &[Conflict],
-        written: &BTreeMap<PathBuf, Written>,
-    ) -> Result<(), Error> {
-        let record = |file: &str| written.get(&directory.join(file));
-        let mut items: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-        for conflict in conflicts {
-            let constant = self.constant(conflict);
-            for (file, item) in guard(&conflict.redeclared, &constant, record) {
-                items.entry(file.clone()).or_default().insert(item);
-            }
-        }
-        let appended = items.into_iter().filter_map(|(file, items)| {
-            let code = code_for(&record(&file)?.code, &items)?;
-            Some((file, code))
-        });
-        let appended: BTreeMap<_, _> = appended.collect();
-        for file in BTreeSet::from_iter(self.appended.keys().chain(appended.keys())) {
-            let path = directory.join(file);
-            // The script may have removed the file.
-            let Ok(content) = fs::read_to_string(&path) else {
-                continue;
-            };
-            let mut content = self.strip(file, content);
-            // After an edit, the paths of a guard may not resolve.
-            if record(file).is_some_and(|it| it.code == content) {
-                content.extend(appended.get(file).map(String::as_str));
-            }
-            output::write_file(&path, content.as_bytes())?;
-        }
-        self.appended = appended;
-        Ok(())
-    }
-
-    /// Returns the name of a conflict's constant. Its underscore suppresses `dead_code`.
-    fn constant(&mut self, conflict: &Conflict) -> String {
-        let key = (conflict.call, conflict.redeclared.name.clone());
-        let position = self.known.iter().position(|it| *it == key);
-        let number = position.unwrap_or_else(|| {
-            self.known.push(key);
-            self.known.len() - 1
-        });
-        format!("_CONFLICT_{number}")
-    }
-}
-
-/// Returns the items of a guard, each with its file.
-fn guard<'a>(
+fn add_guard<'a>(
+    items: &mut Items<'a>,
     redeclared: &'a Redeclared,
-    constant: &str,
     record: impl Fn(&str) -> Option<&'a Written>,
-) -> Vec<(&'a String, String)> {
-    let Redeclared {
-        name,
-        broken,
-        references,
-        ..
-    } = redeclared;
-    let mut items = Vec::new();
-    for (user, file) in broken {
-        let mut next = references.get(user);
-        items.extend(next.map(|it| (file, check(it, constant, name))));
-        while let Some(it @ Reference { name, file, .. }) = next {
-            next = references.get(name);
+) {
+    // The underscore suppresses `dead_code`.
+    let constant = format!("_CONFLICTS_WITH_{:016X}", redeclared.version);
+    let mut add = |file, name, item| {
+        let items = items.entry(file).or_default();
+        items.insert((constant.clone(), name), item);
+    };
+    for (user, file) in &redeclared.broken {
+        let mut next = redeclared.references.get(user);
+        if let Some(used) = next {
+            add(file, &used.name, check(used, &constant, &redeclared.name));
+        }
+        while let Some(marked) = next {
+            next = redeclared.references.get(&marked.name);
             // Another call may have written the file, without one of the two types.
-            let has_both = |it: &Written| {
-                it.source.unit.generates(name, file)
-                    && next.is_none_or(|next| it.code.contains(&next.path))
+            let has_both = |written: &Written| {
+                let mut both = [marked].into_iter().chain(next);
+                both.all(|it| written.source.unit.generates(&it.name, &it.file))
             };
-            if record(file).is_some_and(has_both) {
-                items.push((file, mark(it, constant, next)));
+            if record(&marked.file).is_some_and(has_both) {
+                add(&marked.file, &marked.name, mark(marked, &constant, next));
             }
         }
     }
-    items
 }
 
-/// Returns the code to append to a file with the `generated` code, or `None` if it could break the
-/// file.
-fn code_for(generated: &str, items: &BTreeSet<String>) -> Option<String> {
-    // A crate may forbid the lint, but not if it includes such a file.
-    let attribute = if generated.contains("#[allow(deprecated") {
-        "#[allow(deprecated)]\n"
-    } else {
-        ""
-    };
-    let code = items.iter().map(|it| format!("\n{attribute}{it}\n"));
-    // An attribute may disable the type or the field.
-    (!generated.contains("#[cfg(")).then(|| code.collect())
+/// Returns whether generated code has the attribute `name`, with `argument` among its arguments.
+fn has_attribute(code: &str, name: &str, argument: &str) -> bool {
+    let mut attributes = code.lines().filter_map(|line| {
+        let attribute = line.trim_start().strip_prefix('#')?;
+        attribute.trim_start_matches(['!', '[']).split_once('(')
+    });
+    attributes.any(|it| it.0 == name && it.1.contains(argument))
 }
 
 /// Returns an assertion that `used` does not lead to a replacement of the declaration `name`.

@@ -7,21 +7,20 @@
 
 mod code;
 mod conflicts;
+mod deferred;
 mod descriptor_set;
 mod guards;
 mod symbols;
 
-use std::cell::RefCell;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread;
 
-use protoc_gen_gorums_rs::{Coverage, Parameters, Unit};
+use protoc_gen_gorums_rs::{Parameters, Unit};
 
 pub(crate) use self::code::write_code;
+pub(crate) use self::deferred::warn;
 pub(crate) use self::descriptor_set::write_descriptor_set;
 use crate::error::Error;
-use crate::output;
 use crate::source::{Descriptors, Input};
 
 /// A compiled `compile_protos` call.
@@ -118,28 +117,4 @@ struct Written {
 fn union(first: &[PathBuf], second: &[PathBuf]) -> Vec<PathBuf> {
     let added = second.iter().filter(|path| !first.contains(path));
     first.iter().chain(added).cloned().collect()
-}
-
-/// Prints the warnings about `call`. The main thread does so when it ends, because only then is the
-/// whole input known.
-pub(crate) fn warn(call: &Arc<Call>) {
-    struct Pending(RefCell<Vec<Arc<Call>>>);
-
-    impl Drop for Pending {
-        fn drop(&mut self) {
-            let units: Vec<_> = self.0.get_mut().iter().map(|call| &call.unit).collect();
-            Unit::warnings(&units, Coverage::Whole)
-                .iter()
-                .for_each(output::warn);
-        }
-    }
-
-    thread_local!(static PENDING: Pending = const { Pending(RefCell::new(Vec::new())) });
-    let defer = |pending: &Pending| pending.0.borrow_mut().push(Arc::clone(call));
-    // Another thread may not end before the process does.
-    if thread::current().name() != Some("main") || PENDING.try_with(defer).is_err() {
-        Unit::warnings(&[&call.unit], Coverage::Part)
-            .iter()
-            .for_each(output::warn);
-    }
 }

@@ -234,7 +234,7 @@ fn unchanged_file_keeps_protecting_its_first_call() {
     project.compile("", "x.proto").unwrap();
     project.compile("", "y.proto").unwrap();
     project.write("types.proto", TEXT_ID);
-    project.compile("", "y.proto").unwrap();
+    compile_all(&project, &[("", "y.proto")]);
     assert_eq!(
         ["x.rs", "y.rs"].map(|it| project.is_refused(it)),
         [true, false]
@@ -290,6 +290,23 @@ fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
         compile_all(&project, &[(parameters, "a/a.proto"), ("", "b/b.proto")]);
         let has = ["mod a_gorums", "mod b_gorums"].map(|it| project.all_code().contains(it));
         assert_eq!(has, [keeps_a, true], "{parameters}: {a}");
+    }
+}
+
+#[test]
+fn reply_of_a_one_way_method_is_no_conflict() {
+    for (option, is_accepted) in [("multicast", true), ("quorumcall", false)] {
+        let service = format!(
+            "package x; import 'types.proto'; import 'gorums.proto'; message M {{}}
+             service S {{ rpc Put(M) returns (p.Id) {{ option (gorums.{option}) = true; }} }}"
+        );
+        let project = Project::new(&[
+            ("a/x.proto", &service),
+            ("a/types.proto", NUMBER_ID),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        compile_all(&project, &[("", "a/x.proto"), ("", "b/types.proto")]);
+        assert_eq!(project.is_refused("x.rs"), !is_accepted, "{option}");
     }
 }
 

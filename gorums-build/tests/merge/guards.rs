@@ -3,7 +3,9 @@
 use std::process::Command;
 use std::{env, fs};
 
-use crate::project::{NUMBER_ID, Project, TEXT_ID, USES_ID, files};
+use crate::project::{NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, files, run_script};
+
+const CONFLICT: [&str; 3] = [USES_ID, NUMBER_ID, TEXT_ID];
 
 /// Compiles a program that has each file of `out` in the module with the given path. Returns the
 /// errors.
@@ -40,29 +42,41 @@ fn rustc(project: &Project, modules: &[(&str, &str)]) -> Result<(), String> {
     output.status.success().then_some(()).ok_or(errors)
 }
 
-fn two_versions(user: &str, first: &str, second: &str) -> Project {
+/// Compiles `user` with the `first` types, copies their code, and compiles the `second` ones. `rest`
+/// is the end of that script.
+fn two_versions([user, first, second]: [&str; 3], rest: impl FnOnce(&Project) + Send) -> Project {
     let project = Project::new(&[
         ("a/x.proto", user),
         ("a/types.proto", first),
         ("b/types.proto", second),
     ]);
-    project.compile("", "a/x.proto").unwrap();
-    fs::copy(project.path("out/p.rs"), project.path("out/copy.rs")).unwrap();
-    project.compile("", "b/types.proto").unwrap();
+    run_script(|| {
+        project.compile("", "a/x.proto").unwrap();
+        copy(&project, "p.rs", "copy.rs");
+        project.compile("", "b/types.proto").unwrap();
+        rest(&project);
+    });
     project
+}
+
+fn copy(project: &Project, from: &str, to: &str) {
+    fs::write(project.path("out").join(to), project.code(from)).unwrap();
 }
 
 #[test]
 fn earlier_code_compiles_only_beside_its_own_type() {
     let deprecated = "package p; message Id { option deprecated = true; string text = 1; }";
+    let commented = "package p;\n// #[cfg(test)]\nmessage Id { string text = 1; }";
     let uses_kind = "package x; import 'types.proto'; message M { p.Type.Kind kind = 1; }";
     let kind =
         |one| format!("package p; message Type {{ enum Kind {{ ZERO = 0; ONE = {one}; }} }}");
-    for (project, name) in [
-        (two_versions(USES_ID, NUMBER_ID, TEXT_ID), "`p.Id`"),
-        (two_versions(USES_ID, NUMBER_ID, deprecated), "`p.Id`"),
-        (two_versions(uses_kind, &kind(1), &kind(2)), "`p.Type.Kind`"),
+    for (protos, name) in [
+        (CONFLICT, "`p.Id`"),
+        ([USES_ID, NUMBER_ID, deprecated], "`p.Id`"),
+        ([USES_ID, NUMBER_ID, commented], "`p.Id`"),
+        ([uses_kind, &kind(1), &kind(2)], "`p.Type.Kind`"),
     ] {
+        let project = two_versions(protos, |_| {});
         let errors = rustc(&project, &[("x", "x.rs"), ("p", "p.rs")]).unwrap_err();
         assert!(
             errors.contains(name) && errors.contains("out_dir"),
@@ -74,47 +88,73 @@ fn earlier_code_compiles_only_beside_its_own_type() {
 }
 
 #[test]
+fn guard_of_a_service_allows_a_deprecated_type() {
+    let service = "package x; import 'types.proto'; service S { rpc Get(p.Id) returns (p.Id); }";
+    let deprecated = "package p; message Id { option deprecated = true; uint64 number = 1; }";
+    let code = two_versions([service, deprecated, TEXT_ID], |_| {}).code("x.rs");
+    assert!(code.contains("#[allow(deprecated)]\nconst _"), "{code}");
+}
+
+#[test]
+fn guard_ignores_the_conflict_of_another_directory() {
+    let project = two_versions(CONFLICT, |_| {});
+    let reversed = two_versions([USES_ID, TEXT_ID, NUMBER_ID], |_| {});
+    fs::write(project.path("out/p.rs"), reversed.code("p.rs")).unwrap();
+    assert_eq!(rustc(&project, &[("x", "x.rs"), ("p", "p.rs")]), Ok(()));
+}
+
+#[test]
 fn guard_follows_a_shared_import_to_the_type_beside_it() {
     let user = |package| format!("package {package}; import 'w.proto'; message M {{ w.W w = 1; }}");
     let shared = "package w; import 'types.proto';
         message W { Inner inner = 1; } message Inner { W next = 1; p.Id id = 2; }";
-    let project = Project::new(&[
-        ("a/x.proto", &user("x")),
-        ("a/w.proto", shared),
-        (
-            "a/types.proto",
-            "package p; message Id { uint64 number = 1; string node = 2; }",
-        ),
-        ("b/y.proto", &user("y")),
-        ("b/w.proto", shared),
-        ("b/types.proto", TEXT_ID),
-    ]);
-    let program = |user, types| rustc(&project, &[("user", user), ("w", "w.rs"), ("p", types)]);
-    project.compile("", "a/x.proto").unwrap();
-    fs::copy(project.path("out/p.rs"), project.path("out/copy.rs")).unwrap();
-    project.compile("", "b/y.proto").unwrap();
-    assert!(program("x.rs", "p.rs").unwrap_err().contains("`p.Id`"));
-    assert_eq!(program("x.rs", "copy.rs"), Ok(()));
-    assert_eq!(program("y.rs", "p.rs"), Ok(()));
-
-    project.compile("", "a/types.proto").unwrap();
-    assert!(program("y.rs", "p.rs").unwrap_err().contains("`p.Id`"));
-    assert_eq!(program("x.rs", "p.rs"), Ok(()));
-
-    project
-        .compile("extern_path=.p.Id=crate::ids::Id", "a/w.proto")
-        .unwrap();
-    assert_eq!(
-        rustc(&project, &[("w", "w.rs"), ("ids", "copy.rs")]),
-        Ok(())
+    let number_id = "package p; message Id { uint64 number = 1; string node = 2; }";
+    let script = |last: Option<(&str, &str)>| {
+        let project = Project::new(&[
+            ("a/x.proto", &user("x")),
+            ("a/w.proto", shared),
+            ("a/types.proto", number_id),
+            ("b/y.proto", &user("y")),
+            ("b/w.proto", shared),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        run_script(|| {
+            project.compile("", "a/x.proto").unwrap();
+            copy(&project, "p.rs", "copy.rs");
+            for (parameters, proto) in [("", "b/y.proto")].into_iter().chain(last) {
+                project.compile(parameters, proto).unwrap();
+            }
+        });
+        project
+    };
+    let program = |project: &Project, user, types| {
+        rustc(project, &[("user", user), ("w", "w.rs"), ("p", types)])
+    };
+    let replaced = script(None);
+    assert!(
+        program(&replaced, "x.rs", "p.rs")
+            .unwrap_err()
+            .contains("`p.Id`")
     );
+    assert_eq!(program(&replaced, "x.rs", "copy.rs"), Ok(()));
+    assert_eq!(program(&replaced, "y.rs", "p.rs"), Ok(()));
+
+    let restored = script(Some(("", "a/types.proto")));
+    assert!(
+        program(&restored, "y.rs", "p.rs")
+            .unwrap_err()
+            .contains("`p.Id`")
+    );
+    assert_eq!(program(&restored, "x.rs", "p.rs"), Ok(()));
+
+    let mapped = script(Some(("extern_path=.p.Id=crate::ids::Id", "a/w.proto")));
+    assert_eq!(rustc(&mapped, &[("w", "w.rs"), ("ids", "copy.rs")]), Ok(()));
 }
 
 #[test]
 fn guard_outlasts_a_call_that_leaves_its_file_alone() {
     for parameters in ["flat_output_dir=false", "messages=false"] {
-        let project = two_versions(USES_ID, NUMBER_ID, TEXT_ID);
-        project.compile(parameters, "a/x.proto").unwrap();
+        let project = two_versions(CONFLICT, |it| it.compile(parameters, "a/x.proto").unwrap());
         assert!(project.is_refused("x.rs"), "{parameters}");
     }
 }
@@ -125,14 +165,10 @@ fn conditional_code_is_not_guarded() {
         ("field_attribute=.x.M.id=#[cfg(any())]", "", "p.rs"),
         ("", "type_attribute=.p.Id=#[cfg(any())]", "copy.rs"),
     ] {
-        let project = Project::new(&[
-            ("a/x.proto", USES_ID),
-            ("a/types.proto", NUMBER_ID),
-            ("b/types.proto", TEXT_ID),
-        ]);
-        project.compile(first, "a/x.proto").unwrap();
-        fs::copy(project.path("out/p.rs"), project.path("out/copy.rs")).unwrap();
-        project.compile(second, "b/types.proto").unwrap();
+        let project = two_versions(CONFLICT, |project| {
+            project.compile(first, "a/x.proto").unwrap();
+            project.compile(second, "b/types.proto").unwrap();
+        });
         let modules = [("x", "x.rs"), ("p", types), ("later", "p.rs")];
         assert_eq!(rustc(&project, &modules), Ok(()));
     }
@@ -140,8 +176,7 @@ fn conditional_code_is_not_guarded() {
 
 #[test]
 fn restored_type_leaves_no_guard() {
-    let project = two_versions(USES_ID, NUMBER_ID, TEXT_ID);
-    project.compile("", "a/types.proto").unwrap();
+    let project = two_versions(CONFLICT, |it| it.compile("", "a/types.proto").unwrap());
     fs::remove_file(project.path("out/copy.rs")).unwrap();
     let builder = project.builder("", "first");
     builder
@@ -151,35 +186,40 @@ fn restored_type_leaves_no_guard() {
 }
 
 #[test]
-fn file_that_the_script_has_restored_or_redirected_is_not_refused() {
-    let project = two_versions(USES_ID, NUMBER_ID, TEXT_ID);
-    fs::copy(project.path("out/copy.rs"), project.path("out/p.rs")).unwrap();
-    project.write("other.proto", "package other; message M {}");
-    project.compile("", "other.proto").unwrap();
-    assert!(!project.is_refused("x.rs"));
+fn file_that_the_script_has_edited_is_not_guarded() {
+    let restored = two_versions(CONFLICT, |it| copy(it, "copy.rs", "p.rs"));
+    assert_eq!(rustc(&restored, &[("x", "x.rs"), ("p", "p.rs")]), Ok(()));
 
-    project.compile("", "a/x.proto").unwrap();
-    let redirected =
-        project.code("x.rs").replace("super::p::", "crate::first::") + "// Not super::p::Id.\n";
-    fs::write(project.path("out/x.rs"), redirected).unwrap();
-    project.compile("", "b/types.proto").unwrap();
-    let modules = [("x", "x.rs"), ("first", "copy.rs"), ("p", "p.rs")];
-    assert_eq!(rustc(&project, &modules), Ok(()));
+    for (file, from, to, types) in [
+        (
+            "x.rs",
+            "<super::p::",
+            "<crate::first::",
+            ["copy.rs", "p.rs"],
+        ),
+        ("p.rs", "struct Id", "struct NewId", ["p.rs", "copy.rs"]),
+    ] {
+        let project = two_versions(CONFLICT, |it| {
+            fs::write(it.path("out").join(file), it.code(file).replace(from, to)).unwrap();
+        });
+        let modules = [("x", "x.rs"), ("first", types[0]), ("p", types[1])];
+        assert_eq!(rustc(&project, &modules), Ok(()), "{file}");
+    }
 }
 
 #[test]
 fn message_is_refused_exactly_if_it_would_send_another_type() {
     const IDS: [(&str, &str); 2] = [(NUMBER_ID, "pub number"), (TEXT_ID, "pub text")];
     let mut refusals = 0;
-    for seed in 0..60 {
-        let mut rng = fastrand::Rng::with_seed(seed);
-        let project = Project::new(&[("0/types.proto", IDS[0].0), ("1/types.proto", IDS[1].0)]);
-        for version in ["0", "1"] {
+    for seed in 0..100 {
+        let (project, mut rng) = (Project::new(&[]), fastrand::Rng::with_seed(seed));
+        for (version, (id, _)) in IDS.iter().enumerate() {
             let shared = "package w; import 'types.proto'; message W { p.Id id = 1; }";
             project.write(&format!("{version}/w.proto"), shared);
+            project.write(&format!("{version}/types.proto"), id);
         }
-        let mut users = Vec::new();
-        for index in 0..5 {
+        let (mut calls, mut users) = (Vec::new(), Vec::new());
+        for index in 0..rng.usize(2..6) {
             let (version, package) = (rng.usize(..2), rng.choice(["p", "p.q", "x", "y"]).unwrap());
             let body = match rng.u8(..4) {
                 0 => format!("message Other{index} {{}}"),
@@ -188,25 +228,26 @@ fn message_is_refused_exactly_if_it_would_send_another_type() {
             };
             let proto = format!("{version}/{index}.proto");
             project.write(&proto, &format!("package {package}; {body}"));
-            let parameters = rng.choice(["", "", "include_file=mod.rs"]).unwrap();
-            project.compile(parameters, &proto).unwrap();
+            calls.push((rng.choice(["", "", "include_file=mod.rs"]).unwrap(), proto));
             users.push((
                 format!("{package}.rs"),
                 format!("struct M{index} "),
                 IDS[version].1,
             ));
+        }
+        compile_all(
+            &project,
+            &Vec::from_iter(calls.iter().map(|it| (it.0, &*it.1))),
+        );
 
-            let types = fs::read_to_string(project.path("out/p.rs")).unwrap_or_default();
-            for (file, user, field) in &users {
-                if project.code(file).contains(user) && types.contains("struct Id") {
-                    let is_wrong = !types.contains(field);
-                    assert_eq!(project.is_refused(file), is_wrong, "seed {seed}: {user}");
-                    assert!(
-                        !(is_wrong && file == &users[index].0),
-                        "seed {seed}: {user}"
-                    );
-                    refusals += usize::from(is_wrong);
-                }
+        let types = fs::read_to_string(project.path("out/p.rs")).unwrap_or_default();
+        for (file, user, field) in &users {
+            if project.code(file).contains(user) && types.contains("struct Id") {
+                let is_wrong = !types.contains(field);
+                assert_eq!(project.is_refused(file), is_wrong, "seed {seed}: {user}");
+                let is_last = *file == users.last().unwrap().0;
+                assert!(!(is_wrong && is_last), "seed {seed}: {user}");
+                refusals += usize::from(is_wrong);
             }
         }
     }

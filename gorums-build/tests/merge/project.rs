@@ -87,11 +87,22 @@ pub(crate) fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     all
 }
 
-/// Compiles each proto with its parameters.
+/// Runs a script that compiles each proto with its parameters.
 pub(crate) fn compile_all(project: &Project, calls: &[(&str, &str)]) {
-    for (parameters, name) in calls {
-        project.compile(parameters, name).unwrap();
-    }
+    run_script(|| {
+        for (parameters, name) in calls {
+            project.compile(parameters, name).unwrap();
+        }
+    });
+}
+
+/// Runs `script` as a build script. The test harness does not run tests on the main thread.
+pub(crate) fn run_script(script: impl FnOnce() + Send) {
+    thread::scope(|scope| {
+        let main = thread::Builder::new().name("main".to_owned());
+        // Unlike the end of the scope, `join` waits for the thread's destructors.
+        main.spawn_scoped(scope, script).unwrap().join().unwrap();
+    });
 }
 
 /// Runs `script` as a build script, in a child process that repeats `test`. Returns its output, or
@@ -99,9 +110,7 @@ pub(crate) fn compile_all(project: &Project, calls: &[(&str, &str)]) {
 pub(crate) fn in_child(test: &str, script: fn(), protoc_include: Option<&Path>) -> Option<String> {
     const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
     if std::env::var_os(CHILD).is_some() {
-        // The test harness does not run tests on the main thread.
-        let main = thread::Builder::new().name("main".to_owned());
-        main.spawn(script).unwrap().join().unwrap();
+        run_script(script);
         return None;
     }
     let output = Command::new(std::env::current_exe().unwrap())

@@ -8,7 +8,7 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, ServiceDescriptorProto}
 
 use crate::descriptor::{Element, Sources, decodable_types, is_map_entry};
 use crate::lower::{Aliases, lower};
-use crate::model::Package;
+use crate::model::{Package, is_one_way};
 use crate::names;
 use crate::parameters::{Parameters, matches};
 use crate::problem::Problem;
@@ -60,18 +60,12 @@ pub(super) fn check(
 /// Returns whether a generated method sends the type `path`, or a generated field holds it. A
 /// reply does not count if its method is one-way, or if `rust` is `()`, which asks to ignore it.
 fn is_used(packages: &[Package<'_>], parameters: &Parameters, path: &str, rust: &str) -> bool {
-    let is_one_way = |service: &str, method: &str| {
-        let services = packages.iter().flat_map(|it| &it.services);
-        let mut methods =
-            (services.filter(|it| it.full_name == service)).flat_map(|it| &it.methods);
-        methods.any(|it| it.name == method && it.is_one_way())
-    };
     let sends = |service: &Element<'_, ServiceDescriptorProto>| {
         service.proto.method.iter().any(|it| {
             it.input_type() == path
                 || (it.output_type() == path
                     && rust != "()"
-                    && !is_one_way(&service.full_name, it.name()))
+                    && !is_one_way(packages, &service.full_name, it.name()))
         })
     };
     packages.iter().flat_map(|it| &it.files).any(|source| {

@@ -21,3 +21,10 @@ impl Package<'_> {
         names::package_modules(&self.name)
     }
 }
+
+/// Returns whether one of `packages` has `method` as a one-way method of `service`, a full name.
+pub(crate) fn is_one_way(packages: &[Package<'_>], service: &str, method: &str) -> bool {
+    let services = packages.iter().flat_map(|it| &it.services);
+    let mut methods = (services.filter(|it| it.full_name == service)).flat_map(|it| &it.methods);
+    methods.any(|it| it.name == method && it.is_one_way())
+}
