@@ -364,6 +364,23 @@ fn conditional_traits_depend_on_the_extern_type_itself() {
 }
 
 #[test]
+fn conditional_fields_leave_extern_traits_to_the_last_match() {
+    let parameters = (Parameters::new().extern_path(".p.Id", "crate::Id"))
+        .extern_traits(".p.Id", "none")
+        .extern_traits(".", "Copy")
+        .field_attribute(".p.M.id", "#[cfg (test)]");
+    let project =
+        Project::new().proto("a.proto", "message Id {} message M { optional Id id = 1; }");
+    let code = project
+        .compile(protox().parameters(parameters), "a.proto")
+        .unwrap();
+    assert!(
+        code.contains("Clone, Copy") && !code.contains("Copy for M"),
+        "{code}"
+    );
+}
+
+#[test]
 fn last_extern_traits_win_if_the_type_allows_it() {
     for (first, last) in [("Id", ".p"), (".p", "Id"), (".p", "p.Id"), (".p", ".p")] {
         let impls = copy_impls([(first, "Copy"), (last, "none")]);

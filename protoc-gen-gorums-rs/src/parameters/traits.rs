@@ -54,7 +54,11 @@ impl Parameters {
         matching.retain(|(path, _)| matches(path, full_name));
         let (path, traits) = matching.pop().filter(|_| self.is_extern(full_name))?;
         matching.retain(|(it, _)| *it != path && !is_narrower(path, it));
-        Some((traits, matching.iter().any(|(_, it)| !it.contains(traits))))
+        // A conditional impl names the type, which may not exist if a `cfg` disables its field.
+        let has_cfg =
+            (self.field_attribute.iter()).any(|(_, it)| it.replace(' ', "").contains("cfg("));
+        let is_disputed = !has_cfg && matching.iter().any(|(_, it)| !it.contains(traits));
+        Some((traits, is_disputed))
     }
 
     /// Returns a warning for each `extern_traits` path that loses a trait to a later, wider one.
