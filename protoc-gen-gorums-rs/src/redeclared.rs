@@ -29,7 +29,7 @@ pub struct Redeclared {
     /// the wrong type. Empty if the encoding stays the same.
     pub broken: Vec<(String, String)>,
     /// For each affected declaration in another file, the first type outside that file on the way
-    /// to this declaration.
+    /// to this declaration. Empty if the way has a type that is renamed in another file.
     pub references: BTreeMap<String, Reference>,
 }
 
@@ -82,6 +82,8 @@ struct Comparison<'a> {
     has_conflict: bool,
     /// The types that both versions use for one member.
     references: Vec<&'a str>,
+    /// Whether the result depends on a renamed type in another file, which may yet be replaced.
+    is_tentative: bool,
 }
 
 impl Declarations {
@@ -145,6 +147,7 @@ impl Declarations {
         writer: impl Fn(&str) -> Option<&'a Self>,
     ) -> Vec<Redeclared> {
         let (mut users, mut conflicts) = (HashMap::<&str, Vec<&str>>::new(), HashSet::new());
+        let mut tentative = HashSet::new();
         for (name, declaration) in &self.0 {
             // The fields of an extern message have extern types.
             let Some(file) = &declaration.file else {
@@ -152,6 +155,7 @@ impl Declarations {
             };
             let comparison = self.compare(name, writer(file).unwrap_or(output));
             conflicts.extend(comparison.has_conflict.then_some(&**name));
+            tentative.extend(comparison.is_tentative.then_some(&**name));
             for used in comparison.references {
                 users.entry(used).or_default().push(name);
             }
@@ -168,8 +172,9 @@ impl Declarations {
             }
             let conflict = conflicts.get(&**name).copied();
             let affected = self.affected(conflict, &users);
-            let references =
-                (affected.iter()).filter_map(|(&name, it)| Some((name.to_owned(), it.clone()?)));
+            let is_certain = !affected.keys().any(|it| tentative.contains(it));
+            let references = (affected.iter().filter(|_| is_certain))
+                .filter_map(|(&name, it)| Some((name.to_owned(), it.clone()?)));
             Some(Redeclared {
                 name: name.clone(),
                 file,
@@ -239,7 +244,10 @@ impl Declarations {
             references(pair).filter(|(old, new)| old != new)
         });
         let all_references = parts.iter().copied().flat_map(references);
+        let file = |run: &'b Self, name| run.0.get(name)?.file.as_ref();
+        let mut files = (parts.iter()).flat_map(|&(old, new)| [file(self, old), file(output, new)]);
         Comparison {
+            is_tentative: files.any(|it| it.is_some() && it != file(self, name)),
             has_conflict: (parts.iter().copied().flat_map(members))
                 .any(|(old, new)| !new.decodes(old)),
             references: all_references

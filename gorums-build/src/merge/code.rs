@@ -86,6 +86,9 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         output::warn(output.overwrite(&file, &name, CONFLICT));
     }
     let (records, conflicts) = (output.records(), output.conflicts().to_vec());
+    for conflict in conflicts.iter().filter(|it| !it.is_among(&state.conflicts)) {
+        output::warn(conflict.warning(&directory));
+    }
     output.write()?;
     written.extend(records);
     state.unmerged = lost_service;
@@ -257,15 +260,18 @@ impl<'a> Output<'a> {
     /// Returns the record of each file once it is written.
     fn records(&self) -> BTreeMap<PathBuf, Written> {
         let records = self.files.iter().map(|file| {
+            let path = self.directory.join(&file.name);
             let existing = self.existing(file).map(|(written, _)| written);
             let intact = existing.filter(|it| lost_item(&it.code, &file.content).is_none());
             let earlier = intact.into_iter().flat_map(|it| self.earlier_calls(it));
             let written = Written {
                 source: Arc::clone(&self.source),
                 calls: distinct(self.calls.iter().chain(earlier)),
+                owner: (self.is_own(&file.name).then(|| Arc::clone(self.call)))
+                    .or_else(|| self.written.get(&path)?.owner.clone()),
                 code: file.content.clone(),
             };
-            (self.directory.join(&file.name), written)
+            (path, written)
         });
         records.collect()
     }
@@ -306,10 +312,7 @@ impl<'a> Output<'a> {
     fn harm(&self, unmerged: &Self) -> Option<String> {
         let is_written = |(_, file): &(_, String)| self.files.iter().any(|it| it.name == *file);
         let conflict = self.conflicts().iter().find(|ours| {
-            let is_same =
-                |it: &Conflict| it.call == ours.call && it.redeclared.name == ours.redeclared.name;
-            ours.redeclared.broken.iter().any(is_written)
-                || !unmerged.conflicts().iter().any(is_same)
+            ours.redeclared.broken.iter().any(is_written) || !ours.is_among(unmerged.conflicts())
         })?;
         let name = &conflict.redeclared.name;
         Some(format!("that would change the encoding of `{name}`"))

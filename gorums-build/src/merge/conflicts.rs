@@ -1,5 +1,6 @@
 //! Finds the code in an output directory that uses another call's version of a type.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use protoc_gen_gorums_rs::Redeclared;
@@ -9,10 +10,27 @@ use super::{Call, Written};
 /// A declaration that breaks the remaining code of a call.
 #[derive(Clone)]
 pub(super) struct Conflict {
-    /// The position of the call among those of its directory.
-    pub(super) call: usize,
+    pub(super) call: Arc<Call>,
     /// The declaration, with only the code that remains.
     pub(super) redeclared: Redeclared,
+}
+
+impl Conflict {
+    /// Returns whether one of `others` has the same call and declaration.
+    pub(super) fn is_among(&self, others: &[Self]) -> bool {
+        let mut of_call = others.iter().filter(|it| Arc::ptr_eq(&it.call, &self.call));
+        of_call.any(|it| it.redeclared.name == self.redeclared.name)
+    }
+
+    pub(super) fn warning(&self, directory: &Path) -> String {
+        let Redeclared { name, broken, .. } = &self.redeclared;
+        let (user, file) = &broken[0];
+        format!(
+            "`{user}` in {} sends a wrong type beside the `{name}` of a later compile_protos call; give each call \
+             its own Builder::out_dir",
+            directory.join(file).display()
+        )
+    }
 }
 
 /// Returns the conflicts of `calls` once `output` is written. `record` returns the record that a
@@ -24,7 +42,7 @@ pub(super) fn find<'a>(
 ) -> Vec<Conflict> {
     let writer = |file: &str| record(file).map(|it| &it.source.unit);
     let mut conflicts = Vec::new();
-    for (index, call) in calls.iter().enumerate() {
+    for call in calls {
         let remains = |(name, file): &(String, String)| {
             let mut calls = record(file).into_iter().flat_map(|it| &it.calls);
             let provider = calls.find(|it| it.unit.generates(name, file));
@@ -34,7 +52,7 @@ pub(super) fn find<'a>(
             redeclared.broken.retain(remains);
             if !redeclared.broken.is_empty() {
                 conflicts.push(Conflict {
-                    call: index,
+                    call: Arc::clone(call),
                     redeclared,
                 });
             }

@@ -8,8 +8,9 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use protoc_gen_gorums_rs::{Redeclared, Reference};
+use protoc_gen_gorums_rs::Reference;
 
 use super::Written;
 use super::conflicts::Conflict;
@@ -28,7 +29,7 @@ pub(super) fn append(
     let record = |file: &str| written.get(&directory.join(file));
     let mut items = Items::new();
     for conflict in conflicts {
-        add_guard(&mut items, &conflict.redeclared, record);
+        add_guard(&mut items, conflict, record);
     }
     for (file, items) in items {
         let path = directory.join(file);
@@ -50,7 +51,7 @@ pub(super) fn append(
 
 fn add_guard<'a>(
     items: &mut Items<'a>,
-    redeclared: &'a Redeclared,
+    Conflict { call, redeclared }: &'a Conflict,
     record: impl Fn(&str) -> Option<&'a Written>,
 ) {
     // The underscore suppresses `dead_code`.
@@ -59,7 +60,12 @@ fn add_guard<'a>(
         let items = items.entry(file).or_default();
         items.insert((constant.clone(), name), item);
     };
-    for (user, file) in &redeclared.broken {
+    // The first releases dropped the items that a merge keeps, so their programs do not use these.
+    let is_own = |(_, file): &&(_, String)| {
+        let owner = record(file).and_then(|it| it.owner.as_ref());
+        owner.is_some_and(|it| Arc::ptr_eq(it, call))
+    };
+    for (user, file) in redeclared.broken.iter().filter(is_own) {
         let mut next = redeclared.references.get(user);
         if let Some(used) = next {
             add(file, &used.name, check(used, &constant, &redeclared.name));

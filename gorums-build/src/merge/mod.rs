@@ -110,6 +110,8 @@ struct Written {
     source: Arc<Call>,
     /// The script's calls whose items the file has. An item comes from the first call that has it.
     calls: Vec<Arc<Call>>,
+    /// The last call that writes the file without a merge.
+    owner: Option<Arc<Call>>,
     /// The generated code, before any edits by the script.
     code: String,
 }

@@ -175,6 +175,38 @@ fn conditional_code_is_not_guarded() {
 }
 
 #[test]
+fn item_that_only_a_merge_has_kept_is_not_guarded() {
+    let project = two_versions(CONFLICT, |project| {
+        project.write("a/new.proto", "package x; message New {}");
+        for proto in ["a/x.proto", "a/new.proto", "b/types.proto"] {
+            project.compile("", proto).unwrap();
+        }
+    });
+    assert!(project.code("x.rs").contains("struct M "));
+    assert!(!project.is_refused("x.rs"));
+}
+
+#[test]
+fn type_that_is_renamed_in_another_package_is_not_guarded() {
+    let shared = |name| format!("package w; import 'v.proto'; message W {{ v.{name} v = 1; }}");
+    let part = |name| format!("package v; import 'types.proto'; message {name} {{ p.Id id = 1; }}");
+    let project = Project::new(&[
+        (
+            "a/x.proto",
+            "package x; import 'w.proto'; message M { w.W w = 1; }",
+        ),
+        ("a/w.proto", &shared("Old")),
+        ("a/v.proto", &part("Old")),
+        ("a/types.proto", NUMBER_ID),
+        ("b/w.proto", &shared("New")),
+        ("b/v.proto", &part("New")),
+        ("b/types.proto", TEXT_ID),
+    ]);
+    compile_all(&project, &[("", "a/x.proto"), ("bytes=.", "b/w.proto")]);
+    assert!(!project.code("w.rs").contains("super::p::"));
+}
+
+#[test]
 fn restored_type_leaves_no_guard() {
     let project = two_versions(CONFLICT, |it| it.compile("", "a/types.proto").unwrap());
     fs::remove_file(project.path("out/copy.rs")).unwrap();
@@ -243,11 +275,15 @@ fn message_is_refused_exactly_if_it_would_send_another_type() {
         let types = fs::read_to_string(project.path("out/p.rs")).unwrap_or_default();
         for (file, user, field) in &users {
             if project.code(file).contains(user) && types.contains("struct Id") {
+                // Only the items of a package's last call are guarded.
+                let last = users.iter().rfind(|it| it.0 == *file).unwrap();
                 let is_wrong = !types.contains(field);
-                assert_eq!(project.is_refused(file), is_wrong, "seed {seed}: {user}");
+                if last.1 == *user {
+                    assert_eq!(project.is_refused(file), is_wrong, "seed {seed}: {user}");
+                    refusals += usize::from(is_wrong);
+                }
                 let is_last = *file == users.last().unwrap().0;
                 assert!(!(is_wrong && is_last), "seed {seed}: {user}");
-                refusals += usize::from(is_wrong);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The warnings that cargo shows.
 
 use crate::edits::outdate_an_edited_file;
-use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, compile_all, in_child};
+use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, in_child};
 
 fn build_script() {
     let later = "package q; message Later { bytes data = 1; }";
@@ -82,6 +82,25 @@ fn refused_merge_names_the_type_and_the_remedy() {
         ] {
             assert!(warning.contains(part), "{stdout}");
         }
+    }
+}
+
+#[test]
+fn conflict_without_a_guard_gets_one_warning() {
+    let script = || {
+        let project = Project::new(&[
+            ("a/x.proto", USES_ID),
+            ("a/new.proto", "package x; message New {}"),
+            ("a/types.proto", NUMBER_ID),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        let protos = ["a/x.proto", "a/new.proto", "b/types.proto", "b/types.proto"];
+        compile_all(&project, &protos.map(|it| ("", it)));
+    };
+    let test = "warnings::conflict_without_a_guard_gets_one_warning";
+    if let Some(stdout) = in_child(test, script, None) {
+        let warning = "x.rs sends a wrong type beside the `p.Id`";
+        assert_eq!(stdout.matches(warning).count(), 1, "{stdout}");
     }
 }
 
