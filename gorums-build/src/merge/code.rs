@@ -6,7 +6,7 @@
 //!
 //! * That release failed if a service was lost. From such a call on, nothing is merged in its
 //!   directory, as in ab29a1e.
-//! * A merge is skipped if it would change a wire type.
+//! * If a merge would change a wire type, each call keeps its own imports, or it is skipped.
 //!
 //! A call never fails because of another, since the script may have copied the earlier output.
 
@@ -241,19 +241,15 @@ impl<'a> Output<'a> {
     /// Returns one lost item per file.
     fn losses(&self) -> Vec<Loss<'a>> {
         let changes = self.changes().filter(|it| !self.is_repetition(it.written));
-        let losses = changes.filter_map(
-            |Change {
-                 file,
-                 written,
-                 on_disk,
-             }| {
-                Some(Loss {
-                    written,
-                    item: lost_item(&on_disk, &file.content)?.trim().to_owned(),
-                    file: file.name.clone(),
-                })
-            },
-        );
+        let losses = changes.filter_map(|change| {
+            Some(Loss {
+                written: change.written,
+                item: lost_item(&change.on_disk, &change.file.content)?
+                    .trim()
+                    .to_owned(),
+                file: change.file.name.clone(),
+            })
+        });
         losses.collect()
     }
 
@@ -308,8 +304,17 @@ impl<'a> Output<'a> {
         conflicts::find(&self.state.calls, &self.source, record)
     }
 
-    /// Describes a wrong wire type that this output has or causes, and `unmerged` does not.
+    /// Describes the harm that the merges of this output do, compared with `unmerged`.
     fn harm(&self, unmerged: &Self) -> Option<String> {
+        // No release keeps the imports of each call, so that must not undo a call in between.
+        let is_foreign = |it: &Change<'_, '_>| {
+            !self.is_own(&it.file.name) && !self.source.supersedes(&it.written.source)
+        };
+        if self.source.has_own_imports
+            && let Some(change) = self.changes().find(is_foreign)
+        {
+            return Some(format!("that would overwrite {}", change.file.name));
+        }
         let is_written = |(_, file): &(_, String)| self.files.iter().any(|it| it.name == *file);
         let conflict = self.conflicts().iter().find(|ours| {
             ours.redeclared.broken.iter().any(is_written) || !ours.is_among(unmerged.conflicts())

@@ -32,6 +32,8 @@ pub(crate) struct Call {
     /// The text of the compiled files, at the time of the call.
     texts: Vec<Option<Vec<u8>>>,
     unit: Unit,
+    /// Whether this is a merge whose calls keep imports that one call would resolve differently.
+    has_own_imports: bool,
 }
 
 impl Call {
@@ -45,6 +47,7 @@ impl Call {
             texts: input.read(&descriptors.names),
             input,
             descriptors,
+            has_own_imports: false,
         })
     }
 
@@ -94,7 +97,10 @@ impl Call {
                 return Ok(compiled);
             }
         }
-        merged(own_imports)
+        Ok(Self {
+            has_own_imports: !is_known || self.has_own_imports || earlier.has_own_imports,
+            ..merged(own_imports)?
+        })
     }
 
     /// Returns whether the declarations in `other` would change the encoding of this call's code.

@@ -45,6 +45,28 @@ fn incompatible_file_that_a_call_does_not_import_shadows_nothing() {
 }
 
 #[test]
+fn own_imports_do_not_replace_the_types_of_a_call_in_between() {
+    let two = "package p; import 'types.proto'; message Two {}";
+    for between in ["b/types.proto", "b/two.proto"] {
+        let project = Project::new(&[
+            ("a/one.proto", USES_ID),
+            ("a/types.proto", NUMBER_ID),
+            ("b/two.proto", two),
+            ("b/three.proto", "package x; message Three {}"),
+            ("b/types.proto", TEXT_ID),
+        ]);
+        compile_all(&project, &[("", "a/one.proto"), ("", between)]);
+        let types = project.code("p.rs");
+        compile_all(&project, &[("", "b/three.proto")]);
+        assert!(
+            types.contains("pub text") && project.code("p.rs") == types,
+            "{between}"
+        );
+        assert!(!project.code("x.rs").contains("struct M "), "{between}");
+    }
+}
+
+#[test]
 fn only_the_merge_that_causes_a_conflict_is_skipped() {
     let service = "package d; message S {} service Kept { rpc Get(S) returns (S); }";
     let uses_id = "package e; import 'types.proto'; message Dropped { p.Id id = 1; }";
