@@ -364,6 +364,27 @@ fn conditional_traits_depend_on_the_extern_type_itself() {
 }
 
 #[test]
+fn conditional_traits_name_the_extern_type_only_in_its_users_package() {
+    let user =
+        "message Outer { message N { oneof value { .t.M.Inner inner = 1; } } optional N n = 1; }";
+    let types =
+        "syntax = 'proto3'; package t; message Id {} message M { message Inner { Id id = 1; } }";
+    let project = Project::new().proto("a.proto", format!("import 't.proto'; {user}"));
+    let project = project.raw("t.proto", types.as_bytes());
+    let parameters = (Parameters::new().extern_path(".t.Id", "crate::Id"))
+        .extern_traits(".t.Id", "none")
+        .extern_traits(".", "Copy");
+    let code = project
+        .compile(protox().parameters(parameters), "a.proto")
+        .unwrap();
+    assert!(!code.contains("crate::Id"), "{code}");
+    for depth in 1..=3 {
+        let bound = format!("<&'a {}t::m::Inner as ", "super::".repeat(depth));
+        assert_eq!(code.matches(&bound).count(), 1, "{code}");
+    }
+}
+
+#[test]
 fn conditional_fields_leave_extern_traits_to_the_last_match() {
     let parameters = (Parameters::new().extern_path(".p.Id", "crate::Id"))
         .extern_traits(".p.Id", "none")

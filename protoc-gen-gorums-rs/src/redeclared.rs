@@ -1,6 +1,6 @@
 //! Finds the declarations of one compiler run that a later run replaces with different ones.
 
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use prost_types::field_descriptor_proto::{Label, Type};
@@ -10,7 +10,7 @@ use crate::descriptor::{Element, Sources, WELL_KNOWN, decodable_types};
 use crate::graph::reachable;
 use crate::lower::{Aliases, lower};
 use crate::model::{self, Package};
-use crate::names::{package_modules, upper_camel};
+use crate::names::type_path;
 use crate::output::file_name;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
@@ -29,7 +29,7 @@ pub struct Redeclared {
     /// the wrong type. Empty if the encoding stays the same.
     pub broken: Vec<(String, String)>,
     /// For each affected declaration in another file, the first type outside that file on the way
-    /// to this declaration. Empty if the way has a type that is renamed in another file.
+    /// to this declaration. A way through a type that is renamed in another file does not count.
     pub references: BTreeMap<String, Reference>,
 }
 
@@ -171,52 +171,55 @@ impl Declarations {
                 return None;
             }
             let conflict = conflicts.get(&**name).copied();
-            let affected = self.affected(conflict, &users);
-            let is_certain = !affected.keys().any(|it| tentative.contains(it));
-            let references = (affected.iter().filter(|_| is_certain))
-                .filter_map(|(&name, it)| Some((name.to_owned(), it.clone()?)));
+            let affected = reachable(conflict, |it| users.get(it).into_iter().flatten().copied());
             Some(Redeclared {
                 name: name.clone(),
                 file,
                 version: BuildHasherDefault::<DefaultHasher>::new().hash_one((name, &old.members)),
-                references: references.collect(),
-                broken: affected.into_keys().filter_map(if_used).collect(),
+                broken: BTreeSet::from_iter(affected)
+                    .into_iter()
+                    .filter_map(if_used)
+                    .collect(),
+                references: self.references(conflict, &users, &tentative),
             })
         });
         redeclared.collect()
     }
 
-    /// Returns the declarations that lead to `conflict`, inclusive, each with the reference through
-    /// which it leaves its file. These references have no cycles.
-    fn affected<'a>(
+    /// Returns the reference through which each user of `conflict` leaves its file. The references
+    /// have no cycles, and avoid the `tentative` declarations.
+    fn references(
         &self,
-        conflict: Option<&'a str>,
-        users: &HashMap<&str, Vec<&'a str>>,
-    ) -> BTreeMap<&'a str, Option<Reference>> {
-        let mut affected = BTreeMap::from_iter(conflict.map(|it| (it, None)));
-        let mut open = VecDeque::from_iter(conflict);
+        conflict: Option<&str>,
+        users: &HashMap<&str, Vec<&str>>,
+        tentative: &HashSet<&str>,
+    ) -> BTreeMap<String, Reference> {
+        let (mut references, mut seen) = (BTreeMap::new(), tentative.clone());
+        let mut open = VecDeque::from_iter(conflict.filter(|it| seen.insert(it)));
         while let Some(target) = open.pop_front() {
-            for &user in users.get(target).into_iter().flatten() {
-                if !affected.contains_key(user) {
-                    let reference =
-                        (self.reference(user, target)).or_else(|| affected[target].clone());
-                    affected.insert(user, reference);
-                    open.push_back(user);
-                }
+            for &user in users
+                .get(target)
+                .into_iter()
+                .flatten()
+                .filter(|it| seen.insert(it))
+            {
+                let reference =
+                    (self.reference(user, target)).or_else(|| references.get(target).cloned());
+                references.extend(reference.map(|it| (user.to_owned(), it)));
+                open.push_back(user);
             }
         }
-        affected
+        references
     }
 
     /// Describes the use of `target` by `user`, if their code is in different files.
     fn reference(&self, user: &str, target: &str) -> Option<Reference> {
         let (from, to) = (self.0.get(user)?, self.0.get(target)?);
-        let own_path = path_in_package(target.strip_prefix(&to.package)?);
         Some(Reference {
             name: target.to_owned(),
             file: to.file.clone().filter(|_| from.file != to.file)?,
-            path: path_between(&from.package, &to.package) + &own_path,
-            own_path,
+            path: type_path(&from.package, target),
+            own_path: type_path(&to.package, target),
         })
     }
 
@@ -315,20 +318,6 @@ impl Member {
             && (self.is_repeated == old.is_repeated || (is_unpacked && self.is_repeated[0]))
             && types.is_none_or(|(old, new)| decodable_types(new).contains(&old))
     }
-}
-
-/// Returns the Rust path of a type, given its name without the package.
-fn path_in_package(name: &str) -> String {
-    let (parents, name) = name.rsplit_once('.').unwrap_or(("", name));
-    path_between("", parents) + &upper_camel(name)
-}
-
-/// Returns the prefix of a Rust path from the module of one package to an item of another.
-fn path_between(from: &str, to: &str) -> String {
-    let (from, to) = (package_modules(from), package_modules(to));
-    let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
-    let down: String = to[shared..].iter().map(|it| format!("{it}::")).collect();
-    "super::".repeat(from.len() - shared) + &down
 }
 
 fn full_names<'a>(type_names: impl IntoIterator<Item = &'a String>) -> Vec<String> {

@@ -187,13 +187,14 @@ fn item_that_only_a_merge_has_kept_is_not_guarded() {
 }
 
 #[test]
-fn type_that_is_renamed_in_another_package_is_not_guarded() {
+fn guard_does_not_pass_through_a_type_that_is_renamed_in_another_package() {
     let shared = |name| format!("package w; import 'v.proto'; message W {{ v.{name} v = 1; }}");
     let part = |name| format!("package v; import 'types.proto'; message {name} {{ p.Id id = 1; }}");
     let project = Project::new(&[
         (
             "a/x.proto",
-            "package x; import 'w.proto'; message M { w.W w = 1; }",
+            "package x; import 'w.proto'; import 'types.proto';
+             message M { w.W w = 1; } message Direct { p.Id id = 1; }",
         ),
         ("a/w.proto", &shared("Old")),
         ("a/v.proto", &part("Old")),
@@ -204,6 +205,7 @@ fn type_that_is_renamed_in_another_package_is_not_guarded() {
     ]);
     compile_all(&project, &[("", "a/x.proto"), ("bytes=.", "b/w.proto")]);
     assert!(!project.code("w.rs").contains("super::p::"));
+    assert!(project.is_refused("x.rs"));
 }
 
 #[test]

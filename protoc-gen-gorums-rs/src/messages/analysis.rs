@@ -10,26 +10,40 @@ use prost_types::{DescriptorProto, FileDescriptorProto};
 
 use crate::descriptor::{Element, embedded_message, in_oneof, qualified};
 use crate::graph::Components;
+use crate::names::type_path;
 use crate::parameters::{Parameters, Traits, any_matches};
 
 #[derive(Debug, Default)]
 pub(super) struct Analysis {
     /// The paths of the boxed fields, for `prost_build::Config::boxed`.
     pub(super) boxed: Vec<String>,
-    /// The path of a field or oneof, and the full name of an extern message in it that may lack its
-    /// declared traits.
-    pub(super) disputed: Vec<(String, String)>,
+    /// The path of a field or oneof, and a message in it that may lack its expected traits.
+    pub(super) disputed: Vec<(String, Disputed)>,
     /// The traits of each field's Rust type, keyed by the field's full name.
     pub(super) fields: HashMap<String, Traits>,
+}
+
+/// A message that may lack its expected traits.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Disputed {
+    /// The full name of an extern message.
+    Extern(String),
+    /// The Rust path of a message in another package, relative to this package. It stands for its
+    /// extern messages, whose paths may not resolve here.
+    Imported(String),
 }
 
 pub(super) fn analyze<'a>(
     files: impl Iterator<Item = &'a FileDescriptorProto>,
     parameters: &Parameters,
 ) -> Analysis {
-    let messages: Vec<_> = files
-        .flat_map(|file| Element::file(file).all_messages())
-        .collect();
+    let (mut messages, mut packages) = (Vec::new(), HashMap::new());
+    for file in files {
+        for message in Element::file(file).all_messages() {
+            packages.insert(message.full_name.clone(), file.package());
+            messages.push(message);
+        }
+    }
     // A cycle through a group is broken by boxing only the group.
     let with_groups = components(&messages, &[Type::Message, Type::Group]);
     let without_groups = components(&messages, &[Type::Message]);
@@ -38,8 +52,8 @@ pub(super) fn analyze<'a>(
 
     let mut analysis = Analysis::default();
     let mut known = HashMap::new();
-    // The disputed extern messages that each message is or contains.
-    let mut disputed = HashMap::<&str, BTreeSet<&str>>::new();
+    // The disputed messages that each message is or contains.
+    let mut disputed = HashMap::<&str, BTreeSet<Disputed>>::new();
     for message in leaves_first {
         let name = message.full_name.as_str();
         let (mut derived, mut contained) = (Traits::ALL, BTreeSet::new());
@@ -58,14 +72,19 @@ pub(super) fn analyze<'a>(
                     traits = known.get(inner).copied().unwrap_or(Traits::NONE);
                 }
                 let path = message.field_path(field);
-                for &leaf in disputed.get(inner).into_iter().flatten() {
-                    contained.insert(leaf);
+                let mut leaves = disputed.get(inner).cloned().unwrap_or_default();
+                if !leaves.is_empty()
+                    && packages[inner] != packages[name]
+                    && !parameters.is_extern(inner)
+                {
+                    leaves = [Disputed::Imported(type_path(packages[name], inner))].into();
+                }
+                for leaf in leaves {
+                    contained.insert(leaf.clone());
                     // A oneof is one field of the message. Its path also covers its variants.
                     let oneof = path.rsplit_once('.').filter(|_| in_oneof(field));
                     let path = oneof.map_or(&*path, |(oneof, _)| oneof);
-                    analysis
-                        .disputed
-                        .push((format!(".{path}"), leaf.to_owned()));
+                    analysis.disputed.push((format!(".{path}"), leaf));
                 }
                 if is_recursive || any_matches(&parameters.boxed, &path) {
                     analysis.boxed.push(format!(".{path}"));
@@ -81,7 +100,9 @@ pub(super) fn analyze<'a>(
             (parameters.declared_traits(name)).unwrap_or((derived, !contained.is_empty()));
         known.insert(name, traits);
         if is_disputed {
-            let own = parameters.is_extern(name).then(|| BTreeSet::from([name]));
+            let own = parameters
+                .is_extern(name)
+                .then(|| [Disputed::Extern(name.to_owned())].into());
             disputed.insert(name, own.unwrap_or(contained));
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use prost_build::Config;
 
 use super::DISPUTED;
-use super::analysis::Analysis;
+use super::analysis::{Analysis, Disputed};
 use super::stand_ins::SUFFIXES;
 use crate::names;
 use crate::parameters::Parameters;
@@ -26,7 +26,11 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
     }
     let extern_paths = extern_paths(parameters);
     for (path, message) in &analysis.disputed {
-        if let Some(rust) = extern_type(&extern_paths, message) {
+        let rust = match message {
+            Disputed::Extern(name) => extern_type(&extern_paths, name),
+            Disputed::Imported(path) => Some(format!("self::{path}")),
+        };
+        if let Some(rust) = rust {
             config.field_attribute(path, format!("#[{DISPUTED}({rust})]"));
         }
     }

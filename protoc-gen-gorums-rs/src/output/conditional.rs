@@ -14,16 +14,17 @@ use super::deprecated::is_deprecated;
 use super::derives;
 use crate::messages::DISPUTED;
 
-/// Rewrites the types in `items` that have a [disputed](DISPUTED) field.
-pub(super) fn replace_derives(items: Vec<Item>) -> Result<Vec<Item>, syn::Error> {
+/// Rewrites the types in `items` that have a [disputed](DISPUTED) field. `depth` is the number of
+/// modules between them and the package's.
+pub(super) fn replace_derives(items: Vec<Item>, depth: usize) -> Result<Vec<Item>, syn::Error> {
     let mut all = Vec::with_capacity(items.len());
     for mut item in items {
         let impls = match &mut item {
-            Item::Struct(message) => of_message(message),
-            Item::Enum(oneof) => of_oneof(oneof),
+            Item::Struct(message) => of_message(message, depth),
+            Item::Enum(oneof) => of_oneof(oneof, depth),
             Item::Mod(module) => {
                 if let Some((_, inner)) = &mut module.content {
-                    *inner = replace_derives(std::mem::take(inner))?;
+                    *inner = replace_derives(std::mem::take(inner), depth + 1)?;
                 }
                 Vec::new()
             }
@@ -37,8 +38,8 @@ pub(super) fn replace_derives(items: Vec<Item>) -> Result<Vec<Item>, syn::Error>
     Ok(all)
 }
 
-fn of_message(message: &mut ItemStruct) -> Vec<TokenStream> {
-    let disputed = take_marks(message.fields.iter_mut().map(|it| &mut it.attrs));
+fn of_message(message: &mut ItemStruct, depth: usize) -> Vec<TokenStream> {
+    let disputed = take_marks(message.fields.iter_mut().map(|it| &mut it.attrs), depth);
     let statements = message.fields.iter().map(|field| {
         let (name, attributes) = (&field.ident, of_use(&field.attrs));
         quote!(#attributes ::core::hash::Hash::hash(&self.#name, state);)
@@ -47,8 +48,8 @@ fn of_message(message: &mut ItemStruct) -> Vec<TokenStream> {
     impls(&message.ident, &mut message.attrs, &disputed, hash)
 }
 
-fn of_oneof(oneof: &mut ItemEnum) -> Vec<TokenStream> {
-    let disputed = take_marks(oneof.variants.iter_mut().map(|it| &mut it.attrs));
+fn of_oneof(oneof: &mut ItemEnum, depth: usize) -> Vec<TokenStream> {
+    let disputed = take_marks(oneof.variants.iter_mut().map(|it| &mut it.attrs), depth);
     let arms = oneof.variants.iter().map(|variant| {
         let (name, attributes) = (&variant.ident, of_use(&variant.attrs));
         quote!(#attributes Self::#name(value) => ::core::hash::Hash::hash(value, state),)
@@ -98,8 +99,12 @@ fn impls(
     impls.collect()
 }
 
-/// Removes the marks from the attributes of `fields`, and returns the distinct types in them.
-fn take_marks<'a>(fields: impl Iterator<Item = &'a mut Vec<Attribute>>) -> Vec<TokenStream> {
+/// Removes the marks from the attributes of `fields`, and returns the distinct types in them. In a
+/// mark, `self` is the package's module.
+fn take_marks<'a>(
+    fields: impl Iterator<Item = &'a mut Vec<Attribute>>,
+    depth: usize,
+) -> Vec<TokenStream> {
     let mut types = BTreeMap::new();
     for attributes in fields {
         attributes.retain(|attribute| match attribute.meta.require_list() {
@@ -110,12 +115,15 @@ fn take_marks<'a>(fields: impl Iterator<Item = &'a mut Vec<Attribute>>) -> Vec<T
             _ => true,
         });
     }
-    types.into_values().collect()
+    let up = "super::".repeat(depth);
+    let resolved = types.into_iter().map(|(text, tokens)| {
+        let relative = text.strip_prefix("self ::").map(|it| format!("{up}{it}"));
+        relative.and_then(|it| it.parse().ok()).unwrap_or(tokens)
+    });
+    resolved.collect()
 }
 
-/// Returns the attributes for a use of a type, field or variant that has `attributes`.
-fn of_use(attributes: &[Attribute]) -> TokenStream {
-    let conditions = attributes.iter().filter(|it| it.path().is_ident("cfg"));
-    let allow = is_deprecated(attributes).then(|| quote!(#[allow(deprecated)]));
-    quote!(#(#conditions)* #allow)
+/// Returns the attribute for a use of a type, field or variant that has `attributes`.
+fn of_use(attributes: &[Attribute]) -> Option<TokenStream> {
+    is_deprecated(attributes).then(|| quote!(#[allow(deprecated)]))
 }

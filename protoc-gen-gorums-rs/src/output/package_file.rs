@@ -58,7 +58,7 @@ fn messages(
         parts.push(cache.get_or_format(key, || {
             let mut file = syn::parse_file(text)?;
             message_attributes::add(&mut file.items, around, parameters.has_usual_prost());
-            file.items = conditional::replace_derives(wrap_deprecated(file.items, number)?)?;
+            file.items = conditional::replace_derives(wrap_deprecated(file.items, number)?, 0)?;
             Ok(spacing::space_out(&unparse(&file)))
         })?);
     }

@@ -154,7 +154,8 @@ parameters! {
     /// messages implement: `none`, `Copy`, `Eq+Hash` or `Copy+Eq+Hash`. Messages that contain them
     /// derive at most these traits. The last match wins, so put `.p.Id` after `.p`. If the last
     /// match has a trait that an earlier path lacks, and is not narrower than that path, the
-    /// messages implement the trait only if the Rust type does.
+    /// messages implement the trait only if the Rust type does, unless an attribute of a type or
+    /// field contains `cfg(`.
     ///
     /// By default, an extern message is assumed to implement the traits that prost would derive for
     /// it.

@@ -54,10 +54,7 @@ impl Parameters {
         matching.retain(|(path, _)| matches(path, full_name));
         let (path, traits) = matching.pop().filter(|_| self.is_extern(full_name))?;
         matching.retain(|(it, _)| *it != path && !is_narrower(path, it));
-        // A conditional impl names the type, which may not exist if a `cfg` disables its field.
-        let has_cfg =
-            (self.field_attribute.iter()).any(|(_, it)| it.replace(' ', "").contains("cfg("));
-        let is_disputed = !has_cfg && matching.iter().any(|(_, it)| !it.contains(traits));
+        let is_disputed = matching.iter().any(|(_, it)| !it.contains(traits)) && !self.has_cfg();
         Some((traits, is_disputed))
     }
 
@@ -75,6 +72,17 @@ impl Parameters {
             })
         });
         overridden.collect()
+    }
+
+    /// Returns whether an attribute may disable a type or field that a conditional impl would name.
+    fn has_cfg(&self) -> bool {
+        let all = [
+            &self.type_attribute,
+            &self.message_attribute,
+            &self.enum_attribute,
+            &self.field_attribute,
+        ];
+        (all.into_iter().flatten()).any(|(_, it)| it.replace(' ', "").contains("cfg("))
     }
 
     fn parsed_traits(&self) -> Vec<(&str, Traits)> {
