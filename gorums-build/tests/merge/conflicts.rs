@@ -290,6 +290,7 @@ fn changed_type_is_accepted_if_no_remaining_code_sends_it() {
         compile_all(&project, &[(parameters, "a/a.proto"), ("", "b/b.proto")]);
         let has = ["mod a_gorums", "mod b_gorums"].map(|it| project.all_code().contains(it));
         assert_eq!(has, [keeps_a, true], "{parameters}: {a}");
+        assert!(!project.all_code().contains("_CONFLICTS_WITH_"), "{a}");
     }
 }
 
@@ -363,6 +364,7 @@ fn replaced_service_does_not_stop_a_third_call() {
             let calls = [first, second, "v2/tag.proto"].map(|it| (parameters, it));
             compile_all(&project, &calls);
             assert!(project.code("p.rs").contains("pub text"));
+            assert!(!project.all_code().contains("_CONFLICTS_WITH_"), "{first}");
         }
     }
 }
