@@ -1,5 +1,5 @@
-//! The work that waits for the end of the script. Only then is the whole input known, and has the
-//! script finished editing the output.
+//! Defers warnings and guards to the end of the script, when the whole input is known and the
+//! script has finished editing the output.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -1,9 +1,11 @@
 //! Makes rustc refuse a file beside an incompatible replacement of a type that it uses.
 //!
 //! The build script cannot fail instead: the program may include the file beside a copy of the
-//! original type, or not at all. So the replacement gets an inherent constant that is `true`, the
-//! types that contain it forward that constant, and the earlier file asserts that it is `false`. A
-//! trait supplies that value to a type without the constant.
+//! original type, or not at all. A *guard* therefore has three parts:
+//!
+//! * The replacement gets an inherent constant with the value `true`.
+//! * Each intermediate type forwards the constant.
+//! * The earlier file asserts that the constant is `false`, which is a trait's default value.
 
 use std::collections::BTreeMap;
 use std::fs;
