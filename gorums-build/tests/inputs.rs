@@ -385,6 +385,35 @@ fn conditional_traits_name_the_extern_type_only_in_its_users_package() {
 }
 
 #[test]
+fn conditional_traits_allow_a_deprecated_type_only_if_their_package_does() {
+    for (option, attribute, is_allowed) in [
+        ("option deprecated = true;", "#[must_use]", true),
+        ("", "#[allow(unused, deprecated)]", true),
+        ("", "#[doc = \"#[allow(deprecated)]\"]", false),
+    ] {
+        let types = format!(
+            "syntax = 'proto3'; package t; message Id {{}} message M {{ {option} Id id = 1; }}"
+        );
+        let direct = "import 't.proto'; message Direct { oneof value { .t.M m = 1; } }";
+        let indirect = "import 'direct.proto'; message Indirect { optional Direct direct = 1; }";
+        let project = (Project::new().raw("t.proto", types.as_bytes()))
+            .proto("direct.proto", direct)
+            .proto("a.proto", indirect);
+        let parameters = (Parameters::new().extern_path(".t.Id", "crate::Id"))
+            .extern_traits(".t.Id", "none")
+            .extern_traits(".", "Copy")
+            .message_attribute("Direct", attribute);
+        let code = project
+            .compile(protox().parameters(parameters), "a.proto")
+            .unwrap();
+        let lines: Vec<_> = code.lines().map(str::trim).collect();
+        let impls = (lines.windows(2)).filter(|it| it[1] == "#[automatically_derived]");
+        let allowed: Vec<_> = impls.map(|it| it[0] == "#[allow(deprecated)]").collect();
+        assert_eq!(allowed, [is_allowed; 3], "{code}");
+    }
+}
+
+#[test]
 fn conditional_fields_leave_extern_traits_to_the_last_match() {
     let parameters = (Parameters::new().extern_path(".p.Id", "crate::Id"))
         .extern_traits(".p.Id", "none")

@@ -16,7 +16,14 @@ use crate::messages::DISPUTED;
 
 /// Rewrites the types in `items` that have a [disputed](DISPUTED) field. `depth` is the number of
 /// modules between them and the package's.
-pub(super) fn replace_derives(items: Vec<Item>, depth: usize) -> Result<Vec<Item>, syn::Error> {
+///
+/// A bound can name a deprecated type that the item only contains indirectly. The direct user then
+/// allows the lint, so `allows_deprecated` says whether any item of the package does.
+pub(super) fn replace_derives(
+    items: Vec<Item>,
+    depth: usize,
+    allows_deprecated: bool,
+) -> Result<Vec<Item>, syn::Error> {
     let mut all = Vec::with_capacity(items.len());
     for mut item in items {
         let impls = match &mut item {
@@ -24,15 +31,21 @@ pub(super) fn replace_derives(items: Vec<Item>, depth: usize) -> Result<Vec<Item
             Item::Enum(oneof) => of_oneof(oneof, depth),
             Item::Mod(module) => {
                 if let Some((_, inner)) = &mut module.content {
-                    *inner = replace_derives(std::mem::take(inner), depth + 1)?;
+                    *inner = replace_derives(std::mem::take(inner), depth + 1, allows_deprecated)?;
                 }
                 Vec::new()
             }
             _ => Vec::new(),
         };
+        let allow = match &item {
+            Item::Struct(ItemStruct { attrs, .. }) | Item::Enum(ItemEnum { attrs, .. }) => {
+                allow_if(allows_deprecated || is_deprecated(attrs))
+            }
+            _ => None,
+        };
         all.push(item);
         for tokens in impls {
-            all.push(syn::parse2(tokens)?);
+            all.push(syn::parse2(quote!(#allow #tokens))?);
         }
     }
     Ok(all)
@@ -41,7 +54,7 @@ pub(super) fn replace_derives(items: Vec<Item>, depth: usize) -> Result<Vec<Item
 fn of_message(message: &mut ItemStruct, depth: usize) -> Vec<TokenStream> {
     let disputed = take_marks(message.fields.iter_mut().map(|it| &mut it.attrs), depth);
     let statements = message.fields.iter().map(|field| {
-        let (name, attributes) = (&field.ident, of_use(&field.attrs));
+        let (name, attributes) = (&field.ident, allow_if(is_deprecated(&field.attrs)));
         quote!(#attributes ::core::hash::Hash::hash(&self.#name, state);)
     });
     let hash = || statements.collect();
@@ -51,7 +64,7 @@ fn of_message(message: &mut ItemStruct, depth: usize) -> Vec<TokenStream> {
 fn of_oneof(oneof: &mut ItemEnum, depth: usize) -> Vec<TokenStream> {
     let disputed = take_marks(oneof.variants.iter_mut().map(|it| &mut it.attrs), depth);
     let arms = oneof.variants.iter().map(|variant| {
-        let (name, attributes) = (&variant.ident, of_use(&variant.attrs));
+        let (name, attributes) = (&variant.ident, allow_if(is_deprecated(&variant.attrs)));
         quote!(#attributes Self::#name(value) => ::core::hash::Hash::hash(value, state),)
     });
     let hash = || {
@@ -74,7 +87,7 @@ fn impls(
     if disputed.is_empty() {
         return Vec::new();
     }
-    let (inherited, hash) = (of_use(attributes), hash());
+    let hash = hash();
     // No proto name maps to one that ends with an underscore.
     let hash = quote!(fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) { #hash });
     let traits = [
@@ -91,7 +104,6 @@ fn impls(
     let types: Vec<_> = types.collect();
     let impls = derived.map(|(_, path, body)| {
         quote! {
-            #inherited
             #[automatically_derived]
             impl #path for #name where #(#types: #path),* { #body }
         }
@@ -123,7 +135,7 @@ fn take_marks<'a>(
     resolved.collect()
 }
 
-/// Returns the attribute for a use of a type, field or variant that has `attributes`.
-fn of_use(attributes: &[Attribute]) -> Option<TokenStream> {
-    is_deprecated(attributes).then(|| quote!(#[allow(deprecated)]))
+/// Returns `#[allow(deprecated)]` only if it `is_needed`, because a crate may forbid the lint.
+fn allow_if(is_needed: bool) -> Option<TokenStream> {
+    is_needed.then(|| quote!(#[allow(deprecated)]))
 }

@@ -66,6 +66,12 @@ pub(super) fn is_deprecated(attributes: &[Attribute]) -> bool {
         .any(|attribute| attribute.path().is_ident("deprecated"))
 }
 
+/// Returns whether `code` has an attribute that allows the lint.
+pub(super) fn is_allowed(code: &str) -> bool {
+    let mut lints = (code.lines()).filter_map(|it| it.trim_start().strip_prefix("#[allow("));
+    lints.any(|it| it.split([',', ' ', ')']).any(|lint| lint == "deprecated"))
+}
+
 /// Adjusts `super` paths for a move into a child module, including those in the strings of prost
 /// attributes.
 fn deeper(tokens: TokenStream, in_attribute: bool) -> TokenStream {

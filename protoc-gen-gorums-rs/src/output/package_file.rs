@@ -7,7 +7,7 @@ use std::thread::{self, available_parallelism};
 use prettyplease::unparse;
 use syn::{File, Item, ItemMod};
 
-use super::deprecated::wrap as wrap_deprecated;
+use super::deprecated::{is_allowed, wrap as wrap_deprecated};
 use super::{Cache, GeneratedFile, HEADER, conditional, file_name, message_attributes, spacing};
 use crate::docs::Deprecated;
 use crate::emit::{self, ServiceCode};
@@ -47,18 +47,24 @@ fn messages(
     cache: &Cache,
 ) -> Result<Vec<Arc<str>>, syn::Error> {
     let files = package.files.iter().filter(|_| parameters.messages);
+    let texts = files.filter_map(|file| generated.text.get(file.name()));
+    let allows_deprecated = texts.clone().any(|text| is_allowed(text));
     let modules = package.modules();
     let around = modules.last().map(|name| &**name);
     let (mut parts, mut deprecated_files) = (Vec::new(), 0);
-    for text in files.filter_map(|file| generated.text.get(file.name())) {
+    for text in texts {
         let has_deprecated = text.contains("#[deprecated");
         deprecated_files += usize::from(has_deprecated);
         let number = if has_deprecated { deprecated_files } else { 1 };
-        let key = format!("messages {} {number} {text}", package.name);
+        let key = format!(
+            "messages {} {number} {allows_deprecated} {text}",
+            package.name
+        );
         parts.push(cache.get_or_format(key, || {
             let mut file = syn::parse_file(text)?;
             message_attributes::add(&mut file.items, around, parameters.has_usual_prost());
-            file.items = conditional::replace_derives(wrap_deprecated(file.items, number)?, 0)?;
+            let items = wrap_deprecated(file.items, number)?;
+            file.items = conditional::replace_derives(items, 0, allows_deprecated)?;
             Ok(spacing::space_out(&unparse(&file)))
         })?);
     }
