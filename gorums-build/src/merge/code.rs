@@ -187,8 +187,16 @@ impl<'a> Output<'a> {
         let source = self.source.merge(&written.source)?;
         let added = self.earlier_calls(written);
         let added = added.filter(|it| source.supersedes(it));
+        let mut files = source.unit.generate().map_err(|it| it.to_string())?;
+        // A file that already has a conflict is only usable beside a copy of its own types, so it
+        // stays as it is. An include file would put it beside the new ones.
+        if !files.iter().any(|it| is_include_file(&it.content)) {
+            files.retain(|file| {
+                self.is_own(&file.name) || !self.conflicts().iter().any(|it| it.breaks(file))
+            });
+        }
         Ok(Self {
-            files: source.unit.generate().map_err(|it| it.to_string())?,
+            files,
             calls: distinct(self.calls.iter().chain(added)),
             source: Arc::new(source),
             conflicts: OnceCell::new(),
@@ -306,21 +314,25 @@ impl<'a> Output<'a> {
 
     /// Describes the harm that the merges of this output do, compared with `unmerged`.
     fn harm(&self, unmerged: &Self) -> Option<String> {
-        // No release keeps the imports of each call, so that must not undo a call in between.
-        let is_foreign = |it: &Change<'_, '_>| {
-            !self.is_own(&it.file.name) && !self.source.supersedes(&it.written.source)
-        };
-        if self.source.has_own_imports
-            && let Some(change) = self.changes().find(is_foreign)
-        {
-            return Some(format!("that would overwrite {}", change.file.name));
+        if let Some(file) = self.undone_file() {
+            return Some(format!("that would overwrite {}", file.name));
         }
-        let is_written = |(_, file): &(_, String)| self.files.iter().any(|it| it.name == *file);
         let conflict = self.conflicts().iter().find(|ours| {
-            ours.redeclared.broken.iter().any(is_written) || !ours.is_among(unmerged.conflicts())
+            self.files.iter().any(|it| ours.breaks(it)) || !ours.is_among(unmerged.conflicts())
         })?;
         let name = &conflict.redeclared.name;
         Some(format!("that would change the encoding of `{name}`"))
+    }
+
+    /// Returns a file of a call in between that a merge with own imports would overwrite. No
+    /// release merges such calls, so scripts rely on that file.
+    fn undone_file(&self) -> Option<&GeneratedFile> {
+        if !self.source.has_own_imports {
+            return None;
+        }
+        let mut foreign = self.changes().filter(|it| !self.is_own(&it.file.name));
+        let undone = foreign.find(|it| !self.source.supersedes(&it.written.source))?;
+        Some(undone.file)
     }
 
     fn overwrite(&self, file: &str, item: &str, reason: &str) -> Error {
@@ -370,6 +382,10 @@ fn items(code: &str) -> impl Iterator<Item = &str> {
             STARTS.iter().any(|start| line.starts_with(start))
         })
         .map(|line| line.trim_end_matches([' ', '{', '}']))
+}
+
+fn is_include_file(code: &str) -> bool {
+    items(code).any(|it| it.trim_ascii_start().starts_with("include!"))
 }
 
 fn is_service(item: &str) -> bool {

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use protoc_gen_gorums_rs::Redeclared;
+use protoc_gen_gorums_rs::{GeneratedFile, Redeclared};
 
 use super::{Call, Written};
 
@@ -20,6 +20,12 @@ impl Conflict {
     pub(super) fn is_among(&self, others: &[Self]) -> bool {
         let mut of_call = others.iter().filter(|it| Arc::ptr_eq(&it.call, &self.call));
         of_call.any(|it| it.redeclared.name == self.redeclared.name)
+    }
+
+    /// Returns whether code in `file` sends a wrong type.
+    pub(super) fn breaks(&self, file: &GeneratedFile) -> bool {
+        let mut broken = self.redeclared.broken.iter();
+        broken.any(|(_, name)| *name == file.name)
     }
 
     pub(super) fn warning(&self, directory: &Path) -> String {

@@ -209,6 +209,32 @@ fn guard_does_not_pass_through_a_type_that_is_renamed_in_another_package() {
 }
 
 #[test]
+fn merge_spares_a_file_that_has_a_conflict_without_it() {
+    for (parameters, is_merged) in [("", true), ("include_file=mod.rs", false)] {
+        let project = Project::new(&[
+            ("a/a.proto", "package p; message A {}"),
+            ("a/x.proto", USES_ID),
+            ("a/types.proto", TEXT_ID),
+            ("b/b.proto", "package p; import 'types.proto'; message B {}"),
+            ("b/types.proto", NUMBER_ID),
+        ]);
+        run_script(|| {
+            let builder = project.builder(parameters, "out");
+            builder
+                .compile_protos(&["a.proto", "x.proto"], &[project.path("a")])
+                .unwrap();
+            copy(&project, "p.rs", "copy.rs");
+            project.compile(parameters, "b/b.proto").unwrap();
+        });
+        assert_eq!(project.code("p.rs").contains("struct A "), is_merged);
+        assert!(project.is_refused("x.rs"), "{parameters}");
+        // Beside the later `Id`, `x::M` would derive `Copy`.
+        let both = [("x", "x.rs"), ("p", "copy.rs"), ("later", "p.rs")];
+        assert_eq!(rustc(&project, &both), Ok(()), "{parameters}");
+    }
+}
+
+#[test]
 fn restored_type_leaves_no_guard() {
     let project = two_versions(CONFLICT, |it| it.compile("", "a/types.proto").unwrap());
     fs::remove_file(project.path("out/copy.rs")).unwrap();
