@@ -191,8 +191,9 @@ impl<'a> Output<'a> {
         // A file that already has a conflict is only usable beside a copy of its own types, so it
         // stays as it is. An include file would put it beside the new ones.
         if !files.iter().any(|it| is_include_file(&it.content)) {
+            let conflicts = (self.conflicts().iter()).filter(|it| source.supersedes(&it.call));
             files.retain(|file| {
-                self.is_own(&file.name) || !self.conflicts().iter().any(|it| it.breaks(file))
+                self.is_own(&file.name) || !conflicts.clone().any(|it| it.affects(file))
             });
         }
         Ok(Self {

@@ -28,6 +28,13 @@ impl Conflict {
         broken.any(|(_, name)| *name == file.name)
     }
 
+    /// Returns whether `file` is [broken](Self::breaks), or has a type on the way from such code to
+    /// the declaration's file.
+    pub(super) fn affects(&self, file: &GeneratedFile) -> bool {
+        let mut way = self.redeclared.references.values().map(|it| &it.file);
+        self.breaks(file) || (file.name != self.redeclared.file && way.any(|it| *it == file.name))
+    }
+
     pub(super) fn warning(&self, directory: &Path) -> String {
         let Redeclared { name, broken, .. } = &self.redeclared;
         let (user, file) = &broken[0];

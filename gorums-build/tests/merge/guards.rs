@@ -235,6 +235,53 @@ fn merge_spares_a_file_that_has_a_conflict_without_it() {
 }
 
 #[test]
+fn merge_spares_the_files_between_a_conflict_and_its_type() {
+    let indirect = "package y; import 'x.proto'; message N { x.M m = 1; }";
+    let project = Project::new(&[
+        ("a/a.proto", "package p; message A {}"),
+        ("a/y.proto", indirect),
+        ("a/x.proto", USES_ID),
+        ("a/types.proto", TEXT_ID),
+        ("b/b.proto", "package p; import 'types.proto'; message B {}"),
+        ("b/types.proto", NUMBER_ID),
+    ]);
+    run_script(|| {
+        let builder = project.builder("", "out");
+        builder
+            .compile_protos(&["a.proto", "y.proto"], &[project.path("a")])
+            .unwrap();
+        copy(&project, "p.rs", "copy.rs");
+        project.compile("", "b/b.proto").unwrap();
+    });
+    assert!(project.code("p.rs").contains("struct A "));
+    let beside = |types| rustc(&project, &[("y", "y.rs"), ("x", "x.rs"), ("p", types)]);
+    assert_eq!(beside("copy.rs"), Ok(()));
+    assert!(beside("p.rs").unwrap_err().contains("`p.Id`"));
+}
+
+#[test]
+fn merge_restores_a_file_whose_conflict_comes_from_a_call_in_between() {
+    let project = Project::new(&[
+        ("a/a.proto", "package q; message A {}"),
+        ("a/first.proto", "package x; message First {}"),
+        ("a/x.proto", USES_ID),
+        ("a/types.proto", TEXT_ID),
+        ("b/b.proto", "package q; import 'types.proto'; message B {}"),
+        ("b/types.proto", NUMBER_ID),
+    ]);
+    run_script(|| {
+        let builder = project.builder("", "out");
+        builder
+            .compile_protos(&["a.proto", "first.proto"], &[project.path("a")])
+            .unwrap();
+        project.compile("bytes=.", "a/x.proto").unwrap();
+        project.compile("", "b/b.proto").unwrap();
+    });
+    assert!(project.code("x.rs").contains("struct First "));
+    assert!(!project.is_refused("x.rs"));
+}
+
+#[test]
 fn restored_type_leaves_no_guard() {
     let project = two_versions(CONFLICT, |it| it.compile("", "a/types.proto").unwrap());
     fs::remove_file(project.path("out/copy.rs")).unwrap();
