@@ -6,7 +6,8 @@
 //!
 //! * That release failed if a service was lost. From such a call on, nothing is merged in its
 //!   directory, as in ab29a1e.
-//! * If a merge would change a wire type, each call keeps its own imports, or it is skipped.
+//! * If a merge would change a wire type, each call keeps its own imports, or it is skipped. The
+//!   next call that writes the file tries again, because it may restore the type.
 //!
 //! A call never fails because of another, since the script may have copied the earlier output.
 
@@ -73,10 +74,12 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     };
     let all = own.merge(|_| None);
     let lost_service = state.unmerged.clone().or_else(|| all.lost_service());
-    let Merged { output, losses } = match &lost_service {
-        Some(reason) => own.merge(|_| Some(reason.clone())),
-        None if all.output.harm(&own).is_some() => own.merge(|it| it.harm(&own)),
-        None => all,
+    let (Merged { output, losses }, mut skipped) = match &lost_service {
+        Some(reason) => (own.merge(|_| Some(reason.clone())), BTreeMap::new()),
+        None if all.output.harm(&own).is_some() => {
+            (own.merge(|it| it.harm(&own)), all.output.records())
+        }
+        None => (all, BTreeMap::new()),
     };
     // A program that uses a lost item fails to compile.
     for (loss, reason) in losses {
@@ -85,7 +88,10 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     for (name, file) in output.redeclared() {
         output::warn(output.overwrite(&file, &name, CONFLICT));
     }
-    let (records, conflicts) = (output.records(), output.conflicts().to_vec());
+    let (mut records, conflicts) = (output.records(), output.conflicts().to_vec());
+    for (path, record) in &mut records {
+        record.skipped = skipped.remove(path).map(Box::new);
+    }
     for conflict in conflicts.iter().filter(|it| !it.is_among(&state.conflicts)) {
         output::warn(conflict.warning(&directory));
     }
@@ -247,9 +253,22 @@ impl<'a> Output<'a> {
             && written.calls.iter().any(|it| self.call.supersedes(it))
     }
 
-    /// Returns one lost item per file.
+    /// Returns the changes that this output would make if no earlier merge had been skipped.
+    fn skipped_changes(&self) -> impl Iterator<Item = Change<'a, '_>> {
+        self.files.iter().filter_map(|file| {
+            let written = self.existing(file)?.0.skipped.as_deref()?;
+            Some(Change {
+                file,
+                written,
+                on_disk: written.code.clone(),
+            })
+        })
+    }
+
+    /// Returns one lost item per change.
     fn losses(&self) -> Vec<Loss<'a>> {
-        let changes = self.changes().filter(|it| !self.is_repetition(it.written));
+        let changes = self.skipped_changes().chain(self.changes());
+        let changes = changes.filter(|it| !self.is_repetition(it.written));
         let losses = changes.filter_map(|change| {
             Some(Loss {
                 written: change.written,
@@ -275,6 +294,7 @@ impl<'a> Output<'a> {
                 owner: (self.is_own(&file.name).then(|| Arc::clone(self.call)))
                     .or_else(|| self.written.get(&path)?.owner.clone()),
                 code: file.content.clone(),
+                skipped: None,
             };
             (path, written)
         });

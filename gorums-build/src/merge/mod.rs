@@ -120,6 +120,8 @@ struct Written {
     owner: Option<Arc<Call>>,
     /// The generated code, before any edits by the script.
     code: String,
+    /// The record that the file would have if its last call had not skipped a merge.
+    skipped: Option<Box<Written>>,
 }
 
 fn union(first: &[PathBuf], second: &[PathBuf]) -> Vec<PathBuf> {

@@ -282,6 +282,29 @@ fn merge_restores_a_file_whose_conflict_comes_from_a_call_in_between() {
 }
 
 #[test]
+fn refused_merge_happens_once_a_later_call_restores_the_type() {
+    let project = Project::new(&[
+        ("a/x.proto", USES_ID),
+        ("a/y.proto", "package x; import 'types.proto'; message Y {}"),
+        ("a/types.proto", TEXT_ID),
+        ("b/b.proto", "package x; import 'types.proto'; message B {}"),
+        ("b/types.proto", NUMBER_ID),
+    ]);
+    run_script(|| {
+        project.compile("", "a/x.proto").unwrap();
+        project.compile("", "b/b.proto").unwrap();
+        assert!(!project.code("x.rs").contains("struct M "));
+        project.compile("", "a/y.proto").unwrap();
+    });
+    let code = project.code("x.rs");
+    for item in ["struct M ", "struct B ", "struct Y "] {
+        assert!(code.contains(item), "{item}");
+    }
+    assert!(project.code("p.rs").contains("pub text:"));
+    assert_eq!(rustc(&project, &[("x", "x.rs"), ("p", "p.rs")]), Ok(()));
+}
+
+#[test]
 fn restored_type_leaves_no_guard() {
     let project = two_versions(CONFLICT, |it| it.compile("", "a/types.proto").unwrap());
     fs::remove_file(project.path("out/copy.rs")).unwrap();
