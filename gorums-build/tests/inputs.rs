@@ -414,6 +414,29 @@ fn conditional_traits_allow_a_deprecated_type_only_if_their_package_does() {
 }
 
 #[test]
+fn missing_docs_is_allowed_only_if_no_attribute_names_the_lint() {
+    let body = "message M { optional int32 n = 1; } enum E { A = 0; }
+        service S { rpc Get(M) returns (M); }";
+    let project = Project::new().proto("a.proto", body);
+    let (new, deny) = (Parameters::new, "#[deny(unused, missing_docs)]");
+    for (parameters, is_allowed) in [
+        (new().type_attribute(".", "#[must_use]"), true),
+        (new().type_attribute(".", "#[forbid(missing_docs)]"), false),
+        (new().message_attribute("M", deny), false),
+        (new().enum_attribute("E", deny), false),
+        (new().field_attribute("M.n", deny), false),
+    ] {
+        let builder = protox().parameters(parameters);
+        let code = project.compile(builder, "a.proto").unwrap();
+        let (messages, _) = code.split_once("impl E ").unwrap();
+        let has_allow = messages.contains("#[allow(missing_docs)]");
+        let empty_docs = messages.lines().filter(|it| it.trim() == "///").count();
+        let expected = if is_allowed { (true, 0) } else { (false, 4) };
+        assert_eq!((has_allow, empty_docs), expected, "{code}");
+    }
+}
+
+#[test]
 fn conditional_fields_leave_extern_traits_to_the_last_match() {
     let parameters = (Parameters::new().extern_path(".p.Id", "crate::Id"))
         .extern_traits(".p.Id", "none")

@@ -107,14 +107,15 @@ pub(crate) fn generate_sources(
     let mut docs = Docs::default();
     let deprecated = Deprecated::new(sources);
     for file in wanted.iter_mut() {
-        // tonic's modules allow `missing_docs`, so a crate that has them cannot forbid it.
+        // tonic's modules allow `missing_docs`, so a crate that has them can only forbid it in an
+        // attribute parameter.
         let has_stubs = (parameters.generates_client() || parameters.server)
             && packages
                 .iter()
                 .any(|it| it.name == file.package() && !it.services.is_empty());
         docs::complete(
             file,
-            has_stubs,
+            has_stubs && !parameters.has_attribute("missing_docs"),
             &parameters.disable_comments,
             &deprecated,
             &mut docs,

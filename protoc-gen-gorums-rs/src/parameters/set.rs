@@ -248,6 +248,17 @@ impl Parameters {
         self.prost_path == "::prost"
     }
 
+    /// Returns whether an attribute for a type or field contains `text`, ignoring spaces.
+    pub(crate) fn has_attribute(&self, text: &str) -> bool {
+        let all = [
+            &self.type_attribute,
+            &self.message_attribute,
+            &self.enum_attribute,
+            &self.field_attribute,
+        ];
+        (all.into_iter().flatten()).any(|(_, it)| it.replace(' ', "").contains(text))
+    }
+
     /// Returns the name set with [`gen_crate`](Self::gen_crate), if any.
     pub fn crate_name(&self) -> Option<&str> {
         self.gen_crate.as_deref()

@@ -54,7 +54,9 @@ impl Parameters {
         matching.retain(|(path, _)| matches(path, full_name));
         let (path, traits) = matching.pop().filter(|_| self.is_extern(full_name))?;
         matching.retain(|(it, _)| *it != path && !is_narrower(path, it));
-        let is_disputed = matching.iter().any(|(_, it)| !it.contains(traits)) && !self.has_cfg();
+        // A `cfg` may disable a type or field that a conditional impl would name.
+        let is_disputed =
+            matching.iter().any(|(_, it)| !it.contains(traits)) && !self.has_attribute("cfg(");
         Some((traits, is_disputed))
     }
 
@@ -72,17 +74,6 @@ impl Parameters {
             })
         });
         overridden.collect()
-    }
-
-    /// Returns whether an attribute may disable a type or field that a conditional impl would name.
-    fn has_cfg(&self) -> bool {
-        let all = [
-            &self.type_attribute,
-            &self.message_attribute,
-            &self.enum_attribute,
-            &self.field_attribute,
-        ];
-        (all.into_iter().flatten()).any(|(_, it)| it.replace(' ', "").contains("cfg("))
     }
 
     fn parsed_traits(&self) -> Vec<(&str, Traits)> {
