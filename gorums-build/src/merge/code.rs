@@ -338,9 +338,13 @@ impl<'a> Output<'a> {
         if let Some(file) = self.undone_file() {
             return Some(format!("that would overwrite {}", file.name));
         }
-        let conflict = self.conflicts().iter().find(|ours| {
-            self.files.iter().any(|it| ours.breaks(it)) || !ours.is_among(unmerged.conflicts())
-        })?;
+        // `unmerged` lacks an earlier conflict if it drops the type.
+        let is_new = |it: &Conflict| {
+            !it.is_among(unmerged.conflicts()) && !it.is_among(&self.state.conflicts)
+        };
+        let mut conflicts = self.conflicts().iter();
+        let conflict =
+            conflicts.find(|it| is_new(it) || self.files.iter().any(|f| it.breaks(f)))?;
         let name = &conflict.redeclared.name;
         Some(format!("that would change the encoding of `{name}`"))
     }

@@ -282,6 +282,19 @@ fn merge_restores_a_file_whose_conflict_comes_from_a_call_in_between() {
 }
 
 #[test]
+fn earlier_conflict_does_not_prevent_a_merge_of_calls_that_agree() {
+    let project = two_versions(CONFLICT, |project| {
+        let other = "syntax = 'proto3'; package p; message Other {}";
+        fs::write(project.path("b/other.proto"), other).unwrap();
+        project.compile("", "b/other.proto").unwrap();
+    });
+    let code = project.code("p.rs");
+    assert!(code.contains("struct Other ") && code.contains("pub text:"));
+    assert_eq!(rustc(&project, &[("x", "x.rs"), ("p", "copy.rs")]), Ok(()));
+    assert!(project.is_refused("x.rs"));
+}
+
+#[test]
 fn refused_merge_happens_once_a_later_call_restores_the_type() {
     let project = Project::new(&[
         ("a/x.proto", USES_ID),
