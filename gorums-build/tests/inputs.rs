@@ -414,7 +414,7 @@ fn conditional_traits_allow_a_deprecated_type_only_if_their_package_does() {
 }
 
 #[test]
-fn missing_docs_is_allowed_only_if_no_attribute_names_the_lint() {
+fn missing_docs_is_allowed_only_if_the_crate_cannot_forbid_it() {
     let body = "message M { optional int32 n = 1; } enum E { A = 0; }
         service S { rpc Get(M) returns (M); }";
     let project = Project::new().proto("a.proto", body);
@@ -425,6 +425,8 @@ fn missing_docs_is_allowed_only_if_no_attribute_names_the_lint() {
         (new().message_attribute("M", deny), false),
         (new().enum_attribute("E", deny), false),
         (new().field_attribute("M.n", deny), false),
+        (new().server_mod_attribute(".", "#[cfg(test)]"), false),
+        (new().client_mod_attribute(".", "#[cfg (test)]"), false),
     ] {
         let builder = protox().parameters(parameters);
         let code = project.compile(builder, "a.proto").unwrap();

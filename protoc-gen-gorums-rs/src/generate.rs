@@ -109,7 +109,7 @@ pub(crate) fn generate_sources(
     for file in wanted.iter_mut() {
         // tonic's modules allow `missing_docs`, so a crate that has them can only forbid it in an
         // attribute parameter.
-        let has_stubs = (parameters.generates_client() || parameters.server)
+        let has_stubs = parameters.has_unconditional_stubs()
             && packages
                 .iter()
                 .any(|it| it.name == file.package() && !it.services.is_empty());
