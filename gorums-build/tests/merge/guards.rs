@@ -1,46 +1,12 @@
 //! rustc refuses a file whose types a later call has replaced, but only beside the replacement.
 
-use std::process::Command;
-use std::{env, fs};
+use std::fs;
 
-use crate::project::{NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, files, run_script};
+use crate::project::{
+    NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, copy, files, run_script, rustc,
+};
 
 const CONFLICT: [&str; 3] = [USES_ID, NUMBER_ID, TEXT_ID];
-
-/// Compiles a program that has each file of `out` in the module with the given path. Returns the
-/// errors.
-fn rustc(project: &Project, modules: &[(&str, &str)]) -> Result<(), String> {
-    let mut code = "//! A program.
-        #![deny(warnings, missing_docs)]
-        extern crate self as gorums_runtime;
-        pub use prost;"
-        .to_owned();
-    for (module, file) in modules {
-        let file = project.path("out").join(file);
-        code += &format!("#[doc = \"Code.\"] pub mod {module} {{ include!({file:?}); }}");
-    }
-    fs::write(project.path("lib.rs"), code).unwrap();
-
-    let test = env::current_exe().unwrap();
-    let libraries = test.parent().unwrap();
-    let is_prost = |name: &str| name.starts_with("libprost-") && name.ends_with(".rlib");
-    let prost = (fs::read_dir(libraries).unwrap().map(Result::unwrap))
-        .filter(|it| it.file_name().to_str().is_some_and(is_prost))
-        .max_by_key(|it| it.metadata().unwrap().modified().unwrap());
-    let output = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()))
-        .args(["--edition=2024", "--crate-type=lib", "--emit=metadata"])
-        .arg(format!("-Ldependency={}", libraries.display()))
-        .arg(format!(
-            "--extern=prost={}",
-            prost.unwrap().path().display()
-        ))
-        .arg("--out-dir")
-        .args([project.0.path(), &project.path("lib.rs")])
-        .output()
-        .unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr).into_owned();
-    output.status.success().then_some(()).ok_or(errors)
-}
 
 /// Compiles `user` with the `first` types, copies their code, and compiles the `second` ones. `rest`
 /// is the end of that script.
@@ -57,10 +23,6 @@ fn two_versions([user, first, second]: [&str; 3], rest: impl FnOnce(&Project) + 
         rest(&project);
     });
     project
-}
-
-fn copy(project: &Project, from: &str, to: &str) {
-    fs::write(project.path("out").join(to), project.code(from)).unwrap();
 }
 
 #[test]

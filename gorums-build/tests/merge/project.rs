@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{fs, thread};
+use std::{env, fs, thread};
 
 use gorums_build::{Builder, Compiler, Error, Parameters};
 use tempfile::TempDir;
@@ -109,11 +109,11 @@ pub(crate) fn run_script(script: impl FnOnce() + Send) {
 /// `None` in the child.
 pub(crate) fn in_child(test: &str, script: fn(), protoc_include: Option<&Path>) -> Option<String> {
     const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
-    if std::env::var_os(CHILD).is_some() {
+    if env::var_os(CHILD).is_some() {
         run_script(script);
         return None;
     }
-    let output = Command::new(std::env::current_exe().unwrap())
+    let output = Command::new(env::current_exe().unwrap())
         .args(["--exact", test, "--nocapture"])
         .envs([(CHILD, "1"), ("OUT_DIR", "unused")])
         .envs(protoc_include.map(|it| ("PROTOC_INCLUDE", it)))
@@ -122,4 +122,44 @@ pub(crate) fn in_child(test: &str, script: fn(), protoc_include: Option<&Path>) 
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(stdout.contains("1 passed"), "{output:?}");
     Some(stdout)
+}
+
+/// Copies a file in `out`.
+pub(crate) fn copy(project: &Project, from: &str, to: &str) {
+    fs::write(project.path("out").join(to), project.code(from)).unwrap();
+}
+
+/// Compiles a program that has each file of `out` in the module with the given path. Returns the
+/// errors.
+pub(crate) fn rustc(project: &Project, modules: &[(&str, &str)]) -> Result<(), String> {
+    let mut code = "//! A program.
+        #![deny(warnings, missing_docs)]
+        extern crate self as gorums_runtime;
+        pub use prost;"
+        .to_owned();
+    for (module, file) in modules {
+        let file = project.path("out").join(file);
+        code += &format!("#[doc = \"Code.\"] pub mod {module} {{ include!({file:?}); }}");
+    }
+    fs::write(project.path("lib.rs"), code).unwrap();
+
+    let test = env::current_exe().unwrap();
+    let libraries = test.parent().unwrap();
+    let is_prost = |name: &str| name.starts_with("libprost-") && name.ends_with(".rlib");
+    let prost = (fs::read_dir(libraries).unwrap().map(Result::unwrap))
+        .filter(|it| it.file_name().to_str().is_some_and(is_prost))
+        .max_by_key(|it| it.metadata().unwrap().modified().unwrap());
+    let output = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()))
+        .args(["--edition=2024", "--crate-type=lib", "--emit=metadata"])
+        .arg(format!("-Ldependency={}", libraries.display()))
+        .arg(format!(
+            "--extern=prost={}",
+            prost.unwrap().path().display()
+        ))
+        .arg("--out-dir")
+        .args([project.0.path(), &project.path("lib.rs")])
+        .output()
+        .unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr).into_owned();
+    output.status.success().then_some(()).ok_or(errors)
 }
