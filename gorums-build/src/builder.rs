@@ -106,8 +106,8 @@ impl Builder {
     /// call could compile. Otherwise, this call overwrites the file with a warning. Warnings about
     /// the parameters are printed when the program ends, because a path may match in a later call.
     ///
-    /// Calls are not merged either if one would send the other's type of the same name. In most
-    /// cases, rustc also refuses a file that remains from the earlier call beside the new type.
+    /// A merge omits the items that would send another call's type of the same name. In most cases,
+    /// rustc also refuses a file that remains from the earlier call beside the new type.
     ///
     /// With a [`descriptor_set`](Self::descriptor_set), all packages in it are generated, and cargo
     /// only watches `protos` and `includes`.

@@ -1,5 +1,7 @@
 //! Runs the generator's stages, from descriptors to output files.
 
+use std::collections::BTreeSet;
+
 use prost_types::MethodDescriptorProto;
 
 use crate::cargo_crate::{self, Features, feature_name};
@@ -61,14 +63,16 @@ pub(crate) fn generate_part<B: AsRef<[u8]>>(
     unit.generate()
 }
 
+/// Generates the code for `sources`, except for the `omitted` messages, enums and services.
 pub(crate) fn generate_sources(
     sources: &Sources,
     parameters: &Parameters,
+    omitted: &BTreeSet<String>,
     cache: &Cache,
 ) -> Result<Vec<GeneratedFile>, Problems> {
     let mut problems = Problems::default();
     let mut of_messages = Problems::default();
-    let packages = model::read(sources, parameters, &mut problems);
+    let mut packages = model::read(sources, parameters, &mut problems);
     let files = packages.iter().flat_map(|package| &package.files);
     let aliases = Aliases::new(sources);
     let mut lowered: Vec<_> = files
@@ -104,6 +108,11 @@ pub(crate) fn generate_sources(
     for (service, declared) in services.zip(declared) {
         declared.method.extend(custom_return_types(service));
     }
+    for package in &mut packages {
+        package
+            .services
+            .retain(|it| !omitted.contains(&it.full_name));
+    }
     let mut docs = Docs::default();
     let deprecated = Deprecated::new(sources);
     for file in wanted.iter_mut() {
@@ -121,7 +130,7 @@ pub(crate) fn generate_sources(
             &mut docs,
         );
     }
-    let mut generated = messages::generate(wanted, others, parameters)?;
+    let mut generated = messages::generate(wanted, others, &parameters.without(omitted))?;
     generated.document(&docs);
 
     let mut problems = Problems::default();

@@ -19,6 +19,7 @@
 
 mod cargo_crate;
 mod check;
+mod dependencies;
 mod descriptor;
 mod docs;
 mod emit;
@@ -48,7 +49,12 @@ pub use problem::Problem;
 pub use problems::Problems;
 // For gorums-build, and not part of the stable API.
 #[doc(hidden)]
-pub use {check::Coverage, redeclared::Redeclared, redeclared::Reference, unit::Unit};
+pub use {
+    check::Coverage,
+    dependencies::Dependency,
+    redeclared::{Item, Redeclared, Reference},
+    unit::Unit,
+};
 
 /// The contents of `gorums.proto`, which declares the method options.
 pub const GORUMS_PROTO: &str = include_str!("../proto/gorums.proto");

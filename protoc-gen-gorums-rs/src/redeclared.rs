@@ -9,11 +9,20 @@ use prost_types::{FieldDescriptorProto, MethodDescriptorProto};
 use crate::descriptor::{Element, Sources, WELL_KNOWN, decodable_types};
 use crate::graph::reachable;
 use crate::lower::{Aliases, lower};
-use crate::model::{self, Package};
+use crate::model;
 use crate::names::type_path;
-use crate::output::file_name;
+use crate::output::source_file_name;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
+
+/// A message, enum or service in an output file.
+#[derive(Clone, Debug, Hash, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Item {
+    /// The full name.
+    pub name: String,
+    /// The output file.
+    pub file: String,
+}
 
 /// A message, enum or service that a later run writes to the same file, without some of its members
 /// or with other ones.
@@ -25,9 +34,10 @@ pub struct Redeclared {
     pub file: String,
     /// A hash of the earlier run's version.
     pub version: u64,
-    /// The full names and output files of the earlier run's services and messages that would send
-    /// the wrong type. Empty if the encoding stays the same.
-    pub broken: Vec<(String, String)>,
+    /// The earlier run's items that would send the wrong type. Empty if the encoding stays the same.
+    pub affected: Vec<Item>,
+    /// The affected items that a program is likely to use.
+    pub broken: Vec<Item>,
     /// For each affected declaration in another file, the first type outside that file on the way
     /// to this declaration. A way through a type that is renamed in another file does not count.
     pub references: BTreeMap<String, Reference>,
@@ -96,16 +106,11 @@ impl Declarations {
         for source in sources.iter() {
             // Changes to well-known types do not count, because compilers differ in their copies.
             let has_messages = parameters.messages && source.package() != WELL_KNOWN;
-            let package = Package {
-                name: source.package().to_owned(),
-                files: Vec::new(),
-                services: Vec::new(),
-            };
-            let file = file_name(&package, parameters);
+            let file = source_file_name(source, parameters);
             let mut add = |name: String, is_service: bool, members| {
                 let is_generated = is_service || (has_messages && !parameters.is_extern(&name));
                 let declaration = Declaration {
-                    package: package.name.clone(),
+                    package: source.package().to_owned(),
                     file: is_generated.then(|| file.clone()),
                     is_used: is_service || !imported.contains(source.name()),
                     members,
@@ -160,10 +165,6 @@ impl Declarations {
                 users.entry(used).or_default().push(name);
             }
         }
-        let if_used = |name: &str| {
-            let declaration = self.0.get(name).filter(|it| it.is_used)?;
-            Some((name.to_owned(), declaration.file.clone()?))
-        };
         let redeclared = self.0.iter().filter_map(|(name, old)| {
             let file = old.file.clone()?;
             let new = writer(&file).unwrap_or(output).generated(name, &file)?;
@@ -172,14 +173,15 @@ impl Declarations {
             }
             let conflict = conflicts.get(&**name).copied();
             let affected = reachable(conflict, |it| users.get(it).into_iter().flatten().copied());
+            let affected = BTreeSet::from_iter(affected).into_iter();
+            let affected: Vec<_> = affected.filter_map(|it| self.item(it)).collect();
+            let broken = affected.iter().filter(|it| self.0[&it.name].is_used);
             Some(Redeclared {
                 name: name.clone(),
                 file,
                 version: BuildHasherDefault::<DefaultHasher>::new().hash_one((name, &old.members)),
-                broken: BTreeSet::from_iter(affected)
-                    .into_iter()
-                    .filter_map(if_used)
-                    .collect(),
+                broken: broken.cloned().collect(),
+                affected,
                 references: self.references(conflict, &users, &tentative),
             })
         });
@@ -257,6 +259,14 @@ impl Declarations {
                 .filter_map(|(old, new)| (old == new).then_some(old))
                 .collect(),
         }
+    }
+
+    /// Returns the declaration `name`, if the run generates code for it.
+    pub(crate) fn item(&self, name: &str) -> Option<Item> {
+        Some(Item {
+            name: name.to_owned(),
+            file: self.0.get(name)?.file.clone()?,
+        })
     }
 
     /// Returns whether the run writes the code of the declaration `name` to `file`.

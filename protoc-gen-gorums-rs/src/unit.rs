@@ -1,12 +1,13 @@
 //! Units of generation, which `gorums-build` merges when several of its calls write to one file.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::sync::OnceLock;
 
 use crate::check::{Coverage, check_paths, empty_input};
+use crate::dependencies::{Dependencies, Dependency};
 use crate::descriptor::{Source, Sources};
 use crate::generate::generate_sources;
-use crate::output::{Cache, GeneratedFile};
+use crate::output::{Cache, GeneratedFile, HEADER, source_file_name};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
@@ -19,6 +20,7 @@ pub struct Unit {
     parameters: Parameters,
     cache: Cache,
     declarations: OnceLock<Declarations>,
+    dependencies: OnceLock<Dependencies>,
 }
 
 impl Unit {
@@ -40,6 +42,7 @@ impl Unit {
             parameters: parameters.clone(),
             cache: Cache::default(),
             declarations: OnceLock::new(),
+            dependencies: OnceLock::new(),
         })
     }
 
@@ -62,10 +65,12 @@ impl Unit {
         writer: impl Fn(&str) -> Option<&'a Self>,
     ) -> Vec<Redeclared> {
         let is_unchanged = |ours: &Source| {
-            let namesake = output.sources.iter().find(|it| it.name() == ours.name());
-            namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
+            let writer = writer(&source_file_name(ours, &self.parameters)).unwrap_or(output);
+            let namesake = writer.sources.iter().find(|it| it.name() == ours.name());
+            self.parameters == writer.parameters
+                && namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
         };
-        if self.parameters == output.parameters && self.sources.iter().all(is_unchanged) {
+        if self.sources.iter().all(is_unchanged) {
             return Vec::new();
         }
         let writer = |file: &str| writer(file).map(Self::declarations);
@@ -78,6 +83,27 @@ impl Unit {
         self.declarations().generates(name, file)
     }
 
+    /// Returns whether the unit writes a file that includes all the others.
+    pub fn has_include_file(&self) -> bool {
+        self.parameters.included_by().is_some()
+    }
+
+    /// Returns each use of a generated type by one of the unit's items.
+    pub fn dependencies(&self) -> &[Dependency] {
+        &self.graph().all
+    }
+
+    /// Returns whether this unit writes a type with which the user in `dependency` compiles.
+    pub fn satisfies(&self, dependency: &Dependency) -> bool {
+        let target = &dependency.target;
+        self.generates(&target.name, &target.file) && self.graph().has_derives(dependency)
+    }
+
+    fn graph(&self) -> &Dependencies {
+        let new = || Dependencies::new(&self.sources, &self.parameters, self.declarations());
+        self.dependencies.get_or_init(new)
+    }
+
     fn declarations(&self) -> &Declarations {
         (self.declarations).get_or_init(|| Declarations::new(&self.sources, &self.parameters))
     }
@@ -88,7 +114,27 @@ impl Unit {
     ///
     /// Returns every problem found in the input.
     pub fn generate(&self) -> Result<Vec<GeneratedFile>, Problems> {
-        generate_sources(&self.sources, &self.parameters, &self.cache).map_err(|mut problems| {
+        self.generate_files(&BTreeSet::new())
+    }
+
+    /// Generates a package's `file` without the `omitted` items, which are full names. No other
+    /// item in the file may [depend](Self::dependencies) on them.
+    ///
+    /// # Errors
+    ///
+    /// Returns every problem found in the input.
+    pub fn generate_without(
+        &self,
+        file: &str,
+        omitted: &BTreeSet<String>,
+    ) -> Result<String, Problems> {
+        let file = (self.generate_files(omitted)?.into_iter()).find(|it| it.name == file);
+        Ok(file.map_or_else(|| HEADER.to_owned(), |it| it.content))
+    }
+
+    fn generate_files(&self, omitted: &BTreeSet<String>) -> Result<Vec<GeneratedFile>, Problems> {
+        let files = generate_sources(&self.sources, &self.parameters, omitted, &self.cache);
+        files.map_err(|mut problems| {
             problems.sort(self.sources.iter().map(Source::name));
             problems
         })

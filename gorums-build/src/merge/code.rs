@@ -6,21 +6,23 @@
 //!
 //! * That release failed if a service was lost. From such a call on, nothing is merged in its
 //!   directory, as in ab29a1e.
-//! * If a merge would change a wire type, each call keeps its own imports, or it is skipped. The
-//!   next call that writes the file tries again, because it may restore the type.
+//! * A merge must not change a wire type. Each call keeps its own imports if possible, and the
+//!   files of other calls stay as they are. Any kept item that is still wrong is
+//!   [pruned](super::pruning).
 //!
 //! A call never fails because of another, since the script may have copied the earlier output.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use protoc_gen_gorums_rs::GeneratedFile;
+use protoc_gen_gorums_rs::{GeneratedFile, Item};
 
 use super::conflicts::{self, Conflict};
-use super::{Call, Written, deferred, guards};
+use super::copies::has_copy;
+use super::{Call, Written, deferred, guards, pruning};
 use crate::error::Error;
 use crate::output;
 
@@ -47,6 +49,39 @@ struct Directory {
     /// The reason why calls are no longer merged: the loss of a service.
     unmerged: Option<String>,
     conflicts: Vec<Conflict>,
+    /// The names of all generated files.
+    files: BTreeSet<String>,
+    /// The warnings so far about conflicts and pruned items.
+    warnings: HashSet<String>,
+}
+
+impl Directory {
+    /// Prunes the files in `path`, and warns about the removed items and the remaining conflicts.
+    fn prune(
+        &mut self,
+        path: &Path,
+        written: &mut BTreeMap<PathBuf, Written>,
+    ) -> Result<(), Error> {
+        let files = self
+            .files
+            .iter()
+            .map(|it| (&**it, &written[&path.join(it)]));
+        let removals = pruning::find(path, &files.collect(), &self.conflicts);
+        for file in &self.files {
+            if let Some(record) = written.get_mut(&path.join(file)) {
+                pruning::apply(path, file, record, &removals)?;
+            }
+        }
+        let is_pruned = |item: &Item| written[&path.join(&item.file)].is_pruned(&item.name);
+        let removed = pruning::warnings(path, removals.iter().filter(|(it, _)| is_pruned(it)));
+        let remaining = self
+            .conflicts
+            .iter()
+            .filter_map(|it| it.warning(path, is_pruned));
+        let warnings = removed.chain(remaining);
+        (warnings.filter(|it| self.warnings.insert(it.clone()))).for_each(output::warn);
+        Ok(())
+    }
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
@@ -72,14 +107,12 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         files: files.clone(),
         conflicts: OnceCell::new(),
     };
-    let all = own.merge(|_| None);
+    let all = own.merge(None);
     let lost_service = state.unmerged.clone().or_else(|| all.lost_service());
-    let (Merged { output, losses }, mut skipped) = match &lost_service {
-        Some(reason) => (own.merge(|_| Some(reason.clone())), BTreeMap::new()),
-        None if all.output.harm(&own).is_some() => {
-            (own.merge(|it| it.harm(&own)), all.output.records())
-        }
-        None => (all, BTreeMap::new()),
+    let veto = lost_service.clone().or_else(|| all.output.veto());
+    let Merged { output, losses } = match &veto {
+        Some(reason) => own.merge(Some(reason)),
+        None => all.without_harm(&own),
     };
     // A program that uses a lost item fails to compile.
     for (loss, reason) in losses {
@@ -88,17 +121,15 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     for (name, file) in output.redeclared() {
         output::warn(output.overwrite(&file, &name, CONFLICT));
     }
-    let (mut records, conflicts) = (output.records(), output.conflicts().to_vec());
-    for (path, record) in &mut records {
-        record.skipped = skipped.remove(path).map(Box::new);
-    }
-    for conflict in conflicts.iter().filter(|it| !it.is_among(&state.conflicts)) {
-        output::warn(conflict.warning(&directory));
-    }
+    let (records, conflicts) = (output.records(), output.conflicts().to_vec());
     output.write()?;
+    state
+        .files
+        .extend(output.files.into_iter().map(|it| it.name));
     written.extend(records);
     state.unmerged = lost_service;
     state.conflicts = conflicts;
+    state.prune(&directory, written)?;
     deferred::guard(directory);
     Ok(())
 }
@@ -157,12 +188,22 @@ impl Merged<'_> {
             "no merge in this directory can keep `{service}`, because {reason}"
         ))
     }
+
+    /// Leaves out the files of other calls that the merges would harm, compared with `unmerged`.
+    fn without_harm(mut self, unmerged: &Output<'_>) -> Self {
+        let harmed = self.output.harmed_files(unmerged);
+        if !harmed.is_empty() {
+            self.output.files.retain(|it| !harmed.contains(&it.name));
+            self.output.conflicts.take();
+            self.losses.retain(|(it, _)| !harmed.contains(&it.file));
+        }
+        self
+    }
 }
 
 impl<'a> Output<'a> {
-    /// Merges the calls that would lose an item. Skips a merge if `veto` returns a reason against
-    /// its result.
-    fn merge(&self, veto: impl Fn(&Self) -> Option<String>) -> Merged<'a> {
+    /// Merges the calls that would lose an item, unless there is a `veto`: a reason against any merge.
+    fn merge(&self, veto: Option<&String>) -> Merged<'a> {
         let mut output = self.clone();
         // A merge can add files that belong to yet another call, so start over after each one.
         'scan: loop {
@@ -173,7 +214,7 @@ impl<'a> Output<'a> {
                     Some((_, reason)) => Err(reason.clone()),
                     None => output.with(loss.written),
                 };
-                match result.and_then(|both| veto(&both).map_or(Ok(both), Err)) {
+                match result.and_then(|both| veto.cloned().map_or(Ok(both), Err)) {
                     Ok(both) => {
                         output = both;
                         continue 'scan;
@@ -193,17 +234,8 @@ impl<'a> Output<'a> {
         let source = self.source.merge(&written.source)?;
         let added = self.earlier_calls(written);
         let added = added.filter(|it| source.supersedes(it));
-        let mut files = source.unit.generate().map_err(|it| it.to_string())?;
-        // A file that already has a conflict is only usable beside a copy of its own types, so it
-        // stays as it is. An include file would put it beside the new ones.
-        if !files.iter().any(|it| is_include_file(&it.content)) {
-            let conflicts = (self.conflicts().iter()).filter(|it| source.supersedes(&it.call));
-            files.retain(|file| {
-                self.is_own(&file.name) || !conflicts.clone().any(|it| it.affects(file))
-            });
-        }
         Ok(Self {
-            files,
+            files: source.unit.generate().map_err(|it| it.to_string())?,
             calls: distinct(self.calls.iter().chain(added)),
             source: Arc::new(source),
             conflicts: OnceCell::new(),
@@ -221,10 +253,15 @@ impl<'a> Output<'a> {
     }
 
     /// Returns the record of `file` and its current content, if an earlier call wrote it and it
-    /// still exists.
+    /// still exists. The content of an unedited file includes its pruned items.
     fn existing(&self, file: &GeneratedFile) -> Option<(&'a Written, String)> {
         let path = self.directory.join(&file.name);
-        Some((self.written.get(&path)?, fs::read_to_string(&path).ok()?))
+        let written = self.written.get(&path)?;
+        let mut content = fs::read_to_string(&path).ok()?;
+        if written.is_unedited(&content) {
+            content.clone_from(&written.code);
+        }
+        Some((written, content))
     }
 
     /// Returns whether `file` only comes with a merge, and is up to date apart from any edits by
@@ -253,22 +290,9 @@ impl<'a> Output<'a> {
             && written.calls.iter().any(|it| self.call.supersedes(it))
     }
 
-    /// Returns the changes that this output would make if no earlier merge had been skipped.
-    fn skipped_changes(&self) -> impl Iterator<Item = Change<'a, '_>> {
-        self.files.iter().filter_map(|file| {
-            let written = self.existing(file)?.0.skipped.as_deref()?;
-            Some(Change {
-                file,
-                written,
-                on_disk: written.code.clone(),
-            })
-        })
-    }
-
     /// Returns one lost item per change.
     fn losses(&self) -> Vec<Loss<'a>> {
-        let changes = self.skipped_changes().chain(self.changes());
-        let changes = changes.filter(|it| !self.is_repetition(it.written));
+        let changes = self.changes().filter(|it| !self.is_repetition(it.written));
         let losses = changes.filter_map(|change| {
             Some(Loss {
                 written: change.written,
@@ -288,13 +312,18 @@ impl<'a> Output<'a> {
             let existing = self.existing(file).map(|(written, _)| written);
             let intact = existing.filter(|it| lost_item(&it.code, &file.content).is_none());
             let earlier = intact.into_iter().flat_map(|it| self.earlier_calls(it));
+            let owner = if self.is_own(&file.name) {
+                Some(self.call)
+            } else {
+                let owner = self.written.get(&path).and_then(|it| it.owner.as_ref());
+                owner.filter(|_| !self.source.unit.has_include_file())
+            };
             let written = Written {
                 source: Arc::clone(&self.source),
                 calls: distinct(self.calls.iter().chain(earlier)),
-                owner: (self.is_own(&file.name).then(|| Arc::clone(self.call)))
-                    .or_else(|| self.written.get(&path)?.owner.clone()),
+                owner: owner.cloned(),
                 code: file.content.clone(),
-                skipped: None,
+                pruned: existing.and_then(|it| it.pruned.clone()),
             };
             (path, written)
         });
@@ -333,31 +362,50 @@ impl<'a> Output<'a> {
         conflicts::find(&self.state.calls, &self.source, record)
     }
 
-    /// Describes the harm that the merges of this output do, compared with `unmerged`.
-    fn harm(&self, unmerged: &Self) -> Option<String> {
-        if let Some(file) = self.undone_file() {
-            return Some(format!("that would overwrite {}", file.name));
-        }
-        // `unmerged` lacks an earlier conflict if it drops the type.
-        let is_new = |it: &Conflict| {
-            !it.is_among(unmerged.conflicts()) && !it.is_among(&self.state.conflicts)
+    /// Describes a conflict of the merges that pruning cannot resolve, if there is one.
+    fn veto(&self) -> Option<String> {
+        // The imports of a merged call can shadow those that this call has from `PROTOC_INCLUDE`.
+        let is_own = |it: &Conflict| Arc::ptr_eq(&it.call, self.call);
+        // The include file needs a pruned file, but a program with a copy of the type needs all.
+        let is_copied = |it: &Conflict| {
+            self.source.unit.has_include_file()
+                && (self.files.iter()).any(|file| !self.is_own(&file.name) && it.affects(file))
+                && has_copy(self.directory, &it.call, &it.redeclared.file)
         };
-        let mut conflicts = self.conflicts().iter();
-        let conflict =
-            conflicts.find(|it| is_new(it) || self.files.iter().any(|f| it.breaks(f)))?;
+        let conflict = self
+            .conflicts()
+            .iter()
+            .find(|it| is_own(it) || is_copied(it))?;
         let name = &conflict.redeclared.name;
         Some(format!("that would change the encoding of `{name}`"))
     }
 
-    /// Returns a file of a call in between that a merge with own imports would overwrite. No
-    /// release merges such calls, so scripts rely on that file.
-    fn undone_file(&self) -> Option<&GeneratedFile> {
-        if !self.source.has_own_imports {
-            return None;
-        }
-        let mut foreign = self.changes().filter(|it| !self.is_own(&it.file.name));
-        let undone = foreign.find(|it| !self.source.supersedes(&it.written.source))?;
-        Some(undone.file)
+    /// Returns the files of other calls that must stay as they are, given the `unmerged` output.
+    fn harmed_files(&self, unmerged: &Self) -> HashSet<String> {
+        let is_in_between = |file: &GeneratedFile| {
+            let existing = self.existing(file);
+            existing.is_some_and(|(it, _)| !self.source.supersedes(&it.source))
+        };
+        let is_caused =
+            |it: &Conflict| !self.is_own(&it.redeclared.file) && !it.is_among(unmerged.conflicts());
+        // No release merges calls with their own imports, so scripts rely on the calls in between.
+        let is_undone = |it: Change<'_, '_>| !self.is_own(&it.file.name) && is_in_between(it.file);
+        let is_harmful = self.conflicts().iter().any(is_caused)
+            || (self.source.has_own_imports && self.changes().any(is_undone));
+        let is_harmed = |file: &&GeneratedFile| {
+            if self.source.unit.has_include_file() {
+                // The other files must fit together, so they are pruned instead.
+                return is_harmful && is_in_between(file);
+            }
+            // A file that already has a conflict is only usable beside a copy of its own types.
+            let mut earlier = unmerged.conflicts().iter();
+            is_harmful || earlier.any(|it| self.source.supersedes(&it.call) && it.affects(file))
+        };
+        let foreign = self.files.iter().filter(|it| !self.is_own(&it.name));
+        foreign
+            .filter(is_harmed)
+            .map(|it| it.name.clone())
+            .collect()
     }
 
     fn overwrite(&self, file: &str, item: &str, reason: &str) -> Error {
@@ -407,10 +455,6 @@ fn items(code: &str) -> impl Iterator<Item = &str> {
             STARTS.iter().any(|start| line.starts_with(start))
         })
         .map(|line| line.trim_end_matches([' ', '{', '}']))
-}
-
-fn is_include_file(code: &str) -> bool {
-    items(code).any(|it| it.trim_ascii_start().starts_with("include!"))
 }
 
 fn is_service(item: &str) -> bool {

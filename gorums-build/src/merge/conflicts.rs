@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use protoc_gen_gorums_rs::{GeneratedFile, Redeclared};
+use protoc_gen_gorums_rs::{GeneratedFile, Item, Redeclared};
 
 use super::{Call, Written};
 
@@ -22,27 +22,28 @@ impl Conflict {
         of_call.any(|it| it.redeclared.name == self.redeclared.name)
     }
 
-    /// Returns whether code in `file` sends a wrong type.
-    pub(super) fn breaks(&self, file: &GeneratedFile) -> bool {
-        let mut broken = self.redeclared.broken.iter();
-        broken.any(|(_, name)| *name == file.name)
-    }
-
-    /// Returns whether `file` is [broken](Self::breaks), or has a type on the way from such code to
-    /// the declaration's file.
+    /// Returns whether `file` has code that sends a wrong type, or a type on the way from such code
+    /// to the declaration's file.
     pub(super) fn affects(&self, file: &GeneratedFile) -> bool {
         let mut way = self.redeclared.references.values().map(|it| &it.file);
-        self.breaks(file) || (file.name != self.redeclared.file && way.any(|it| *it == file.name))
+        self.redeclared.broken.iter().any(|it| it.file == file.name)
+            || (file.name != self.redeclared.file && way.any(|it| *it == file.name))
     }
 
-    pub(super) fn warning(&self, directory: &Path) -> String {
+    /// Returns a warning, unless all broken items are pruned.
+    pub(super) fn warning(
+        &self,
+        directory: &Path,
+        is_pruned: impl Fn(&Item) -> bool,
+    ) -> Option<String> {
         let Redeclared { name, broken, .. } = &self.redeclared;
-        let (user, file) = &broken[0];
-        format!(
-            "`{user}` in {} sends a wrong type beside the `{name}` of a later compile_protos call; give each call \
-             its own Builder::out_dir",
-            directory.join(file).display()
-        )
+        let user = broken.iter().find(|it| !is_pruned(it))?;
+        Some(format!(
+            "`{}` in {} sends a wrong type beside the `{name}` of a later compile_protos call; \
+             give each call its own Builder::out_dir",
+            user.name,
+            directory.join(&user.file).display()
+        ))
     }
 }
 
@@ -56,12 +57,15 @@ pub(super) fn find<'a>(
     let writer = |file: &str| record(file).map(|it| &it.source.unit);
     let mut conflicts = Vec::new();
     for call in calls {
-        let remains = |(name, file): &(String, String)| {
-            let mut calls = record(file).into_iter().flat_map(|it| &it.calls);
-            let provider = calls.find(|it| it.unit.generates(name, file));
-            provider.is_some_and(|it| Arc::ptr_eq(it, call))
+        let remains = |Item { name, file }: &Item| {
+            let is_provider = |it: &&Arc<Call>| {
+                let mut of_file = record(file).into_iter().flat_map(|it| &it.calls);
+                of_file.any(|other| Arc::ptr_eq(it, other)) && it.unit.generates(name, file)
+            };
+            (calls.iter().rfind(is_provider)).is_some_and(|it| Arc::ptr_eq(it, call))
         };
         for mut redeclared in call.unit.redeclared_by(&output.unit, writer) {
+            redeclared.affected.retain(remains);
             redeclared.broken.retain(remains);
             if !redeclared.broken.is_empty() {
                 conflicts.push(Conflict {

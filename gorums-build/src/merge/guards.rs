@@ -12,7 +12,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use protoc_gen_gorums_rs::Reference;
+use protoc_gen_gorums_rs::{Item, Reference};
 
 use super::Written;
 use super::conflicts::Conflict;
@@ -39,7 +39,7 @@ pub(super) fn append(
             continue;
         };
         // An edit or a `cfg` may have resolved the conflict, or removed a type of the guard.
-        if record(file).is_none_or(|it| it.code != code) || has_attribute(&code, "cfg", "") {
+        if record(file).is_none_or(|it| !it.is_unedited(&code)) || has_attribute(&code, "cfg", "") {
             continue;
         }
         // A crate may forbid the lint, but not if it includes a file that allows it.
@@ -62,13 +62,13 @@ fn add_guard<'a>(
         let items = items.entry(file).or_default();
         items.insert((constant.clone(), name), item);
     };
-    // The first releases dropped the items that a merge keeps, so their programs do not use these.
-    let is_own = |(_, file): &&(_, String)| {
-        let owner = record(file).and_then(|it| it.owner.as_ref());
+    // An item that a merge has kept is pruned instead.
+    let is_own = |item: &&Item| {
+        let owner = record(&item.file).and_then(|it| it.owner.as_ref());
         owner.is_some_and(|it| Arc::ptr_eq(it, call))
     };
-    for (user, file) in redeclared.broken.iter().filter(is_own) {
-        let mut next = redeclared.references.get(user);
+    for Item { name, file } in redeclared.broken.iter().filter(is_own) {
+        let mut next = redeclared.references.get(name);
         if let Some(used) = next {
             add(file, &used.name, check(used, &constant, &redeclared.name));
         }
@@ -77,7 +77,8 @@ fn add_guard<'a>(
             // Another call may have written the file, without one of the two types.
             let has_both = |written: &Written| {
                 let mut both = [marked].into_iter().chain(next);
-                both.all(|it| written.source.unit.generates(&it.name, &it.file))
+                !written.is_pruned(&marked.name)
+                    && both.all(|it| written.source.unit.generates(&it.name, &it.file))
             };
             if record(&marked.file).is_some_and(has_both) {
                 add(&marked.file, &marked.name, mark(marked, &constant, next));

@@ -7,19 +7,22 @@
 
 mod code;
 mod conflicts;
+mod copies;
 mod deferred;
 mod descriptor_set;
 mod guards;
+mod pruning;
 mod symbols;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use protoc_gen_gorums_rs::{Parameters, Unit};
+use protoc_gen_gorums_rs::{Item, Parameters, Unit};
 
 pub(crate) use self::code::write_code;
 pub(crate) use self::deferred::warn;
 pub(crate) use self::descriptor_set::write_descriptor_set;
+use self::pruning::Pruned;
 use crate::error::Error;
 use crate::source::{Descriptors, Input};
 
@@ -114,14 +117,35 @@ impl Call {
 struct Written {
     /// The call that generated the file. It may be the result of a merge.
     source: Arc<Call>,
-    /// The script's calls whose items the file has. An item comes from the first call that has it.
+    /// The script's calls whose items the file has. An item comes from the last call that has it.
     calls: Vec<Arc<Call>>,
-    /// The last call that writes the file without a merge.
+    /// The last call that writes the file without a merge. `None` if only a merge has kept the file
+    /// in the include file.
     owner: Option<Arc<Call>>,
-    /// The generated code, before any edits by the script.
+    /// The generated code, before any pruning or edits by the script.
     code: String,
-    /// The record that the file would have if its last call had not skipped a merge.
-    skipped: Option<Box<Written>>,
+    pruned: Option<Pruned>,
+}
+
+impl Written {
+    /// Returns whether the file, or its line in the include file, comes from a merge.
+    fn is_merged(&self) -> bool {
+        (self.owner.as_ref()).is_none_or(|it| !Arc::ptr_eq(it, &self.source))
+    }
+
+    /// Returns whether a program has `item` only because of a merge.
+    fn is_kept(&self, item: &Item) -> bool {
+        let generates = |call: &Arc<Call>| call.unit.generates(&item.name, &item.file);
+        generates(&self.source) && !self.owner.as_ref().is_some_and(generates)
+    }
+
+    fn is_pruned(&self, name: &str) -> bool {
+        (self.pruned.as_ref()).is_some_and(|it| it.names.contains(name))
+    }
+
+    fn is_unedited(&self, on_disk: &str) -> bool {
+        on_disk == self.code || self.pruned.as_ref().is_some_and(|it| on_disk == it.code)
+    }
 }
 
 fn union(first: &[PathBuf], second: &[PathBuf]) -> Vec<PathBuf> {

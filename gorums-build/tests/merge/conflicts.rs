@@ -1,9 +1,9 @@
 //! Calls that declare one name differently.
 
-use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, files};
+use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all};
 
 #[test]
-fn merge_that_changes_a_wire_type_is_refused() {
+fn merge_omits_an_item_whose_wire_type_would_change() {
     for (a, parameters) in [(A, ""), (USES_ID, "include_file=mod.rs")] {
         let project = Project::new(&[
             ("a/a.proto", a),
@@ -15,15 +15,11 @@ fn merge_that_changes_a_wire_type_is_refused() {
             &project,
             &["a/a.proto", "b/b.proto"].map(|it| (parameters, it)),
         );
-        let builder = project.builder(parameters, "last");
-        builder
-            .compile_protos(&["b.proto"], &[project.path("b")])
-            .unwrap();
-        for (name, code) in files(&project.path("last")) {
-            let both = project.code(name.to_str().unwrap());
-            let rest = both.strip_prefix(str::from_utf8(&code).unwrap()).unwrap();
-            assert!(!rest.contains("mod "), "{rest}");
-        }
+        let has = |item| project.all_code().contains(item);
+        assert_eq!(
+            ["pub text", "b_gorums", "a_gorums", "struct M "].map(has),
+            [true, true, false, false]
+        );
     }
 }
 
@@ -214,10 +210,14 @@ fn changed_type_is_refused_only_if_its_encoding_changes() {
             ]);
             let calls = ["a/x.proto", "b/types.proto"].map(|it| (parameters, it));
             compile_all(&project, &calls);
-            assert_eq!(project.is_refused("x.rs"), !is_accepted, "{first} {second}");
-            if !parameters.is_empty() {
-                assert_eq!(project.code("mod.rs").contains("x.rs"), is_accepted);
-            }
+            // A merge keeps `x.rs` in the include file, so it is pruned instead of guarded.
+            let is_refused = if parameters.is_empty() {
+                project.is_refused("x.rs")
+            } else {
+                assert!(project.code("mod.rs").contains("x.rs") && !project.is_refused("x.rs"));
+                !project.code("x.rs").contains("struct M ")
+            };
+            assert_eq!(is_refused, !is_accepted, "{first} {second}");
         }
     }
 }

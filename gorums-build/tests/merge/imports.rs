@@ -67,7 +67,7 @@ fn own_imports_do_not_replace_the_types_of_a_call_in_between() {
 }
 
 #[test]
-fn only_the_merge_that_causes_a_conflict_is_skipped() {
+fn merge_does_not_restore_a_type_that_would_break_a_call_in_between() {
     let service = "package d; message S {} service Kept { rpc Get(S) returns (S); }";
     let uses_id = "package e; import 'types.proto'; message Dropped { p.Id id = 1; }";
     // The last call may also overwrite some of the code that the conflict would affect.
@@ -98,9 +98,10 @@ fn only_the_merge_that_causes_a_conflict_is_skipped() {
         let has = |item| project.all_code().contains(item);
         assert_eq!(
             ["pub text", "struct New", "kept_gorums", "struct Old"].map(has),
-            [true, true, true, false],
+            [true; 4],
             "{last}"
         );
+        assert!(!project.is_refused("x.rs"), "{last}");
     }
 }
 

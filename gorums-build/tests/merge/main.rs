@@ -8,4 +8,5 @@ mod guards;
 mod imports;
 mod overwritten;
 mod project;
+mod pruning;
 mod warnings;

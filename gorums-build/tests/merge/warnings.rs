@@ -1,7 +1,7 @@
 //! The warnings that cargo shows.
 
 use crate::edits::outdate_an_edited_file;
-use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, in_child};
+use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, copy, in_child};
 
 fn build_script() {
     let later = "package q; message Later { bytes data = 1; }";
@@ -62,7 +62,7 @@ fn build_script() {
 }
 
 #[test]
-fn refused_merge_names_the_type_and_the_remedy() {
+fn pruning_names_the_item_the_type_and_the_remedy() {
     let script = || {
         let project = Project::new(&[
             ("a/a.proto", A),
@@ -72,14 +72,10 @@ fn refused_merge_names_the_type_and_the_remedy() {
         ]);
         compile_all(&project, &[("", "a/a.proto"), ("", "b/b.proto")]);
     };
-    let test = "warnings::refused_merge_names_the_type_and_the_remedy";
+    let test = "warnings::pruning_names_the_item_the_type_and_the_remedy";
     if let Some(stdout) = in_child(test, script, None) {
-        let warning = stdout.split("cargo:warning=").nth(1).unwrap();
-        for part in [
-            "`pub mod a_gorums`",
-            "the encoding of `p.Id`",
-            "its own Builder::out_dir",
-        ] {
+        let warning = stdout.split("cargo:warning=").last().unwrap();
+        for part in ["p.rs omits `p.A`", "`p.Id`", "its own Builder::out_dir"] {
             assert!(warning.contains(part), "{stdout}");
         }
     }
@@ -94,7 +90,9 @@ fn conflict_without_a_guard_gets_one_warning() {
             ("a/types.proto", NUMBER_ID),
             ("b/types.proto", TEXT_ID),
         ]);
-        let protos = ["a/x.proto", "a/new.proto", "b/types.proto", "b/types.proto"];
+        project.compile("", "a/x.proto").unwrap();
+        copy(&project, "p.rs", "copy.rs");
+        let protos = ["a/new.proto", "b/types.proto", "b/types.proto"];
         compile_all(&project, &protos.map(|it| ("", it)));
     };
     let test = "warnings::conflict_without_a_guard_gets_one_warning";

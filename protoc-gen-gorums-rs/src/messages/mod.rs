@@ -16,7 +16,7 @@ use prost_types::FileDescriptorProto;
 use self::analysis::{Analysis, analyze};
 use crate::descriptor::qualified;
 use crate::docs::Docs;
-use crate::parameters::Parameters;
+use crate::parameters::{Parameters, Traits};
 use crate::problem::Problem;
 use crate::problems::Problems;
 
@@ -72,6 +72,14 @@ pub(crate) fn generate(
     let analysis = analyze(wanted.iter().chain(others), parameters);
     run(wanted, &analysis, parameters)
         .map_err(|failure| blame(wanted, &analysis, parameters, &failure))
+}
+
+/// Returns the traits of each field's Rust type, keyed by the field's full name.
+pub(crate) fn field_traits(
+    files: &[FileDescriptorProto],
+    parameters: &Parameters,
+) -> HashMap<String, Traits> {
+    analyze(files.iter(), parameters).fields
 }
 
 /// Finds the files that make prost-build fail, by running it on one at a time.

@@ -1,5 +1,7 @@
 //! The parameters and their values.
 
+use std::collections::BTreeSet;
+
 use super::kind::Kind;
 use super::matches;
 
@@ -291,6 +293,16 @@ impl Parameters {
         self.extern_path
             .iter()
             .any(|(path, _)| matches(path, full_name))
+    }
+
+    /// Returns these parameters, with which prost-build skips the types that `names` lists.
+    pub(crate) fn without(&self, names: &BTreeSet<String>) -> Self {
+        let mut parameters = self.clone();
+        let paths = names
+            .iter()
+            .map(|it| (format!(".{it}"), "::omitted::Omitted".to_owned()));
+        parameters.extern_path.extend(paths);
+        parameters
     }
 
     /// Returns whether `extern_path` remaps all of `google.protobuf`.

@@ -1,0 +1,256 @@
+//! An item that only a merge has kept is removed exactly if it is wrong or would not compile.
+
+use std::fs;
+
+use crate::project::{
+    B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, copy, files, run_script, rustc,
+};
+
+const PROGRAM: [(&str, &str); 2] = [("x", "x.rs"), ("p", "p.rs")];
+
+/// Returns a project in which `b/new.proto` is merged with `old`, and `c/last.proto` then replaces
+/// the package of `Id`.
+fn three_calls(old: &str, last: &str) -> Project {
+    Project::new(&[
+        ("a/old.proto", old),
+        ("a/types.proto", NUMBER_ID),
+        ("b/new.proto", "package x; message New {}"),
+        ("c/last.proto", last),
+    ])
+}
+
+#[test]
+fn conflict_removes_only_the_items_that_lead_to_it() {
+    let a = "package p; import 'types.proto'; import 'parts.proto';
+        message Ping { message Inner { Id id = 1; } enum Kind { ZERO = 0; } }
+        message Wrong { map<bool, Part> parts = 1; enum Kind { ZERO = 0; } }
+        message UsesKind { Wrong.Kind kind = 1; }
+        service A { rpc Get(Ping) returns (Ping); }
+        service Bad { rpc Get(Ping) returns (Part); }";
+    let part = "package p; import 'types.proto'; message Part { Id id = 1; }";
+    let project = Project::new(&[
+        ("a/a.proto", a),
+        ("a/parts.proto", part),
+        ("a/types.proto", NUMBER_ID),
+        ("b/b.proto", B),
+        ("b/types.proto", TEXT_ID),
+    ]);
+    // A script on another thread than the main one gets the same result.
+    project.compile("", "a/a.proto").unwrap();
+    project.compile("", "b/b.proto").unwrap();
+    let code = project.code("p.rs");
+    for item in [
+        "struct Ping",
+        "enum Kind",
+        "a_gorums",
+        "b_gorums",
+        "pub text",
+    ] {
+        assert!(code.contains(item), "{item}");
+    }
+    for item in [
+        "Inner",
+        "Wrong",
+        "UsesKind",
+        "struct Part",
+        "bad_gorums",
+        "bad_client",
+    ] {
+        assert!(!code.contains(item), "{item}");
+    }
+}
+
+#[test]
+fn kept_item_stays_exactly_if_it_compiles_beside_the_later_type() {
+    const LONGER_ID: &str = "package p; message Id { uint64 number = 1; string node = 2; }";
+    const FLOAT_ID: &str = "package p; message Id { uint64 number = 1; double weight = 2; }";
+    const ORDERED: &str = "message_attribute=.=#[derive(PartialOrd)]";
+    const QUALIFIED: &str = "type_attribute=Id=#[derive(::core::cmp::PartialOrd)]";
+    const ONEOF: &str = "string s = 1; oneof o { p.Id id = 2; }";
+    for (fields, last, [first, later], stays) in [
+        ("p.Id id = 1;", TEXT_ID, ["", ""], false),
+        ("p.Id id = 1;", LONGER_ID, ["", "bytes=."], false),
+        (
+            "p.Id id = 1; string s = 2;",
+            LONGER_ID,
+            ["", "bytes=."],
+            true,
+        ),
+        (
+            "p.Id id = 1; string s = 2;",
+            FLOAT_ID,
+            ["", "bytes=."],
+            false,
+        ),
+        (ONEOF, LONGER_ID, ["", "bytes=."], false),
+        ("repeated p.Id ids = 1;", FLOAT_ID, ["", "bytes=."], true),
+        ("map<bool, p.Id> ids = 1;", LONGER_ID, ["", "bytes=."], true),
+        (
+            "map<bool, p.Id> ids = 1;",
+            "package p; message Tag {}",
+            ["", "bytes=."],
+            false,
+        ),
+        (
+            "repeated p.Id ids = 1;",
+            "package p; enum Id { ZERO = 0; }",
+            ["", "bytes=."],
+            false,
+        ),
+        ("p.Id id = 1;", NUMBER_ID, [ORDERED, ""], false),
+        ("p.Id id = 1;", NUMBER_ID, [ORDERED, QUALIFIED], true),
+    ] {
+        let old = format!(
+            "package x; import 'types.proto'; message Right {{}}
+             message Old {{ {fields} }} message Outer {{ repeated Old old = 1; }}"
+        );
+        let project = three_calls(&old, last);
+        let calls = [
+            (first, "a/old.proto"),
+            (first, "b/new.proto"),
+            (later, "c/last.proto"),
+        ];
+        compile_all(&project, &calls);
+        assert_eq!(rustc(&project, &PROGRAM), Ok(()), "{fields} {last}");
+        let has = |item| project.code("x.rs").contains(item);
+        assert_eq!(
+            [
+                "struct New ",
+                "struct Right ",
+                "struct Old ",
+                "struct Outer "
+            ]
+            .map(has),
+            [true, true, stays, stays],
+            "{fields} {last} {later}"
+        );
+    }
+}
+
+#[test]
+fn kept_service_is_removed_with_any_type_that_it_names() {
+    for method in [
+        "returns (p.Id) { option (gorums.multicast) = true; }",
+        "returns (M) { option (gorums.quorumcall) = true;
+                       option (gorums.custom_return_type) = 'p.Id'; }",
+    ] {
+        let old = format!(
+            "package x; import 'types.proto'; import 'gorums.proto';
+             message M {{}} service S {{ rpc Get(M) {method} }}"
+        );
+        let project = three_calls(&old, "package p; message Tag {}");
+        let calls = [
+            ("", "a/old.proto"),
+            ("", "b/new.proto"),
+            ("bytes=.", "c/last.proto"),
+        ];
+        compile_all(&project, &calls);
+        let code = project.code("x.rs");
+        assert!(
+            code.contains("struct M ") && !code.contains("mod "),
+            "{code}"
+        );
+        // Without tonic's modules, a crate may forbid the lint.
+        assert!(!code.contains("allow(missing_docs)"), "{code}");
+    }
+}
+
+#[test]
+fn kept_item_stays_if_the_script_has_a_copy_of_its_type() {
+    for name in ["copy.rs", "v1/p.rs"] {
+        let project = three_calls(USES_ID, TEXT_ID);
+        run_script(|| {
+            project.compile("", "a/old.proto").unwrap();
+            fs::create_dir(project.path("out/v1")).unwrap();
+            copy(&project, "p.rs", name);
+            project.compile("", "b/new.proto").unwrap();
+            project.compile("", "c/last.proto").unwrap();
+        });
+        assert!(project.code("x.rs").contains("struct M "));
+        assert_eq!(rustc(&project, &[("x", "x.rs"), ("p", name)]), Ok(()));
+    }
+}
+
+#[test]
+fn removed_item_returns_with_its_type() {
+    let project = three_calls(USES_ID, TEXT_ID);
+    compile_all(&project, &[("", "a/old.proto"), ("", "b/new.proto")]);
+    let merged = files(&project.path("out"));
+    compile_all(&project, &[("", "c/last.proto")]);
+    assert!(!project.code("x.rs").contains("struct M "));
+    compile_all(&project, &[("", "a/types.proto")]);
+    assert!(files(&project.path("out")) == merged);
+}
+
+#[test]
+fn edited_file_keeps_its_items() {
+    let project = three_calls(USES_ID, TEXT_ID);
+    compile_all(&project, &[("", "a/old.proto"), ("", "b/new.proto")]);
+    let edited = project.code("x.rs").replace("super::p::", "crate::first::");
+    fs::write(project.path("out/x.rs"), &edited).unwrap();
+    compile_all(&project, &[("", "c/last.proto")]);
+    assert_eq!(project.code("x.rs"), edited);
+}
+
+#[test]
+fn conflicting_types_break_no_directory_that_is_right_without_merges() {
+    const IDS: [(&str, &str); 3] = [
+        (NUMBER_ID, "pub number"),
+        (TEXT_ID, "pub text"),
+        ("package p; message Id { double weight = 1; }", "pub weight"),
+    ];
+    let (mut checked, mut kept) = (0, 0);
+    for seed in 0..60 {
+        let (project, mut rng) = (Project::new(&[]), fastrand::Rng::with_seed(seed));
+        for (version, (id, _)) in IDS.iter().enumerate() {
+            project.write(&format!("{version}/types.proto"), id);
+        }
+        let (mut calls, mut users) = (Vec::new(), Vec::new());
+        for index in 0..rng.usize(3..6) {
+            let (version, package) = (rng.usize(..3), rng.choice(["p", "x", "x", "y"]).unwrap());
+            let body = if rng.bool() {
+                users.push((format!("struct M{index} "), IDS[version].1));
+                format!("import 'types.proto'; message M{index} {{ p.Id id = 1; }}")
+            } else {
+                format!("message Other{index} {{}}")
+            };
+            let proto = format!("{version}/{index}.proto");
+            project.write(&proto, &format!("package {package}; {body}"));
+            calls.push((rng.choice(["", "", "", "bytes=."]).unwrap(), proto));
+        }
+        let is_right = || {
+            let code = project.all_code();
+            let names = Vec::from_iter(files(&project.path("out")).into_keys());
+            let names = names.iter().map(|it| it.to_str().unwrap());
+            let modules = Vec::from_iter(names.map(|it| (it.trim_end_matches(".rs"), it)));
+            let mut users = users.iter().filter(|(user, _)| code.contains(user));
+            users.all(|(_, field)| code.contains(field)) && rustc(&project, &modules).is_ok()
+        };
+
+        // Calls are not merged if the earlier output has gone.
+        fs::create_dir(project.path("unmerged")).unwrap();
+        for (parameters, proto) in &calls {
+            project.compile(parameters, proto).unwrap();
+            for name in files(&project.path("out")).into_keys() {
+                let [from, to] = ["out", "unmerged"].map(|it| project.path(it).join(&name));
+                fs::rename(from, to).unwrap();
+            }
+        }
+        fs::remove_dir(project.path("out")).unwrap();
+        fs::rename(project.path("unmerged"), project.path("out")).unwrap();
+        if !is_right() {
+            continue;
+        }
+        let unmerged = project.all_code().matches("struct ").count();
+
+        fs::remove_dir_all(project.path("out")).unwrap();
+        compile_all(
+            &project,
+            &Vec::from_iter(calls.iter().map(|it| (it.0, &*it.1))),
+        );
+        assert!(is_right(), "seed {seed}: {calls:?}\n{}", project.all_code());
+        checked += 1;
+        kept += usize::from(project.all_code().matches("struct ").count() > unmerged);
+    }
+    assert!(checked > 30 && kept > 15, "{checked} {kept}");
+}
