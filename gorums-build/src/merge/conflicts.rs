@@ -1,5 +1,6 @@
 //! Finds the code in an output directory that uses another call's version of a type.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -55,23 +56,32 @@ pub(super) fn find<'a>(
     record: impl Fn(&str) -> Option<&'a Written>,
 ) -> Vec<Conflict> {
     let writer = |file: &str| record(file).map(|it| &it.source.unit);
-    let mut conflicts = Vec::new();
-    for call in calls {
-        let remains = |Item { name, file }: &Item| {
-            let is_provider = |it: &&Arc<Call>| {
-                let mut of_file = record(file).into_iter().flat_map(|it| &it.calls);
-                of_file.any(|other| Arc::ptr_eq(it, other)) && it.unit.generates(name, file)
-            };
-            (calls.iter().rfind(is_provider)).is_some_and(|it| Arc::ptr_eq(it, call))
+    let redeclared = |call: &'a Arc<Call>| call.unit.redeclared_by(&output.unit, writer);
+    let all: Vec<_> = calls.iter().map(redeclared).collect();
+    let affected: Vec<HashSet<_>> = (all.iter())
+        .map(|of_call| of_call.iter().flat_map(|it| &it.affected).collect())
+        .collect();
+    // The indices of the calls that have an item in its file.
+    let providers = |Item { name, file }: &Item| {
+        let of_file = record(file).map_or(&[][..], |it| &it.calls);
+        let has_item = |call: &Arc<Call>| {
+            of_file.iter().any(|it| Arc::ptr_eq(it, call)) && call.unit.generates(name, file)
         };
-        for mut redeclared in call.unit.redeclared_by(&output.unit, writer) {
-            redeclared.affected.retain(remains);
-            redeclared.broken.retain(remains);
+        Vec::from_iter((0..calls.len()).filter(|it| has_item(&calls[*it])))
+    };
+    let mut conflicts = Vec::new();
+    for (index, of_call) in all.iter().enumerate() {
+        for mut redeclared in of_call.iter().cloned() {
+            (redeclared.broken).retain(|item| providers(item).last() == Some(&index));
+            // An import can be right for another call.
+            redeclared.affected.retain(|item| {
+                let providers = providers(item);
+                providers.contains(&index)
+                    && providers.iter().all(|it| affected[*it].contains(item))
+            });
             if !redeclared.broken.is_empty() {
-                conflicts.push(Conflict {
-                    call: Arc::clone(call),
-                    redeclared,
-                });
+                let call = Arc::clone(&calls[index]);
+                conflicts.push(Conflict { call, redeclared });
             }
         }
     }

@@ -50,7 +50,7 @@ pub(super) fn find(
 
     let mut open = VecDeque::new();
     for Conflict { redeclared, .. } in conflicts {
-        let wrong = redeclared.affected.iter();
+        let wrong = redeclared.broken.iter().chain(&redeclared.affected);
         let wrong = wrong.filter(|it| depends_on(it, &redeclared.file));
         open.extend(wrong.map(|it| (it, &redeclared.name)));
     }

@@ -183,6 +183,27 @@ fn removed_item_returns_with_its_type() {
 }
 
 #[test]
+fn shared_import_stays_if_it_is_right_for_one_call() {
+    const SHARED: &str = "package p; import 'types.proto'; message W { Id id = 1; }";
+    let user = |name| format!("package p; import 'w.proto'; message {name} {{ W w = 1; }}");
+    let project = Project::new(&[
+        ("a/a.proto", &user("A")),
+        ("a/w.proto", SHARED),
+        ("a/types.proto", NUMBER_ID),
+        ("b/b.proto", &user("B")),
+        ("b/w.proto", SHARED),
+        ("b/types.proto", TEXT_ID),
+    ]);
+    let calls = ["a/a.proto", "b/b.proto", "a/types.proto"].map(|it| ("", it));
+    compile_all(&project, &calls);
+    let has = |item| project.code("p.rs").contains(item);
+    assert_eq!(
+        ["pub number", "struct A ", "struct W ", "struct B "].map(has),
+        [true, true, true, false]
+    );
+}
+
+#[test]
 fn edited_file_keeps_its_items() {
     let project = three_calls(USES_ID, TEXT_ID);
     compile_all(&project, &[("", "a/old.proto"), ("", "b/new.proto")]);
