@@ -1,4 +1,4 @@
-//! Writes the code of a call, merged with that of earlier calls.
+//! Merges the code of a call with that of earlier calls.
 //!
 //! Build scripts copy, edit and include these files, so more items can break them as well as fewer.
 //! Calls are therefore merged as in 856d98c: only to save an item, and only if one call could
@@ -13,16 +13,17 @@
 //! A call never fails because of another, since the script may have copied the earlier output.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use protoc_gen_gorums_rs::{GeneratedFile, Item};
+use protoc_gen_gorums_rs::GeneratedFile;
 
 use super::conflicts::{self, Conflict};
 use super::copies::has_copy;
-use super::{Call, Written, deferred, guards, pruning};
+use super::history::Directory;
+use super::{Call, Written};
 use crate::error::Error;
 use crate::output;
 
@@ -31,119 +32,9 @@ const CONFLICT: &str =
 const SHADOWED: &str =
     "they have different files with one import name, or the script has added the item";
 
-static HISTORY: Mutex<History> = Mutex::new(History {
-    written: BTreeMap::new(),
-    directories: BTreeMap::new(),
-});
-
-/// The output of this process so far.
-struct History {
-    written: BTreeMap<PathBuf, Written>,
-    directories: BTreeMap<PathBuf, Directory>,
-}
-
-/// The record of an output directory.
-#[derive(Default)]
-struct Directory {
-    calls: Vec<Arc<Call>>,
-    /// The reason why calls are no longer merged: the loss of a service.
-    unmerged: Option<String>,
-    conflicts: Vec<Conflict>,
-    /// The names of all generated files.
-    files: BTreeSet<String>,
-    /// The warnings so far about conflicts and pruned items.
-    warnings: HashSet<String>,
-}
-
-impl Directory {
-    /// Prunes the files in `path`, and warns about the removed items and the remaining conflicts.
-    fn prune(
-        &mut self,
-        path: &Path,
-        written: &mut BTreeMap<PathBuf, Written>,
-    ) -> Result<(), Error> {
-        let files = self
-            .files
-            .iter()
-            .map(|it| (&**it, &written[&path.join(it)]));
-        let removals = pruning::find(path, &files.collect(), &self.conflicts);
-        for file in &self.files {
-            if let Some(record) = written.get_mut(&path.join(file)) {
-                pruning::apply(path, file, record, &removals)?;
-            }
-        }
-        let is_pruned = |item: &Item| written[&path.join(&item.file)].is_pruned(&item.name);
-        let removed = pruning::warnings(path, removals.iter().filter(|(it, _)| is_pruned(it)));
-        let remaining = self
-            .conflicts
-            .iter()
-            .filter_map(|it| it.warning(path, is_pruned));
-        let warnings = removed.chain(remaining);
-        (warnings.filter(|it| self.warnings.insert(it.clone()))).for_each(output::warn);
-        Ok(())
-    }
-}
-
-/// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
-pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error> {
-    let files = call.unit.generate()?;
-    output::create_directory(directory)?;
-    let directory = directory.canonicalize().map_err(Error::io(directory))?;
-    let mut history = HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
-    let History {
-        written,
-        directories,
-    } = &mut *history;
-    let state = directories.entry(directory.clone()).or_default();
-    state.calls.push(Arc::clone(call));
-    let own = Output {
-        directory: &directory,
-        state,
-        written,
-        call,
-        own_files: &files,
-        source: Arc::clone(call),
-        calls: vec![Arc::clone(call)],
-        files: files.clone(),
-        conflicts: OnceCell::new(),
-    };
-    let all = own.merge(None);
-    let lost_service = state.unmerged.clone().or_else(|| all.lost_service());
-    let veto = lost_service.clone().or_else(|| all.output.veto());
-    let Merged { output, losses } = match &veto {
-        Some(reason) => own.merge(Some(reason)),
-        None => all.without_harm(&own),
-    };
-    // A program that uses a lost item fails to compile.
-    for (loss, reason) in losses {
-        output::warn(output.overwrite(&loss.file, &loss.item, &reason));
-    }
-    for (name, file) in output.redeclared() {
-        output::warn(output.overwrite(&file, &name, CONFLICT));
-    }
-    let (records, conflicts) = (output.records(), output.conflicts().to_vec());
-    output.write()?;
-    state
-        .files
-        .extend(output.files.into_iter().map(|it| it.name));
-    written.extend(records);
-    state.unmerged = lost_service;
-    state.conflicts = conflicts;
-    state.prune(&directory, written)?;
-    deferred::guard(directory);
-    Ok(())
-}
-
-/// Appends the guards for the conflicts in `directory`.
-pub(super) fn write_guards(directory: &Path) -> Result<(), Error> {
-    let history = HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
-    let conflicts = &history.directories[directory].conflicts;
-    guards::append(directory, conflicts, &history.written)
-}
-
 /// The files that a call is about to write.
 #[derive(Clone)]
-struct Output<'a> {
+pub(super) struct Output<'a> {
     directory: &'a Path,
     state: &'a Directory,
     written: &'a BTreeMap<PathBuf, Written>,
@@ -154,7 +45,7 @@ struct Output<'a> {
     source: Arc<Call>,
     calls: Vec<Arc<Call>>,
     /// The files of `source`.
-    files: Vec<GeneratedFile>,
+    pub(super) files: Vec<GeneratedFile>,
     conflicts: OnceCell<Vec<Conflict>>,
 }
 
@@ -202,7 +93,44 @@ impl Merged<'_> {
 }
 
 impl<'a> Output<'a> {
-    /// Merges the calls that would lose an item, unless there is a `veto`: a reason against any merge.
+    /// Merges the `files` of `call` as far as possible, and warns about the losses. Also returns
+    /// the reason why later calls must not be merged, if there is one.
+    pub(super) fn plan(
+        directory: &'a Path,
+        state: &'a Directory,
+        written: &'a BTreeMap<PathBuf, Written>,
+        call: &'a Arc<Call>,
+        files: &'a [GeneratedFile],
+    ) -> (Self, Option<String>) {
+        let own = Self {
+            directory,
+            state,
+            written,
+            call,
+            own_files: files,
+            source: Arc::clone(call),
+            calls: vec![Arc::clone(call)],
+            files: files.to_vec(),
+            conflicts: OnceCell::new(),
+        };
+        let all = own.merge(None);
+        let lost_service = state.unmerged.clone().or_else(|| all.lost_service());
+        let veto = lost_service.clone().or_else(|| all.output.veto());
+        let Merged { output, losses } = match &veto {
+            Some(reason) => own.merge(Some(reason)),
+            None => all.without_harm(&own),
+        };
+        // A program that uses a lost item fails to compile.
+        for (loss, reason) in losses {
+            output::warn(output.overwrite(&loss.file, &loss.item, &reason));
+        }
+        for (name, file) in output.redeclared() {
+            output::warn(output.overwrite(&file, &name, CONFLICT));
+        }
+        (output, lost_service)
+    }
+
+    /// Merges the calls that would lose an item, unless `veto` gives a reason against it.
     fn merge(&self, veto: Option<&String>) -> Merged<'a> {
         let mut output = self.clone();
         // A merge can add files that belong to yet another call, so start over after each one.
@@ -306,7 +234,7 @@ impl<'a> Output<'a> {
     }
 
     /// Returns the record of each file once it is written.
-    fn records(&self) -> BTreeMap<PathBuf, Written> {
+    pub(super) fn records(&self) -> BTreeMap<PathBuf, Written> {
         let records = self.files.iter().map(|file| {
             let path = self.directory.join(&file.name);
             let existing = self.existing(file).map(|(written, _)| written);
@@ -343,7 +271,7 @@ impl<'a> Output<'a> {
     }
 
     /// Returns the conflicts in the directory once this output is written.
-    fn conflicts(&self) -> &[Conflict] {
+    pub(super) fn conflicts(&self) -> &[Conflict] {
         self.conflicts.get_or_init(|| self.find_conflicts())
     }
 
@@ -416,7 +344,7 @@ impl<'a> Output<'a> {
         }
     }
 
-    fn write(&self) -> Result<(), Error> {
+    pub(super) fn write(&self) -> Result<(), Error> {
         for change in self.changes() {
             if !self.is_own(&change.file.name) && change.on_disk != change.written.code {
                 output::warn(format!(

@@ -10,7 +10,7 @@ use std::thread;
 use protoc_gen_gorums_rs::{Coverage, Unit};
 
 use super::Call;
-use super::code::write_guards;
+use super::history::write_guards;
 use crate::output;
 
 #[derive(Default)]

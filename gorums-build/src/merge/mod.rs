@@ -11,6 +11,7 @@ mod copies;
 mod deferred;
 mod descriptor_set;
 mod guards;
+mod history;
 mod pruning;
 mod symbols;
 
@@ -19,9 +20,9 @@ use std::sync::Arc;
 
 use protoc_gen_gorums_rs::{Item, Parameters, Unit};
 
-pub(crate) use self::code::write_code;
 pub(crate) use self::deferred::warn;
 pub(crate) use self::descriptor_set::write_descriptor_set;
+pub(crate) use self::history::write_code;
 use self::pruning::Pruned;
 use crate::error::Error;
 use crate::source::{Descriptors, Input};
