@@ -17,6 +17,15 @@ use crate::{messages, model};
 /// The names of derive macros, without their paths.
 type Derives = BTreeSet<String>;
 
+/// The derives that prost does not supply, and that are known to need their trait in each field.
+const RECURSIVE_DERIVES: [&str; 5] = [
+    "PartialOrd",
+    "Ord",
+    "Serialize",
+    "Deserialize",
+    "JsonSchema",
+];
+
 /// A use of a generated type.
 #[derive(Debug)]
 pub struct Dependency {
@@ -133,7 +142,7 @@ fn service_types(sources: &Sources, parameters: &Parameters) -> Vec<(String, Str
     types
 }
 
-/// Returns the derives that the attribute parameters add to a message.
+/// Returns the [`RECURSIVE_DERIVES`] that the attribute parameters add to a message.
 fn custom_derives(parameters: &Parameters, message: &str) -> Derives {
     (parameters.type_attribute.iter())
         .chain(&parameters.message_attribute)
@@ -145,5 +154,6 @@ fn custom_derives(parameters: &Parameters, message: &str) -> Derives {
             paths.unwrap_or_default()
         })
         .filter_map(|path| Some(path.segments.last()?.ident.to_string()))
+        .filter(|name| RECURSIVE_DERIVES.contains(&&**name))
         .collect()
 }

@@ -7,7 +7,7 @@ use crate::check::{Coverage, check_paths, empty_input};
 use crate::dependencies::{Dependencies, Dependency};
 use crate::descriptor::{Source, Sources};
 use crate::generate::generate_sources;
-use crate::output::{Cache, GeneratedFile, HEADER, source_file_name};
+use crate::output::{Cache, GeneratedFile, HEADER, include_line, relative, source_file_name};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
@@ -83,9 +83,26 @@ impl Unit {
         self.declarations().generates(name, file)
     }
 
-    /// Returns whether the unit writes a file that includes all the others.
-    pub fn has_include_file(&self) -> bool {
-        self.parameters.included_by().is_some()
+    /// Returns the name of the unit's include file, if it has one.
+    pub fn include_file(&self) -> Option<&str> {
+        self.parameters.included_by()
+    }
+
+    /// Returns the text with which the include file refers to `file`.
+    pub fn include_line(&self, file: &str) -> String {
+        include_line(&relative(file, self.include_file().unwrap_or_default()))
+    }
+
+    /// Returns the file names of the unit's packages, including those without code.
+    pub fn package_files(&self) -> BTreeSet<String> {
+        let sources = self
+            .sources
+            .packages(&self.parameters)
+            .into_values()
+            .flatten();
+        sources
+            .map(|it| source_file_name(it, &self.parameters))
+            .collect()
     }
 
     /// Returns each use of a generated type by one of the unit's items.

@@ -21,7 +21,6 @@ use std::sync::Arc;
 use protoc_gen_gorums_rs::GeneratedFile;
 
 use super::conflicts::{self, Conflict};
-use super::copies::has_copy;
 use super::history::Directory;
 use super::{Call, Written};
 use crate::error::Error;
@@ -42,7 +41,7 @@ pub(super) struct Output<'a> {
     /// The files of `call` without any merge.
     own_files: &'a [GeneratedFile],
     /// The merge of all `calls`.
-    source: Arc<Call>,
+    pub(super) source: Arc<Call>,
     calls: Vec<Arc<Call>>,
     /// The files of `source`.
     pub(super) files: Vec<GeneratedFile>,
@@ -115,7 +114,7 @@ impl<'a> Output<'a> {
         };
         let all = own.merge(None);
         let lost_service = state.unmerged.clone().or_else(|| all.lost_service());
-        let veto = lost_service.clone().or_else(|| all.output.veto());
+        let veto = lost_service.clone().or_else(|| all.output.own_conflict());
         let Merged { output, losses } = match &veto {
             Some(reason) => own.merge(Some(reason)),
             None => all.without_harm(&own),
@@ -240,16 +239,11 @@ impl<'a> Output<'a> {
             let existing = self.existing(file).map(|(written, _)| written);
             let intact = existing.filter(|it| lost_item(&it.code, &file.content).is_none());
             let earlier = intact.into_iter().flat_map(|it| self.earlier_calls(it));
-            let owner = if self.is_own(&file.name) {
-                Some(self.call)
-            } else {
-                let owner = self.written.get(&path).and_then(|it| it.owner.as_ref());
-                owner.filter(|_| !self.source.unit.has_include_file())
-            };
             let written = Written {
                 source: Arc::clone(&self.source),
                 calls: distinct(self.calls.iter().chain(earlier)),
-                owner: owner.cloned(),
+                owner: (self.is_own(&file.name).then(|| Arc::clone(self.call)))
+                    .or_else(|| self.written.get(&path)?.owner.clone()),
                 code: file.content.clone(),
                 pruned: existing.and_then(|it| it.pruned.clone()),
             };
@@ -290,20 +284,10 @@ impl<'a> Output<'a> {
         conflicts::find(&self.state.calls, &self.source, record)
     }
 
-    /// Describes a conflict of the merges that pruning cannot resolve, if there is one.
-    fn veto(&self) -> Option<String> {
-        // The imports of a merged call can shadow those that this call has from `PROTOC_INCLUDE`.
-        let is_own = |it: &Conflict| Arc::ptr_eq(&it.call, self.call);
-        // The include file needs a pruned file, but a program with a copy of the type needs all.
-        let is_copied = |it: &Conflict| {
-            self.source.unit.has_include_file()
-                && (self.files.iter()).any(|file| !self.is_own(&file.name) && it.affects(file))
-                && has_copy(self.directory, &it.call, &it.redeclared.file)
-        };
-        let conflict = self
-            .conflicts()
-            .iter()
-            .find(|it| is_own(it) || is_copied(it))?;
+    /// Describes a conflict of this call's own code, if there is one. The imports of a merged call
+    /// can shadow those from `PROTOC_INCLUDE`.
+    fn own_conflict(&self) -> Option<String> {
+        let conflict = (self.conflicts().iter()).find(|it| Arc::ptr_eq(&it.call, self.call))?;
         let name = &conflict.redeclared.name;
         Some(format!("that would change the encoding of `{name}`"))
     }
@@ -321,15 +305,12 @@ impl<'a> Output<'a> {
         let is_harmful = self.conflicts().iter().any(is_caused)
             || (self.source.has_own_imports && self.changes().any(is_undone));
         let is_harmed = |file: &&GeneratedFile| {
-            if self.source.unit.has_include_file() {
-                // The other files must fit together, so they are pruned instead.
-                return is_harmful && is_in_between(file);
-            }
             // A file that already has a conflict is only usable beside a copy of its own types.
             let mut earlier = unmerged.conflicts().iter();
             is_harmful || earlier.any(|it| self.source.supersedes(&it.call) && it.affects(file))
         };
-        let foreign = self.files.iter().filter(|it| !self.is_own(&it.name));
+        let foreign =
+            (self.files.iter()).filter(|it| !self.is_own(&it.name) && self.existing(it).is_some());
         foreign
             .filter(is_harmed)
             .map(|it| it.name.clone())

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use protoc_gen_gorums_rs::{GeneratedFile, Item, Redeclared};
 
+use super::pruning::Removals;
 use super::{Call, Written};
 
 /// A declaration that breaks the remaining code of a call.
@@ -31,14 +32,10 @@ impl Conflict {
             || (file.name != self.redeclared.file && way.any(|it| *it == file.name))
     }
 
-    /// Returns a warning, unless all broken items are pruned.
-    pub(super) fn warning(
-        &self,
-        directory: &Path,
-        is_pruned: impl Fn(&Item) -> bool,
-    ) -> Option<String> {
+    /// Returns a warning, unless all broken items are among the `removals`.
+    pub(super) fn warning(&self, directory: &Path, removals: &Removals) -> Option<String> {
         let Redeclared { name, broken, .. } = &self.redeclared;
-        let user = broken.iter().find(|it| !is_pruned(it))?;
+        let user = broken.iter().find(|it| !removals.contains_key(it))?;
         Some(format!(
             "`{}` in {} sends a wrong type beside the `{name}` of a later compile_protos call; \
              give each call its own Builder::out_dir",

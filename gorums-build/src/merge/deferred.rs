@@ -9,8 +9,7 @@ use std::thread;
 
 use protoc_gen_gorums_rs::{Coverage, Unit};
 
-use super::Call;
-use super::history::write_guards;
+use super::{Call, history};
 use crate::output;
 
 #[derive(Default)]
@@ -26,7 +25,7 @@ impl Drop for Deferred {
             .iter()
             .for_each(output::warn);
         for directory in &self.directories {
-            write_guards(directory).unwrap_or_else(output::warn);
+            history::finish(directory).unwrap_or_else(output::warn);
         }
     }
 }
@@ -40,8 +39,8 @@ pub(crate) fn warn(call: &Arc<Call>) {
     }
 }
 
-/// Guards the files in `directory` later, if possible.
-pub(super) fn guard(directory: PathBuf) {
+/// [Finishes](history::finish) `directory` later, if possible.
+pub(super) fn finish(directory: PathBuf) {
     defer(|it| it.directories.insert(directory));
 }
 

@@ -15,16 +15,19 @@ mod history;
 mod pruning;
 mod symbols;
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use protoc_gen_gorums_rs::{Item, Parameters, Unit};
+use protoc_gen_gorums_rs::{Dependency, Parameters, Unit};
 
 pub(crate) use self::deferred::warn;
 pub(crate) use self::descriptor_set::write_descriptor_set;
 pub(crate) use self::history::write_code;
-use self::pruning::Pruned;
+use self::pruning::Removals;
 use crate::error::Error;
+use crate::output;
 use crate::source::{Descriptors, Input};
 
 /// A compiled `compile_protos` call.
@@ -120,24 +123,53 @@ struct Written {
     source: Arc<Call>,
     /// The script's calls whose items the file has. An item comes from the last call that has it.
     calls: Vec<Arc<Call>>,
-    /// The last call that writes the file without a merge. `None` if only a merge has kept the file
-    /// in the include file.
+    /// The last call that writes the file without a merge.
     owner: Option<Arc<Call>>,
     /// The generated code, before any pruning or edits by the script.
     code: String,
     pruned: Option<Pruned>,
 }
 
+/// A file without some of its items.
+#[derive(Clone)]
+struct Pruned {
+    /// The full names of the removed items.
+    names: BTreeSet<String>,
+    code: String,
+}
+
 impl Written {
-    /// Returns whether the file, or its line in the include file, comes from a merge.
     fn is_merged(&self) -> bool {
         (self.owner.as_ref()).is_none_or(|it| !Arc::ptr_eq(it, &self.source))
     }
 
-    /// Returns whether a program has `item` only because of a merge.
-    fn is_kept(&self, item: &Item) -> bool {
-        let generates = |call: &Arc<Call>| call.unit.generates(&item.name, &item.file);
-        generates(&self.source) && !self.owner.as_ref().is_some_and(generates)
+    /// Returns the dependencies of the items in this record's `file`.
+    fn dependencies(&self, file: &str) -> impl Iterator<Item = &Dependency> {
+        let all = self.source.unit.dependencies().iter();
+        all.filter(move |it| it.user.file == file)
+    }
+
+    /// Generates this record's `file` without its `removals`, if it has any.
+    fn without(&self, file: &str, removals: &Removals) -> Result<Option<Pruned>, Error> {
+        let items = removals.keys().filter(|it| it.file == file);
+        let names: BTreeSet<_> = items.map(|it| it.name.clone()).collect();
+        if names.is_empty() {
+            return Ok(None);
+        }
+        let code = self.source.unit.generate_without(file, &names)?;
+        Ok(Some(Pruned { names, code }))
+    }
+
+    /// Writes the `pruned` code to `path`, or else the full code, unless the script has edited it.
+    fn replace(&mut self, path: &Path, pruned: Option<Pruned>) -> Result<(), Error> {
+        if (pruned.is_some() || self.pruned.is_some())
+            && fs::read_to_string(path).is_ok_and(|it| self.is_unedited(&it))
+        {
+            let code = pruned.as_ref().map_or(&self.code, |it| &it.code);
+            output::write_file(path, code.as_bytes())?;
+            self.pruned = pruned;
+        }
+        Ok(())
     }
 
     fn is_pruned(&self, name: &str) -> bool {

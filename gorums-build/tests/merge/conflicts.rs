@@ -15,7 +15,12 @@ fn merge_omits_an_item_whose_wire_type_would_change() {
             &project,
             &["a/a.proto", "b/b.proto"].map(|it| (parameters, it)),
         );
-        let has = |item| project.all_code().contains(item);
+        let mut code = project.code("p.rs");
+        if !parameters.is_empty() {
+            assert!(project.code("mod.rs").contains("x-in-mod.rs"));
+            code += &project.code("x-in-mod.rs");
+        }
+        let has = |item| code.contains(item);
         assert_eq!(
             ["pub text", "b_gorums", "a_gorums", "struct M "].map(has),
             [true, true, false, false]
@@ -210,14 +215,10 @@ fn changed_type_is_refused_only_if_its_encoding_changes() {
             ]);
             let calls = ["a/x.proto", "b/types.proto"].map(|it| (parameters, it));
             compile_all(&project, &calls);
-            // A merge keeps `x.rs` in the include file, so it is pruned instead of guarded.
-            let is_refused = if parameters.is_empty() {
-                project.is_refused("x.rs")
-            } else {
-                assert!(project.code("mod.rs").contains("x.rs") && !project.is_refused("x.rs"));
-                !project.code("x.rs").contains("struct M ")
-            };
-            assert_eq!(is_refused, !is_accepted, "{first} {second}");
+            assert_eq!(project.is_refused("x.rs"), !is_accepted, "{first} {second}");
+            if !parameters.is_empty() {
+                assert_eq!(project.code("mod.rs").contains("x.rs"), is_accepted);
+            }
         }
     }
 }

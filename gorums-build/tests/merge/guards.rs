@@ -172,7 +172,7 @@ fn guard_does_not_pass_through_a_type_that_is_renamed_in_another_package() {
 
 #[test]
 fn merge_spares_a_file_that_has_a_conflict_without_it() {
-    for (parameters, is_merged) in [("", true), ("include_file=mod.rs", false)] {
+    for parameters in ["", "include_file=mod.rs"] {
         let project = Project::new(&[
             ("a/a.proto", "package p; message A {}"),
             ("a/x.proto", USES_ID),
@@ -188,7 +188,7 @@ fn merge_spares_a_file_that_has_a_conflict_without_it() {
             copy(&project, "p.rs", "copy.rs");
             project.compile(parameters, "b/b.proto").unwrap();
         });
-        assert_eq!(project.code("p.rs").contains("struct A "), is_merged);
+        assert!(project.code("p.rs").contains("struct A "));
         assert!(project.is_refused("x.rs"), "{parameters}");
         // Beside the later `Id`, `x::M` would derive `Copy`.
         let both = [("x", "x.rs"), ("p", "copy.rs"), ("later", "p.rs")];

@@ -1,4 +1,5 @@
-//! An item that only a merge has kept is removed exactly if it is wrong or would not compile.
+//! An item that only a merge has kept is removed if the merge makes it wrong, or if it would not
+//! compile.
 
 use std::fs;
 
@@ -8,14 +9,14 @@ use crate::project::{
 
 const PROGRAM: [(&str, &str); 2] = [("x", "x.rs"), ("p", "p.rs")];
 
-/// Returns a project in which `b/new.proto` is merged with `old`, and `c/last.proto` then replaces
+/// Returns a project in which `b/new.proto` is merged with `old`, and `c/types.proto` then replaces
 /// the package of `Id`.
 fn three_calls(old: &str, last: &str) -> Project {
     Project::new(&[
         ("a/old.proto", old),
         ("a/types.proto", NUMBER_ID),
         ("b/new.proto", "package x; message New {}"),
-        ("c/last.proto", last),
+        ("c/types.proto", last),
     ])
 }
 
@@ -66,6 +67,7 @@ fn kept_item_stays_exactly_if_it_compiles_beside_the_later_type() {
     const FLOAT_ID: &str = "package p; message Id { uint64 number = 1; double weight = 2; }";
     const ORDERED: &str = "message_attribute=.=#[derive(PartialOrd)]";
     const QUALIFIED: &str = "type_attribute=Id=#[derive(::core::cmp::PartialOrd)]";
+    const BUILT_IN: &str = "type_attribute=.=#[derive(Hash)]";
     const ONEOF: &str = "string s = 1; oneof o { p.Id id = 2; }";
     for (fields, last, [first, later], stays) in [
         ("p.Id id = 1;", TEXT_ID, ["", ""], false),
@@ -99,6 +101,7 @@ fn kept_item_stays_exactly_if_it_compiles_beside_the_later_type() {
         ),
         ("p.Id id = 1;", NUMBER_ID, [ORDERED, ""], false),
         ("p.Id id = 1;", NUMBER_ID, [ORDERED, QUALIFIED], true),
+        ("p.Id id = 1;", NUMBER_ID, [BUILT_IN, ""], true),
     ] {
         let old = format!(
             "package x; import 'types.proto'; message Right {{}}
@@ -108,7 +111,7 @@ fn kept_item_stays_exactly_if_it_compiles_beside_the_later_type() {
         let calls = [
             (first, "a/old.proto"),
             (first, "b/new.proto"),
-            (later, "c/last.proto"),
+            (later, "c/types.proto"),
         ];
         compile_all(&project, &calls);
         assert_eq!(rustc(&project, &PROGRAM), Ok(()), "{fields} {last}");
@@ -142,7 +145,7 @@ fn kept_service_is_removed_with_any_type_that_it_names() {
         let calls = [
             ("", "a/old.proto"),
             ("", "b/new.proto"),
-            ("bytes=.", "c/last.proto"),
+            ("bytes=.", "c/types.proto"),
         ];
         compile_all(&project, &calls);
         let code = project.code("x.rs");
@@ -163,8 +166,14 @@ fn kept_item_stays_if_the_script_has_a_copy_of_its_type() {
             project.compile("", "a/old.proto").unwrap();
             fs::create_dir(project.path("out/v1")).unwrap();
             copy(&project, "p.rs", name);
+            // This merge also changes the copied file.
+            project.write("b/tag.proto", "package p; message Tag {}");
+            project.write(
+                "b/new.proto",
+                "package x; import 'tag.proto'; message New {}",
+            );
             project.compile("", "b/new.proto").unwrap();
-            project.compile("", "c/last.proto").unwrap();
+            project.compile("", "c/types.proto").unwrap();
         });
         assert!(project.code("x.rs").contains("struct M "));
         assert_eq!(rustc(&project, &[("x", "x.rs"), ("p", name)]), Ok(()));
@@ -172,11 +181,75 @@ fn kept_item_stays_if_the_script_has_a_copy_of_its_type() {
 }
 
 #[test]
+fn removed_item_returns_if_the_script_restores_the_file_of_its_type() {
+    let project = three_calls(USES_ID, TEXT_ID);
+    run_script(|| {
+        project.compile("", "a/old.proto").unwrap();
+        project.compile("", "b/new.proto").unwrap();
+        let types = project.code("p.rs");
+        project.compile("", "c/types.proto").unwrap();
+        assert!(!project.code("x.rs").contains("struct M "));
+        fs::write(project.path("out/p.rs"), types).unwrap();
+    });
+    assert!(project.code("x.rs").contains("struct M "));
+    assert_eq!(rustc(&project, &PROGRAM), Ok(()));
+}
+
+#[test]
+fn include_file_gets_a_pruned_variant_and_the_original_stays() {
+    const INCLUDE: &str = "include_file=mod.rs";
+    let old = format!("{USES_ID} message Right {{}}");
+    for (last, parameters) in [
+        (TEXT_ID, INCLUDE),
+        (TEXT_ID, ""),
+        ("package p; message Tag {}", ""),
+    ] {
+        let project = three_calls(&old, last);
+        project.write("b/new.proto", "package y; message New {}");
+        project.compile(INCLUDE, "a/old.proto").unwrap();
+        let types = project.code("p.rs");
+        compile_all(
+            &project,
+            &[(INCLUDE, "b/new.proto"), (parameters, "c/types.proto")],
+        );
+        let variant = project.code("x-in-mod.rs");
+        assert!(variant.contains("struct Right ") && !variant.contains("struct M "));
+        assert_eq!(rustc(&project, &[("all", "mod.rs")]), Ok(()), "{last}");
+
+        fs::write(project.path("out/copy.rs"), types).unwrap();
+        assert!(project.code("x.rs").contains("struct M "));
+        assert_eq!(rustc(&project, &[("x", "x.rs"), ("p", "copy.rs")]), Ok(()));
+    }
+}
+
+#[test]
+fn type_that_another_file_needs_stays_for_its_guard() {
+    let project = Project::new(&[
+        (
+            "a/x.proto",
+            "package x; import 'w.proto'; message M { p.W w = 1; }",
+        ),
+        (
+            "a/w.proto",
+            "package p; import 'types.proto'; message W { Id id = 1; }",
+        ),
+        ("a/types.proto", NUMBER_ID),
+        ("b/types.proto", TEXT_ID),
+    ]);
+    compile_all(&project, &[("", "a/x.proto"), ("", "b/types.proto")]);
+    let errors = rustc(&project, &PROGRAM).unwrap_err();
+    assert!(
+        errors.contains("`p.Id`") && errors.contains("out_dir"),
+        "{errors}"
+    );
+}
+
+#[test]
 fn removed_item_returns_with_its_type() {
     let project = three_calls(USES_ID, TEXT_ID);
     compile_all(&project, &[("", "a/old.proto"), ("", "b/new.proto")]);
     let merged = files(&project.path("out"));
-    compile_all(&project, &[("", "c/last.proto")]);
+    compile_all(&project, &[("", "c/types.proto")]);
     assert!(!project.code("x.rs").contains("struct M "));
     compile_all(&project, &[("", "a/types.proto")]);
     assert!(files(&project.path("out")) == merged);
@@ -209,7 +282,7 @@ fn edited_file_keeps_its_items() {
     compile_all(&project, &[("", "a/old.proto"), ("", "b/new.proto")]);
     let edited = project.code("x.rs").replace("super::p::", "crate::first::");
     fs::write(project.path("out/x.rs"), &edited).unwrap();
-    compile_all(&project, &[("", "c/last.proto")]);
+    compile_all(&project, &[("", "c/types.proto")]);
     assert_eq!(project.code("x.rs"), edited);
 }
 
@@ -226,26 +299,29 @@ fn conflicting_types_break_no_directory_that_is_right_without_merges() {
         for (version, (id, _)) in IDS.iter().enumerate() {
             project.write(&format!("{version}/types.proto"), id);
         }
-        let (mut calls, mut users) = (Vec::new(), Vec::new());
+        let (mut calls, mut users, mut last) = (Vec::new(), Vec::new(), "");
         for index in 0..rng.usize(3..6) {
             let (version, package) = (rng.usize(..3), rng.choice(["p", "x", "x", "y"]).unwrap());
             let body = if rng.bool() {
-                users.push((format!("struct M{index} "), IDS[version].1));
+                users.push((package, format!("struct M{index} "), IDS[version].1));
                 format!("import 'types.proto'; message M{index} {{ p.Id id = 1; }}")
             } else {
                 format!("message Other{index} {{}}")
             };
             let proto = format!("{version}/{index}.proto");
             project.write(&proto, &format!("package {package}; {body}"));
+            last = package;
             calls.push((rng.choice(["", "", "", "bytes=."]).unwrap(), proto));
         }
-        let is_right = || {
+        let is_right = |is_checked: &dyn Fn(&str) -> bool| {
             let code = project.all_code();
             let names = Vec::from_iter(files(&project.path("out")).into_keys());
             let names = names.iter().map(|it| it.to_str().unwrap());
             let modules = Vec::from_iter(names.map(|it| (it.trim_end_matches(".rs"), it)));
-            let mut users = users.iter().filter(|(user, _)| code.contains(user));
-            users.all(|(_, field)| code.contains(field)) && rustc(&project, &modules).is_ok()
+            let mut users = users
+                .iter()
+                .filter(|it| is_checked(it.0) && code.contains(&it.1));
+            users.all(|it| code.contains(it.2)) && rustc(&project, &modules).is_ok()
         };
 
         // Calls are not merged if the earlier output has gone.
@@ -259,7 +335,7 @@ fn conflicting_types_break_no_directory_that_is_right_without_merges() {
         }
         fs::remove_dir(project.path("out")).unwrap();
         fs::rename(project.path("unmerged"), project.path("out")).unwrap();
-        if !is_right() {
+        if !is_right(&|_| true) {
             continue;
         }
         let unmerged = project.all_code().matches("struct ").count();
@@ -269,7 +345,11 @@ fn conflicting_types_break_no_directory_that_is_right_without_merges() {
             &project,
             &Vec::from_iter(calls.iter().map(|it| (it.0, &*it.1))),
         );
-        assert!(is_right(), "seed {seed}: {calls:?}\n{}", project.all_code());
+        // In another package, a later call can leave a wrong item with only a warning.
+        assert!(
+            is_right(&|it| it == last || it == "p"),
+            "seed {seed}: {calls:?}"
+        );
         checked += 1;
         kept += usize::from(project.all_code().matches("struct ").count() > unmerged);
     }

@@ -47,6 +47,10 @@ pub(crate) fn include_file(files: &[Included], is_crate_root: bool) -> String {
     content
 }
 
+pub(crate) fn include_line(path: &str) -> String {
+    format!("include!({path:?});")
+}
+
 impl<'a> Tree<'a> {
     fn write(&self, content: &mut String, path: &mut Vec<&'a str>) {
         let indent = "    ".repeat(path.len());
@@ -57,7 +61,7 @@ impl<'a> Tree<'a> {
             if path.is_empty() || !self.inner.is_empty() {
                 write_feature(file, &indent, content);
             }
-            let _ = writeln!(content, "{indent}include!({:?});", file.path);
+            let _ = writeln!(content, "{indent}{}", include_line(&file.path));
         }
         for (&name, inner) in &self.inner {
             path.push(name.strip_prefix("r#").unwrap_or(name));
