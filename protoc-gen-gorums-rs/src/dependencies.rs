@@ -17,14 +17,8 @@ use crate::{messages, model};
 /// The names of derive macros, without their paths.
 type Derives = BTreeSet<String>;
 
-/// The derives that prost does not supply, and that are known to need their trait in each field.
-const RECURSIVE_DERIVES: [&str; 5] = [
-    "PartialOrd",
-    "Ord",
-    "Serialize",
-    "Deserialize",
-    "JsonSchema",
-];
+/// The traits that prost implements for every message.
+const OF_EVERY_MESSAGE: [&str; 5] = ["Clone", "Debug", "Default", "Message", "PartialEq"];
 
 /// A use of a generated type.
 #[derive(Debug)]
@@ -64,10 +58,10 @@ impl Dependencies {
                 Traits::ALL
             };
             let Traits { copy, eq } = traits.fold(most, Traits::intersection);
-            let built_in = [("Message", true), ("Copy", copy), ("Eq", eq)];
+            let built_in = [("Copy", copy), ("Eq", eq), ("Hash", eq)];
             let built_in = built_in.into_iter().filter_map(|it| it.1.then_some(it.0));
             let mut derives = custom_derives(parameters, name);
-            derives.extend(built_in.map(str::to_owned));
+            derives.extend(built_in.chain(OF_EVERY_MESSAGE).map(str::to_owned));
             derives
         };
 
@@ -142,7 +136,7 @@ fn service_types(sources: &Sources, parameters: &Parameters) -> Vec<(String, Str
     types
 }
 
-/// Returns the [`RECURSIVE_DERIVES`] that the attribute parameters add to a message.
+/// Returns the derives that the attribute parameters add to a message.
 fn custom_derives(parameters: &Parameters, message: &str) -> Derives {
     (parameters.type_attribute.iter())
         .chain(&parameters.message_attribute)
@@ -154,6 +148,5 @@ fn custom_derives(parameters: &Parameters, message: &str) -> Derives {
             paths.unwrap_or_default()
         })
         .filter_map(|path| Some(path.segments.last()?.ident.to_string()))
-        .filter(|name| RECURSIVE_DERIVES.contains(&&**name))
         .collect()
 }

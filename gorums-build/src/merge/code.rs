@@ -45,6 +45,8 @@ pub(super) struct Output<'a> {
     calls: Vec<Arc<Call>>,
     /// The files of `source`.
     pub(super) files: Vec<GeneratedFile>,
+    /// Whether `files` lacks some that would harm another call.
+    is_partial: bool,
     conflicts: OnceCell<Vec<Conflict>>,
 }
 
@@ -84,6 +86,7 @@ impl Merged<'_> {
         let harmed = self.output.harmed_files(unmerged);
         if !harmed.is_empty() {
             self.output.files.retain(|it| !harmed.contains(&it.name));
+            self.output.is_partial = true;
             self.output.conflicts.take();
             self.losses.retain(|(it, _)| !harmed.contains(&it.file));
         }
@@ -110,6 +113,7 @@ impl<'a> Output<'a> {
             source: Arc::clone(call),
             calls: vec![Arc::clone(call)],
             files: files.to_vec(),
+            is_partial: false,
             conflicts: OnceCell::new(),
         };
         let all = own.merge(None);
@@ -245,6 +249,7 @@ impl<'a> Output<'a> {
                 owner: (self.is_own(&file.name).then(|| Arc::clone(self.call)))
                     .or_else(|| self.written.get(&path)?.owner.clone()),
                 code: file.content.clone(),
+                avoids_conflict: self.source.has_own_imports || self.is_partial,
                 pruned: existing.and_then(|it| it.pruned.clone()),
             };
             (path, written)

@@ -1,50 +1,55 @@
 //! Detects the copies that a script makes of its output, to keep an earlier version of a type.
 
-use std::cell::RefCell;
+use std::cell::OnceCell;
 use std::collections::HashMap;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::Call;
+use super::{Call, Written};
 
-/// The earlier versions of generated files that an output directory still has, under any name.
-pub(super) struct Copies<'a> {
-    directory: &'a Path,
-    /// The sources of all versions.
-    sources: &'a [Arc<Call>],
-    /// The sources of each file's copies, searched on demand.
-    found: RefCell<HashMap<String, Vec<&'a Call>>>,
-}
+/// The versions of each file that a script has had a chance to copy: their code and source.
+#[derive(Default)]
+pub(super) struct Versions(HashMap<String, HashMap<String, Arc<Call>>>);
 
-impl<'a> Copies<'a> {
-    pub(super) fn new(directory: &'a Path, sources: &'a [Arc<Call>]) -> Self {
-        Self {
-            directory,
-            sources,
-            found: RefCell::default(),
+impl Versions {
+    /// Adds the current version of `file`.
+    pub(super) fn add(&mut self, file: &str, written: &Written) {
+        let code = written.pruned.as_ref().map_or(&written.code, |it| &it.code);
+        let versions = self.0.entry(file.to_owned()).or_default();
+        if !versions.contains_key(code) {
+            versions.insert(code.clone(), Arc::clone(&written.source));
         }
     }
 
+    /// Returns the versions that `directory` still has, under any name.
+    pub(super) fn copies<'a>(&'a self, directory: &'a Path) -> Copies<'a> {
+        Copies {
+            directory,
+            versions: self,
+            found: self.0.keys().map(|it| (&**it, OnceCell::new())).collect(),
+        }
+    }
+}
+
+/// The copies in an output directory.
+pub(super) struct Copies<'a> {
+    directory: &'a Path,
+    versions: &'a Versions,
+    /// The sources of each file's copies, searched on demand.
+    found: HashMap<&'a str, OnceCell<Vec<&'a Call>>>,
+}
+
+impl Copies<'_> {
     /// Returns whether there is a copy of `file` from a suitable source.
     pub(super) fn any(&self, file: &str, is_suitable: impl Fn(&Call) -> bool) -> bool {
-        let mut found = self.found.borrow_mut();
-        let sources = found
-            .entry(file.to_owned())
-            .or_insert_with(|| self.search(file));
-        sources.iter().any(|it| is_suitable(it))
-    }
-
-    fn search(&self, file: &str) -> Vec<&'a Call> {
-        let is_copied = |source: &&Call| {
-            let mut files = source.unit.generate().unwrap_or_default().into_iter();
-            files.any(|it| it.name == file && contains(self.directory, &it.content))
+        let search = || {
+            let versions = self.versions.0[file].iter();
+            let copied = versions.filter(|(code, _)| contains(self.directory, code));
+            copied.map(|(_, source)| &**source).collect()
         };
-        self.sources
-            .iter()
-            .map(|it| &**it)
-            .filter(is_copied)
-            .collect()
+        (self.found.get(file))
+            .is_some_and(|it| it.get_or_init(search).iter().any(|it| is_suitable(it)))
     }
 }
 

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::code::Output;
 use super::conflicts::Conflict;
-use super::copies::Copies;
-use super::pruning::{self, Removals, View};
-use super::{Call, Pruned, Written, deferred, guards};
+use super::copies::Versions;
+use super::pruning::{self, Scope, View};
+use super::{Call, Written, deferred, guards, variants};
 use crate::error::Error;
 use crate::output;
 
@@ -32,8 +32,9 @@ pub(super) struct Directory {
     pub(super) conflicts: Vec<Conflict>,
     /// The names of all generated files.
     files: BTreeSet<String>,
-    /// The source of each call's output.
-    sources: Vec<Arc<Call>>,
+    versions: Versions,
+    /// The source of the latest call's output.
+    latest: Option<Arc<Call>>,
     /// The warnings so far about conflicts and pruned items.
     warnings: HashSet<String>,
 }
@@ -46,29 +47,24 @@ impl Directory {
         path: &Path,
         written: &mut BTreeMap<PathBuf, Written>,
     ) -> Result<(), Error> {
-        let Some(latest) = self.sources.last() else {
+        let Some(latest) = &self.latest else {
             return Ok(());
         };
-        let copies = Copies::new(path, &self.sources);
         let files = self
             .files
             .iter()
             .map(|it| (&**it, &written[&path.join(it)]));
         let view = View {
             files: files.collect(),
-            kept_files: BTreeSet::new(),
-            copies: Some(&copies),
+            scope: Scope::Directory(self.versions.copies(path)),
+            has_lost_service: self.unmerged.is_some(),
             latest,
         };
-        let is_plain = |it: &&Written| Arc::ptr_eq(&it.source, latest) && it.pruned.is_none();
-        if self.conflicts.is_empty() && view.files.values().all(is_plain) {
-            return Ok(());
-        }
         let mut removals = view.removals(&self.conflicts);
         let (mut updates, mut warnings) = (Vec::new(), Vec::new());
         for (&file, record) in &view.files {
             let pruned = if record.source.unit.include_file() == Some(file) {
-                self.prune_includes(path, &view, file, &removals, &mut warnings)?
+                variants::write(path, &view, file, &self.conflicts, &removals, &mut warnings)?
             } else {
                 record.without(file, &removals)?
             };
@@ -92,54 +88,6 @@ impl Directory {
         warnings.iter().for_each(output::warn);
         Ok(())
     }
-
-    /// Points the include file `root` to pruned variants of the files that lose more items in it
-    /// than their `removals`. The originals stay, because a program may include them elsewhere.
-    fn prune_includes(
-        &self,
-        path: &Path,
-        all: &View<'_>,
-        root: &str,
-        removals: &Removals,
-        warnings: &mut Vec<String>,
-    ) -> Result<Option<Pruned>, Error> {
-        let record = all.files[root];
-        let Some(owner) = record.owner.as_ref().filter(|_| record.is_merged()) else {
-            return Ok(None);
-        };
-        let included = record.source.unit.package_files();
-        let mut files = all.files.clone();
-        files.retain(|it, _| included.contains(*it));
-        let view = View {
-            files,
-            kept_files: &included - &owner.unit.package_files(),
-            copies: None,
-            latest: all.latest,
-        };
-        let mut further = view.removals(&self.conflicts);
-        let (mut code, stem) = (
-            record.code.clone(),
-            Path::new(root).file_stem().unwrap_or_default(),
-        );
-        for (file, written) in &view.files {
-            if further
-                .keys()
-                .any(|it| it.file == *file && !removals.contains_key(it))
-                && let Some(pruned) = written.without(file, &further)?
-            {
-                let variant = format!("{}-in-{}.rs", file.trim_end_matches(".rs"), stem.display());
-                output::write_file(&path.join(&variant), pruned.code.as_bytes())?;
-                let [from, to] = [file, &*variant].map(|it| record.source.unit.include_line(it));
-                code = code.replace(&from, &to);
-            }
-        }
-        further.retain(|it, _| !removals.contains_key(it));
-        warnings.extend(pruning::warnings(&further, |_| {
-            path.join(root).display().to_string()
-        }));
-        let names = BTreeSet::new();
-        Ok((code != record.code).then_some(Pruned { names, code }))
-    }
 }
 
 /// Writes the code of `call`, merged with that of the earlier calls whose items it would drop.
@@ -162,10 +110,13 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
         .files
         .extend(output.files.into_iter().map(|it| it.name));
     written.extend(records);
-    state.sources.push(source);
+    state.latest = Some(source);
     state.unmerged = unmerged;
     state.conflicts = conflicts;
     state.prune(&directory, written)?;
+    for file in &state.files {
+        state.versions.add(file, &written[&directory.join(file)]);
+    }
     deferred::finish(directory);
     Ok(())
 }

@@ -14,13 +14,14 @@ mod guards;
 mod history;
 mod pruning;
 mod symbols;
+mod variants;
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use protoc_gen_gorums_rs::{Dependency, Parameters, Unit};
+use protoc_gen_gorums_rs::{Parameters, Unit};
 
 pub(crate) use self::deferred::warn;
 pub(crate) use self::descriptor_set::write_descriptor_set;
@@ -127,6 +128,8 @@ struct Written {
     owner: Option<Arc<Call>>,
     /// The generated code, before any pruning or edits by the script.
     code: String,
+    /// Whether the merge has used own imports, or left out a file that it would harm.
+    avoids_conflict: bool,
     pruned: Option<Pruned>,
 }
 
@@ -139,16 +142,6 @@ struct Pruned {
 }
 
 impl Written {
-    fn is_merged(&self) -> bool {
-        (self.owner.as_ref()).is_none_or(|it| !Arc::ptr_eq(it, &self.source))
-    }
-
-    /// Returns the dependencies of the items in this record's `file`.
-    fn dependencies(&self, file: &str) -> impl Iterator<Item = &Dependency> {
-        let all = self.source.unit.dependencies().iter();
-        all.filter(move |it| it.user.file == file)
-    }
-
     /// Generates this record's `file` without its `removals`, if it has any.
     fn without(&self, file: &str, removals: &Removals) -> Result<Option<Pruned>, Error> {
         let items = removals.keys().filter(|it| it.file == file);
@@ -162,9 +155,7 @@ impl Written {
 
     /// Writes the `pruned` code to `path`, or else the full code, unless the script has edited it.
     fn replace(&mut self, path: &Path, pruned: Option<Pruned>) -> Result<(), Error> {
-        if (pruned.is_some() || self.pruned.is_some())
-            && fs::read_to_string(path).is_ok_and(|it| self.is_unedited(&it))
-        {
+        if (pruned.is_some() || self.pruned.is_some()) && self.is_intact(path) {
             let code = pruned.as_ref().map_or(&self.code, |it| &it.code);
             output::write_file(path, code.as_bytes())?;
             self.pruned = pruned;
@@ -174,6 +165,11 @@ impl Written {
 
     fn is_pruned(&self, name: &str) -> bool {
         (self.pruned.as_ref()).is_some_and(|it| it.names.contains(name))
+    }
+
+    /// Returns whether the file still exists at `path`, unedited.
+    fn is_intact(&self, path: &Path) -> bool {
+        fs::read_to_string(path).is_ok_and(|it| self.is_unedited(&it))
     }
 
     fn is_unedited(&self, on_disk: &str) -> bool {

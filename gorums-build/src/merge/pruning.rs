@@ -1,6 +1,8 @@
 //! Finds the items that a merge has kept, and that are wrong or would not compile.
 //!
-//! The first releases dropped these items, so they must not break the rest of their file.
+//! The first releases dropped these items, so they must not break the rest of their file. But a
+//! program of 856d98c may use them, and supply a missing type or trait itself. An item that only
+//! fails to compile therefore stays wherever that release wrote the same code.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -17,26 +19,37 @@ pub(super) type Removals = BTreeMap<Item, String>;
 /// The files that a program may compile together: a directory, or those of an include file.
 pub(super) struct View<'a> {
     pub(super) files: BTreeMap<&'a str, &'a Written>,
-    /// The files that only a merge has put into the view. All of their items count as kept.
-    pub(super) kept_files: BTreeSet<String>,
-    /// The copies that a program may use in place of a file.
-    pub(super) copies: Option<&'a Copies<'a>>,
+    pub(super) scope: Scope<'a>,
+    /// Whether a call has lost a service. 856d98c refused such scripts.
+    pub(super) has_lost_service: bool,
     /// The source of the files that the latest call has written.
     pub(super) latest: &'a Arc<Call>,
 }
 
+pub(super) enum Scope<'a> {
+    /// A directory, whose copies a program may use in place of a file.
+    Directory(Copies<'a>),
+    /// The files of a merged include file.
+    Include {
+        /// The files that it includes only because of a merge. All of their items count as kept.
+        kept_files: BTreeSet<String>,
+        avoids_conflict: bool,
+    },
+}
+
 impl<'a> View<'a> {
     pub(super) fn removals(&self, conflicts: &'a [Conflict]) -> Removals {
-        let merged = self
-            .files
-            .iter()
-            .filter(|(file, it)| it.is_merged() || self.kept_files.contains(**file));
+        // Listing the dependencies is slow.
+        if conflicts.is_empty() && !self.files.keys().any(|it| self.is_unreleased(it)) {
+            return Removals::new();
+        }
         let mut users = HashMap::<_, Vec<_>>::new();
         let mut open = self.wrong_items(conflicts);
-        for dependency in merged.flat_map(|(file, it)| it.dependencies(file)) {
+        for dependency in self.dependencies() {
             let (user, target) = (&dependency.user, &dependency.target);
             let writer = self.files.get(&*target.file);
             if !writer.is_some_and(|it| it.source.unit.satisfies(dependency))
+                && self.is_unreleased(&user.file)
                 && self.is_removable(dependency)
             {
                 open.push_back((user, &target.name));
@@ -55,30 +68,33 @@ impl<'a> View<'a> {
         removals
     }
 
-    /// Returns the kept items that a merge would make send a wrong type, each with that type.
+    /// Returns the kept items that would send a wrong type, each with that type.
     fn wrong_items(&self, conflicts: &'a [Conflict]) -> VecDeque<(&'a Item, &'a String)> {
         let mut wrong = VecDeque::new();
-        if conflicts.is_empty() {
-            return wrong;
-        }
         let exported = self.exported();
         for Conflict { call, redeclared } in conflicts {
             let (name, file) = (&redeclared.name, &*redeclared.file);
             let is_right = |it: &Call| it.unit.generates(name, file) && !call.is_broken_by(it);
-            // An item that only a later call has made wrong stays. It may be beside an unknown copy.
+            // An item stays if only a later call makes it wrong: it may be beside an unknown copy.
             let is_due = |item: &Item| {
                 let written = self.files[&*item.file];
                 Arc::ptr_eq(&written.source, self.latest)
                     || written.is_pruned(&item.name)
-                    || self.kept_files.contains(&item.file)
+                    || self.has_lost_service
             };
             let imports = redeclared
                 .affected
                 .iter()
                 .filter(|it| !exported.contains(it));
             let items = redeclared.broken.iter().chain(imports).filter(|it| {
-                self.is_kept(it)
-                    && (it.file == file || (is_due(it) && !self.has_copy(file, is_right)))
+                match self.scope {
+                    // A variant has no guard, so it must not have any wrong item.
+                    Scope::Include { .. } => self.files.contains_key(&*it.file),
+                    Scope::Directory(_) => {
+                        self.is_kept(it)
+                            && (it.file == file || (is_due(it) && !self.has_copy(file, is_right)))
+                    }
+                }
             });
             wrong.extend(items.map(|it| (it, name)));
         }
@@ -89,11 +105,7 @@ impl<'a> View<'a> {
     /// removing them could break it.
     fn exported(&self) -> HashSet<&'a Item> {
         let (mut targets, mut open) = (HashMap::<_, Vec<_>>::new(), Vec::new());
-        for it in self
-            .files
-            .iter()
-            .flat_map(|(file, it)| it.dependencies(file))
-        {
+        for it in self.dependencies() {
             targets.entry(&it.user).or_default().push(&it.target);
             open.extend((it.user.file != it.target.file).then_some(&it.target));
         }
@@ -111,17 +123,36 @@ impl<'a> View<'a> {
             && !self.has_copy(&dependency.target.file, |it| it.unit.satisfies(dependency))
     }
 
+    fn dependencies(&self) -> impl Iterator<Item = &'a Dependency> {
+        self.files.iter().flat_map(|(file, written)| {
+            let all = written.source.unit.dependencies().iter();
+            all.filter(move |it| it.user.file == *file)
+        })
+    }
+
+    /// Returns whether 856d98c wrote another `file` for this script, or none.
+    fn is_unreleased(&self, file: &str) -> bool {
+        self.has_lost_service
+            || self.files[file].avoids_conflict
+            || matches!(
+                self.scope,
+                Scope::Include {
+                    avoids_conflict: true,
+                    ..
+                }
+            )
+    }
+
     fn is_kept(&self, item: &Item) -> bool {
         let generates = |call: &Arc<Call>| call.unit.generates(&item.name, &item.file);
+        let is_file_kept = matches!(&self.scope, Scope::Include { kept_files, .. } if kept_files.contains(&item.file));
         self.files.get(&*item.file).is_some_and(|it| {
-            generates(&it.source)
-                && (self.kept_files.contains(&item.file)
-                    || !it.owner.as_ref().is_some_and(generates))
+            generates(&it.source) && (is_file_kept || !it.owner.as_ref().is_some_and(generates))
         })
     }
 
     fn has_copy(&self, file: &str, is_suitable: impl Fn(&Call) -> bool) -> bool {
-        self.copies.is_some_and(|it| it.any(file, is_suitable))
+        matches!(&self.scope, Scope::Directory(copies) if copies.any(file, is_suitable))
     }
 }
 

@@ -9,13 +9,14 @@ use crate::project::{
 
 const PROGRAM: [(&str, &str); 2] = [("x", "x.rs"), ("p", "p.rs")];
 
-/// Returns a project in which `b/new.proto` is merged with `old`, and `c/types.proto` then replaces
-/// the package of `Id`.
+/// Returns a project in which `b/new.proto` is merged with `old`, which keeps its own imports.
+/// `c/types.proto` then replaces the package of `Id`.
 fn three_calls(old: &str, last: &str) -> Project {
     Project::new(&[
         ("a/old.proto", old),
         ("a/types.proto", NUMBER_ID),
         ("b/new.proto", "package x; message New {}"),
+        ("b/types.proto", TEXT_ID),
         ("c/types.proto", last),
     ])
 }
@@ -131,6 +132,42 @@ fn kept_item_stays_exactly_if_it_compiles_beside_the_later_type() {
 }
 
 #[test]
+fn kept_item_stays_for_a_program_that_may_supply_its_type() {
+    for parameters in ["", "include_file=mod.rs"] {
+        let project = three_calls(USES_ID, "package p; message Tag {}");
+        project.write("b/types.proto", NUMBER_ID);
+        compile_all(
+            &project,
+            &[
+                (parameters, "a/old.proto"),
+                (parameters, "b/new.proto"),
+                ("bytes=.", "c/types.proto"),
+            ],
+        );
+        assert!(project.code("x.rs").contains("struct M "));
+        assert!(!project.all_code().contains("-in-mod.rs"));
+    }
+}
+
+#[test]
+fn variant_of_a_guarded_file_has_no_wrong_item() {
+    let project = three_calls(USES_ID, TEXT_ID);
+    project.write(
+        "a/new.proto",
+        "package x; import 'types.proto'; message New { p.Id id = 1; }",
+    );
+    run_script(|| {
+        for proto in ["a/old.proto", "a/new.proto"] {
+            project.compile("include_file=mod.rs", proto).unwrap();
+        }
+        copy(&project, "p.rs", "copy.rs");
+        project.compile("", "c/types.proto").unwrap();
+    });
+    assert!(project.is_refused("x.rs") && project.code("mod.rs").contains("x-in-mod.rs"));
+    assert!(!project.code("x-in-mod.rs").contains("struct"));
+}
+
+#[test]
 fn kept_service_is_removed_with_any_type_that_it_names() {
     for method in [
         "returns (p.Id) { option (gorums.multicast) = true; }",
@@ -139,7 +176,7 @@ fn kept_service_is_removed_with_any_type_that_it_names() {
     ] {
         let old = format!(
             "package x; import 'types.proto'; import 'gorums.proto';
-             message M {{}} service S {{ rpc Get(M) {method} }}"
+             message M {{}} message Old {{ p.Id id = 1; }} service S {{ rpc Get(M) {method} }}"
         );
         let project = three_calls(&old, "package p; message Tag {}");
         let calls = [
@@ -178,6 +215,25 @@ fn kept_item_stays_if_the_script_has_a_copy_of_its_type() {
         assert!(project.code("x.rs").contains("struct M "));
         assert_eq!(rustc(&project, &[("x", "x.rs"), ("p", name)]), Ok(()));
     }
+}
+
+#[test]
+fn copy_of_a_pruned_file_counts() {
+    let project = three_calls(USES_ID, TEXT_ID);
+    let user = "package p; import 'types.proto'; message Wrong { Id id = 1; }";
+    project.write("c/wrong.proto", user);
+    project.write(
+        "c/new.proto",
+        "package x; import 'types.proto'; message New {}",
+    );
+    run_script(|| {
+        project.compile("", "c/wrong.proto").unwrap();
+        project.compile("", "a/old.proto").unwrap();
+        assert!(!project.code("p.rs").contains("Wrong"));
+        copy(&project, "p.rs", "copy.rs");
+        project.compile("", "c/new.proto").unwrap();
+    });
+    assert!(project.code("x.rs").contains("struct M "));
 }
 
 #[test]
@@ -287,7 +343,7 @@ fn edited_file_keeps_its_items() {
 }
 
 #[test]
-fn conflicting_types_break_no_directory_that_is_right_without_merges() {
+fn script_that_loses_a_service_is_right_if_it_is_without_merges() {
     const IDS: [(&str, &str); 3] = [
         (NUMBER_ID, "pub number"),
         (TEXT_ID, "pub text"),
@@ -299,29 +355,32 @@ fn conflicting_types_break_no_directory_that_is_right_without_merges() {
         for (version, (id, _)) in IDS.iter().enumerate() {
             project.write(&format!("{version}/types.proto"), id);
         }
-        let (mut calls, mut users, mut last) = (Vec::new(), Vec::new(), "");
+        let (mut calls, mut users) = (Vec::new(), Vec::new());
         for index in 0..rng.usize(3..6) {
             let (version, package) = (rng.usize(..3), rng.choice(["p", "x", "x", "y"]).unwrap());
             let body = if rng.bool() {
-                users.push((package, format!("struct M{index} "), IDS[version].1));
+                users.push((format!("struct M{index} "), IDS[version].1));
                 format!("import 'types.proto'; message M{index} {{ p.Id id = 1; }}")
             } else {
                 format!("message Other{index} {{}}")
             };
             let proto = format!("{version}/{index}.proto");
             project.write(&proto, &format!("package {package}; {body}"));
-            last = package;
             calls.push((rng.choice(["", "", "", "bytes=."]).unwrap(), proto));
         }
-        let is_right = |is_checked: &dyn Fn(&str) -> bool| {
+        project.write("s/first.proto", "package s; service Lost {}");
+        project.write("s/second.proto", "package s; message Last {}");
+        calls.extend(
+            [("", "s/first.proto"), ("bytes=.", "s/second.proto")]
+                .map(|it| (it.0, it.1.to_owned())),
+        );
+        let is_right = || {
             let code = project.all_code();
             let names = Vec::from_iter(files(&project.path("out")).into_keys());
             let names = names.iter().map(|it| it.to_str().unwrap());
             let modules = Vec::from_iter(names.map(|it| (it.trim_end_matches(".rs"), it)));
-            let mut users = users
-                .iter()
-                .filter(|it| is_checked(it.0) && code.contains(&it.1));
-            users.all(|it| code.contains(it.2)) && rustc(&project, &modules).is_ok()
+            let mut users = users.iter().filter(|(user, _)| code.contains(user));
+            users.all(|(_, field)| code.contains(field)) && rustc(&project, &modules).is_ok()
         };
 
         // Calls are not merged if the earlier output has gone.
@@ -335,7 +394,7 @@ fn conflicting_types_break_no_directory_that_is_right_without_merges() {
         }
         fs::remove_dir(project.path("out")).unwrap();
         fs::rename(project.path("unmerged"), project.path("out")).unwrap();
-        if !is_right(&|_| true) {
+        if !is_right() {
             continue;
         }
         let unmerged = project.all_code().matches("struct ").count();
@@ -345,11 +404,7 @@ fn conflicting_types_break_no_directory_that_is_right_without_merges() {
             &project,
             &Vec::from_iter(calls.iter().map(|it| (it.0, &*it.1))),
         );
-        // In another package, a later call can leave a wrong item with only a warning.
-        assert!(
-            is_right(&|it| it == last || it == "p"),
-            "seed {seed}: {calls:?}"
-        );
+        assert!(is_right(), "seed {seed}: {calls:?}");
         checked += 1;
         kept += usize::from(project.all_code().matches("struct ").count() > unmerged);
     }
