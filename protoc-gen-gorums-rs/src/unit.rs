@@ -7,7 +7,7 @@ use crate::check::{Coverage, check_paths, empty_input};
 use crate::dependencies::{Dependencies, Dependency};
 use crate::descriptor::{Source, Sources};
 use crate::generate::generate_sources;
-use crate::output::{Cache, GeneratedFile, HEADER, include_line, relative, source_file_name};
+use crate::output::{Cache, GeneratedFile, HEADER, inline, relative, source_file_name};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
@@ -88,9 +88,15 @@ impl Unit {
         self.parameters.included_by()
     }
 
-    /// Returns the text with which the include file refers to `file`.
-    pub fn include_line(&self, file: &str) -> String {
-        include_line(&relative(file, self.include_file().unwrap_or_default()))
+    /// Returns the code of the unit's include file, with the given code in place of some `files`.
+    pub fn inline(&self, include_file: &str, files: &[(&str, String)]) -> String {
+        let root = self.include_file().unwrap_or_default();
+        inline(
+            include_file,
+            files
+                .iter()
+                .map(|(name, code)| (relative(name, root), &**code)),
+        )
     }
 
     /// Returns the file names of the unit's packages, including those without code.

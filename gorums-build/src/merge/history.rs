@@ -8,7 +8,7 @@ use super::code::Output;
 use super::conflicts::Conflict;
 use super::copies::Versions;
 use super::pruning::{self, Scope, View};
-use super::{Call, Written, deferred, guards, variants};
+use super::{Call, Written, deferred, guards, include};
 use crate::error::Error;
 use crate::output;
 
@@ -40,6 +40,21 @@ pub(super) struct Directory {
 }
 
 impl Directory {
+    /// Returns the files in `path`, unless no call has written there.
+    fn view<'a>(
+        &'a self,
+        path: &'a Path,
+        written: &'a BTreeMap<PathBuf, Written>,
+    ) -> Option<View<'a>> {
+        let record = |it: &'a String| (&**it, &written[&path.join(it)]);
+        Some(View {
+            files: self.files.iter().map(record).collect(),
+            scope: Scope::Directory(self.versions.copies(path)),
+            has_lost_service: self.unmerged.is_some(),
+            latest: self.latest.as_ref()?,
+        })
+    }
+
     /// Prunes the files in `path`, and warns about the removed items and the remaining conflicts.
     /// The records keep the full code, so an item returns with its type.
     fn prune(
@@ -47,24 +62,14 @@ impl Directory {
         path: &Path,
         written: &mut BTreeMap<PathBuf, Written>,
     ) -> Result<(), Error> {
-        let Some(latest) = &self.latest else {
+        let Some(view) = self.view(path, written) else {
             return Ok(());
-        };
-        let files = self
-            .files
-            .iter()
-            .map(|it| (&**it, &written[&path.join(it)]));
-        let view = View {
-            files: files.collect(),
-            scope: Scope::Directory(self.versions.copies(path)),
-            has_lost_service: self.unmerged.is_some(),
-            latest,
         };
         let mut removals = view.removals(&self.conflicts);
         let (mut updates, mut warnings) = (Vec::new(), Vec::new());
         for (&file, record) in &view.files {
             let pruned = if record.source.unit.include_file() == Some(file) {
-                variants::write(path, &view, file, &self.conflicts, &removals, &mut warnings)?
+                include::prune(path, &view, file, &self.conflicts, &removals, &mut warnings)?
             } else {
                 record.without(file, &removals)?
             };
@@ -121,12 +126,24 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     Ok(())
 }
 
-/// Prunes `directory` again, because the script may have restored a file, and appends the guards.
+/// Restores the pruned items if the script has copied back all their types, and appends the guards.
+///
+/// This runs in a thread-local destructor. It must not generate code, which starts threads.
 pub(super) fn finish(directory: &Path) -> Result<(), Error> {
-    let history = &mut *HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some(state) = history.directories.get_mut(directory) else {
-        return Ok(());
-    };
-    state.prune(directory, &mut history.written)?;
-    guards::append(directory, &state.conflicts, &history.written)
+    let History {
+        written,
+        directories,
+    } = &mut *HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
+    let state = &directories[directory];
+    let view = state.view(directory, written);
+    if view.is_some_and(|it| it.removals(&state.conflicts).is_empty()) {
+        for file in &state.files {
+            let path = directory.join(file);
+            let record = written.get_mut(&path);
+            if let Some(record) = record.filter(|it| it.source.unit.include_file() != Some(file)) {
+                record.replace(&path, None)?;
+            }
+        }
+    }
+    guards::append(directory, &state.conflicts, written)
 }

@@ -12,9 +12,9 @@ mod deferred;
 mod descriptor_set;
 mod guards;
 mod history;
+mod include;
 mod pruning;
 mod symbols;
-mod variants;
 
 use std::collections::BTreeSet;
 use std::fs;

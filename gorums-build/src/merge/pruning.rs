@@ -88,10 +88,11 @@ impl<'a> View<'a> {
                 .filter(|it| !exported.contains(it));
             let items = redeclared.broken.iter().chain(imports).filter(|it| {
                 match self.scope {
-                    // A variant has no guard, so it must not have any wrong item.
+                    // Inlined code has no guard, so it must not have any wrong item.
                     Scope::Include { .. } => self.files.contains_key(&*it.file),
                     Scope::Directory(_) => {
                         self.is_kept(it)
+                            && !exported.contains(it)
                             && (it.file == file || (is_due(it) && !self.has_copy(file, is_right)))
                     }
                 }
@@ -130,7 +131,7 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Returns whether 856d98c wrote another `file` for this script, or none.
+    /// Returns whether 856d98c refused the script, or merged the calls of `file` differently.
     fn is_unreleased(&self, file: &str) -> bool {
         self.has_lost_service
             || self.files[file].avoids_conflict

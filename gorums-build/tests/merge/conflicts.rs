@@ -17,8 +17,8 @@ fn merge_omits_an_item_whose_wire_type_would_change() {
         );
         let mut code = project.code("p.rs");
         if !parameters.is_empty() {
-            assert!(project.code("mod.rs").contains("x-in-mod.rs"));
-            code += &project.code("x-in-mod.rs");
+            code += &project.code("mod.rs");
+            assert!(code.contains("mod x") && !code.contains("x.rs"));
         }
         let has = |item| code.contains(item);
         assert_eq!(

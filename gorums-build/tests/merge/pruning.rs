@@ -145,12 +145,12 @@ fn kept_item_stays_for_a_program_that_may_supply_its_type() {
             ],
         );
         assert!(project.code("x.rs").contains("struct M "));
-        assert!(!project.all_code().contains("-in-mod.rs"));
+        assert!(!project.all_code().contains("gorums_inline"));
     }
 }
 
 #[test]
-fn variant_of_a_guarded_file_has_no_wrong_item() {
+fn inlined_code_of_a_guarded_file_has_no_wrong_item() {
     let project = three_calls(USES_ID, TEXT_ID);
     project.write(
         "a/new.proto",
@@ -163,8 +163,8 @@ fn variant_of_a_guarded_file_has_no_wrong_item() {
         copy(&project, "p.rs", "copy.rs");
         project.compile("", "c/types.proto").unwrap();
     });
-    assert!(project.is_refused("x.rs") && project.code("mod.rs").contains("x-in-mod.rs"));
-    assert!(!project.code("x-in-mod.rs").contains("struct"));
+    assert!(project.is_refused("x.rs") && !project.code("mod.rs").contains("x.rs"));
+    assert!(!project.code("mod.rs").contains("struct"));
 }
 
 #[test]
@@ -252,7 +252,7 @@ fn removed_item_returns_if_the_script_restores_the_file_of_its_type() {
 }
 
 #[test]
-fn include_file_gets_a_pruned_variant_and_the_original_stays() {
+fn include_file_inlines_pruned_code_and_the_original_stays() {
     const INCLUDE: &str = "include_file=mod.rs";
     let old = format!("{USES_ID} message Right {{}}");
     for (last, parameters) in [
@@ -268,9 +268,10 @@ fn include_file_gets_a_pruned_variant_and_the_original_stays() {
             &project,
             &[(INCLUDE, "b/new.proto"), (parameters, "c/types.proto")],
         );
-        let variant = project.code("x-in-mod.rs");
-        assert!(variant.contains("struct Right ") && !variant.contains("struct M "));
+        let code = project.code("mod.rs");
+        assert!(code.contains("struct Right ") && !code.contains("struct M "));
         assert_eq!(rustc(&project, &[("all", "mod.rs")]), Ok(()), "{last}");
+        assert_eq!(files(&project.path("out")).len(), 4);
 
         fs::write(project.path("out/copy.rs"), types).unwrap();
         assert!(project.code("x.rs").contains("struct M "));
@@ -292,12 +293,19 @@ fn type_that_another_file_needs_stays_for_its_guard() {
         ("a/types.proto", NUMBER_ID),
         ("b/types.proto", TEXT_ID),
     ]);
-    compile_all(&project, &[("", "a/x.proto"), ("", "b/types.proto")]);
-    let errors = rustc(&project, &PROGRAM).unwrap_err();
-    assert!(
-        errors.contains("`p.Id`") && errors.contains("out_dir"),
-        "{errors}"
-    );
+    // A call in between may also name the imported proto.
+    for between in ["a/x.proto", "a/w.proto"] {
+        compile_all(
+            &project,
+            &["a/x.proto", between, "b/types.proto"].map(|it| ("", it)),
+        );
+        let errors = rustc(&project, &PROGRAM).unwrap_err();
+        assert!(
+            errors.contains("`p.Id`") && errors.contains("out_dir"),
+            "{errors}"
+        );
+        fs::remove_dir_all(project.path("out")).unwrap();
+    }
 }
 
 #[test]

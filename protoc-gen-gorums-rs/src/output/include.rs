@@ -47,7 +47,21 @@ pub(crate) fn include_file(files: &[Included], is_crate_root: bool) -> String {
     content
 }
 
-pub(crate) fn include_line(path: &str) -> String {
+/// Replaces the lines of an include file that refer to these paths with the given code.
+pub(crate) fn inline<'a>(content: &str, files: impl Iterator<Item = (String, &'a str)>) -> String {
+    // With a macro, a `cfg` on the line applies to all of its items.
+    const MACRO: &str = "macro_rules! gorums_inline {\n    ($($code:tt)*) => { $($code)* };\n}";
+    let (header, modules) = content.rsplit_once("\n\n").unwrap_or(("", content));
+    let content = format!("{header}\n\n{MACRO}\n\n{modules}");
+    files.fold(content, |content, (path, code)| {
+        content.replace(
+            &include_line(&path),
+            &format!("gorums_inline! {{\n{code}}}"),
+        )
+    })
+}
+
+fn include_line(path: &str) -> String {
     format!("include!({path:?});")
 }
 

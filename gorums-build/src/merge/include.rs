@@ -1,6 +1,7 @@
-//! Points a merged include file to pruned variants of its files.
+//! Prunes a merged include file, by replacing its `include!` lines with pruned code.
 //!
-//! The originals stay, because a program may also include them beside a copy of their types.
+//! The included files stay as they are, because a program may also use them beside a copy of their
+//! types. There are no new files, because scripts copy and list their output.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,11 +11,10 @@ use super::Pruned;
 use super::conflicts::Conflict;
 use super::pruning::{self, Removals, Scope, View};
 use crate::error::Error;
-use crate::output;
 
-/// Writes a variant of each file that loses more items in the include file `root` than its
-/// `removals`. Returns the new code of `root`, if there is a variant.
-pub(super) fn write(
+/// Inlines each file that loses more items in the include file `root` than its `removals`. Returns
+/// the new code of `root`, if there is such a file.
+pub(super) fn prune(
     directory: &Path,
     all: &View<'_>,
     root: &str,
@@ -42,21 +42,17 @@ pub(super) fn write(
     };
     let mut further = view.removals(conflicts);
 
-    let stem = path.file_stem().unwrap_or_default().display();
-    let mut code = record.code.clone();
+    let mut inlined = Vec::new();
     for (&file, written) in &view.files {
         let mut items = further.keys().filter(|it| it.file == file);
-        if items.any(|it| !removals.contains_key(it))
-            && directory.join(file).exists()
-            && let Some(pruned) = written.without(file, &further)?
-        {
-            let variant = format!("{}-in-{stem}.rs", file.trim_end_matches(".rs"));
-            output::write_file(&directory.join(&variant), pruned.code.as_bytes())?;
-            code = code.replace(&unit.include_line(file), &unit.include_line(&variant));
+        if items.any(|it| !removals.contains_key(it)) {
+            inlined.extend(written.without(file, &further)?.map(|it| (file, it.code)));
         }
     }
     further.retain(|it, _| !removals.contains_key(it));
     warnings.extend(pruning::warnings(&further, |_| path.display().to_string()));
-    let names = BTreeSet::new();
-    Ok((code != record.code).then_some(Pruned { names, code }))
+    Ok((!inlined.is_empty()).then(|| Pruned {
+        names: BTreeSet::new(),
+        code: unit.inline(&record.code, &inlined),
+    }))
 }
