@@ -1,6 +1,6 @@
 //! Units of generation, which `gorums-build` merges when several of its calls write to one file.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::OnceLock;
 
 use crate::check::{Coverage, check_paths, empty_input};
@@ -11,7 +11,7 @@ use crate::output::{Cache, GeneratedFile, HEADER, inline, relative, source_file_
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-use crate::redeclared::{Declarations, Redeclared};
+use crate::redeclared::{Declarations, Item, Redeclared};
 
 /// Decoded descriptors and valid parameters.
 #[derive(Debug)]
@@ -89,7 +89,7 @@ impl Unit {
     }
 
     /// Returns the code of the unit's include file, with the given code in place of some `files`.
-    pub fn inline(&self, include_file: &str, files: &[(&str, String)]) -> String {
+    pub fn inline(&self, include_file: &str, files: &BTreeMap<String, String>) -> String {
         let root = self.include_file().unwrap_or_default();
         inline(
             include_file,
@@ -140,19 +140,26 @@ impl Unit {
         self.generate_files(&BTreeSet::new())
     }
 
-    /// Generates a package's `file` without the `omitted` items, which are full names. No other
-    /// item in the file may [depend](Self::dependencies) on them.
+    /// Generates the files of the `omitted` items without them, and returns their code by name. No
+    /// other item in such a file may [depend](Self::dependencies) on them.
     ///
     /// # Errors
     ///
     /// Returns every problem found in the input.
     pub fn generate_without(
         &self,
-        file: &str,
-        omitted: &BTreeSet<String>,
-    ) -> Result<String, Problems> {
-        let file = (self.generate_files(omitted)?.into_iter()).find(|it| it.name == file);
-        Ok(file.map_or_else(|| HEADER.to_owned(), |it| it.content))
+        omitted: &[&Item],
+    ) -> Result<BTreeMap<String, String>, Problems> {
+        // A package without any code has no file.
+        let empty = omitted
+            .iter()
+            .map(|it| (it.file.clone(), HEADER.to_owned()));
+        let mut files: BTreeMap<_, _> = empty.collect();
+        let names = omitted.iter().map(|it| it.name.clone());
+        for file in self.generate_files(&names.collect())? {
+            files.entry(file.name).and_modify(|it| *it = file.content);
+        }
+        Ok(files)
     }
 
     fn generate_files(&self, omitted: &BTreeSet<String>) -> Result<Vec<GeneratedFile>, Problems> {

@@ -1,9 +1,9 @@
 //! Detects the copies that a script makes of its output, to keep an earlier version of a type.
 
 use std::cell::OnceCell;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Call, Written};
@@ -20,6 +20,11 @@ impl Versions {
         if !versions.contains_key(code) {
             versions.insert(code.clone(), Arc::clone(&written.source));
         }
+    }
+
+    /// Returns whether `code` is a version of `file`.
+    pub(super) fn has(&self, file: &str, code: &str) -> bool {
+        self.0.get(file).is_some_and(|it| it.contains_key(code))
     }
 
     /// Returns the versions that `directory` still has, under any name.
@@ -44,8 +49,11 @@ impl Copies<'_> {
     /// Returns whether there is a copy of `file` from a suitable source.
     pub(super) fn any(&self, file: &str, is_suitable: impl Fn(&Call) -> bool) -> bool {
         let search = || {
+            // The code of another package can be identical.
+            let others = self.found.keys().filter(|it| **it != file);
+            let others = others.map(|it| self.directory.join(it)).collect();
             let versions = self.versions.0[file].iter();
-            let copied = versions.filter(|(code, _)| contains(self.directory, code));
+            let copied = versions.filter(|(code, _)| contains(self.directory, code, &others));
             copied.map(|(_, source)| &**source).collect()
         };
         (self.found.get(file))
@@ -54,10 +62,11 @@ impl Copies<'_> {
 }
 
 /// Searches `directory` and its subdirectories for `content`, without following links.
-fn contains(directory: &Path, content: &str) -> bool {
-    let mut entries = fs::read_dir(directory).into_iter().flatten().flatten();
+fn contains(directory: &Path, content: &str, except: &HashSet<PathBuf>) -> bool {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut entries = entries.filter(|it| !except.contains(&it.path()));
     entries.any(|entry| match entry.metadata() {
-        Ok(it) if it.is_dir() => contains(&entry.path(), content),
+        Ok(it) if it.is_dir() => contains(&entry.path(), content, except),
         Ok(it) if it.len() == content.len() as u64 => {
             fs::read_to_string(entry.path()).is_ok_and(|it| it == content)
         }

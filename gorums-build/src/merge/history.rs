@@ -1,6 +1,7 @@
 //! Records the code that this process has written, and updates it with each call.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -8,7 +9,7 @@ use super::code::Output;
 use super::conflicts::Conflict;
 use super::copies::Versions;
 use super::pruning::{self, Scope, View};
-use super::{Call, Written, deferred, guards, include};
+use super::{Call, Pruned, Written, deferred, guards, include};
 use crate::error::Error;
 use crate::output;
 
@@ -66,20 +67,22 @@ impl Directory {
             return Ok(());
         };
         let mut removals = view.removals(&self.conflicts);
+        let mut generated = view.generate(&removals)?;
         let (mut updates, mut warnings) = (Vec::new(), Vec::new());
         for (&file, record) in &view.files {
             let pruned = if record.source.unit.include_file() == Some(file) {
                 include::prune(path, &view, file, &self.conflicts, &removals, &mut warnings)?
             } else {
-                record.without(file, &removals)?
+                let items = removals.keys().filter(|it| it.file == file);
+                generated.remove(file).map(|code| Pruned {
+                    names: items.map(|it| it.name.clone()).collect(),
+                    inlined: BTreeMap::new(),
+                    code,
+                })
             };
             updates.push((path.join(file), pruned));
         }
-        for (path, pruned) in updates {
-            if let Some(record) = written.get_mut(&path) {
-                record.replace(&path, pruned)?;
-            }
-        }
+        replace(written, updates)?;
         removals.retain(|it, _| written[&path.join(&it.file)].is_pruned(&it.name));
         warnings.extend(pruning::warnings(&removals, |it| {
             path.join(it).display().to_string()
@@ -126,7 +129,7 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     Ok(())
 }
 
-/// Restores the pruned items if the script has copied back all their types, and appends the guards.
+/// Undoes the pruning that the script's last steps have made needless, and appends the guards.
 ///
 /// This runs in a thread-local destructor. It must not generate code, which starts threads.
 pub(super) fn finish(directory: &Path) -> Result<(), Error> {
@@ -135,15 +138,38 @@ pub(super) fn finish(directory: &Path) -> Result<(), Error> {
         directories,
     } = &mut *HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
     let state = &directories[directory];
-    let view = state.view(directory, written);
-    if view.is_some_and(|it| it.removals(&state.conflicts).is_empty()) {
-        for file in &state.files {
+    let mut updates = Vec::new();
+    if let Some(view) = state.view(directory, written) {
+        let is_repaired = view.removals(&state.conflicts).is_empty();
+        let has_restored = |file: &str| {
             let path = directory.join(file);
-            let record = written.get_mut(&path);
-            if let Some(record) = record.filter(|it| it.source.unit.include_file() != Some(file)) {
-                record.replace(&path, None)?;
+            let is_changed = view.files.get(file).is_some_and(|it| !it.is_intact(&path));
+            is_changed && fs::read_to_string(&path).is_ok_and(|it| state.versions.has(file, &it))
+        };
+        for (&file, record) in &view.files {
+            if record.source.unit.include_file() == Some(file) {
+                updates.push((
+                    directory.join(file),
+                    include::finish(directory, &view, file, has_restored),
+                ));
+            } else if is_repaired {
+                updates.push((directory.join(file), None));
             }
         }
     }
+    replace(written, updates)?;
     guards::append(directory, &state.conflicts, written)
+}
+
+/// Writes the pruned or full code of these files.
+fn replace(
+    written: &mut BTreeMap<PathBuf, Written>,
+    updates: Vec<(PathBuf, Option<Pruned>)>,
+) -> Result<(), Error> {
+    for (path, pruned) in updates {
+        if let Some(record) = written.get_mut(&path) {
+            record.replace(&path, pruned)?;
+        }
+    }
+    Ok(())
 }

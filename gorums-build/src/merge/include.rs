@@ -3,14 +3,15 @@
 //! The included files stay as they are, because a program may also use them beside a copy of their
 //! types. There are no new files, because scripts copy and list their output.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use super::Pruned;
 use super::conflicts::Conflict;
 use super::pruning::{self, Removals, Scope, View};
+use super::{Pruned, Written};
 use crate::error::Error;
+use crate::output;
 
 /// Inlines each file that loses more items in the include file `root` than its `removals`. Returns
 /// the new code of `root`, if there is such a file.
@@ -42,17 +43,54 @@ pub(super) fn prune(
     };
     let mut further = view.removals(conflicts);
 
-    let mut inlined = Vec::new();
-    for (&file, written) in &view.files {
-        let mut items = further.keys().filter(|it| it.file == file);
-        if items.any(|it| !removals.contains_key(it)) {
-            inlined.extend(written.without(file, &further)?.map(|it| (file, it.code)));
-        }
-    }
+    let mut inlined = view.generate(&further)?;
     further.retain(|it, _| !removals.contains_key(it));
+    inlined.retain(|file, _| {
+        further.keys().any(|it| it.file == *file)
+            && all.files[&**file].is_intact(&directory.join(file))
+    });
+    further.retain(|it, _| inlined.contains_key(&it.file));
     warnings.extend(pruning::warnings(&further, |_| path.display().to_string()));
-    Ok((!inlined.is_empty()).then(|| Pruned {
+    Ok(with_inlined(record, inlined))
+}
+
+/// Returns the new code of the include file `root` when the script ends. It refers again to the
+/// files that the script has edited, and to all files if the script `has_restored` one.
+pub(super) fn finish(
+    directory: &Path,
+    all: &View<'_>,
+    root: &str,
+    has_restored: impl Fn(&str) -> bool,
+) -> Option<Pruned> {
+    let (record, path) = (all.files[root], directory.join(root));
+    let mut inlined = record.pruned.as_ref()?.inlined.clone();
+    if record
+        .source
+        .unit
+        .package_files()
+        .iter()
+        .any(|it| has_restored(it))
+    {
+        return None;
+    }
+    inlined.retain(|file, _| {
+        let is_intact = all.files[&**file].is_intact(&directory.join(file));
+        if !is_intact && path.exists() && !record.is_intact(&path) {
+            output::warn(format!(
+                "{} has its own copy of {file}, without the edits to that file; give each \
+                 compile_protos call its own Builder::out_dir",
+                path.display()
+            ));
+        }
+        is_intact
+    });
+    with_inlined(record, inlined)
+}
+
+fn with_inlined(record: &Written, inlined: BTreeMap<String, String>) -> Option<Pruned> {
+    (!inlined.is_empty()).then(|| Pruned {
         names: BTreeSet::new(),
-        code: unit.inline(&record.code, &inlined),
-    }))
+        code: record.source.unit.inline(&record.code, &inlined),
+        inlined,
+    })
 }

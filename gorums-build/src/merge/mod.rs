@@ -16,7 +16,7 @@ mod include;
 mod pruning;
 mod symbols;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,7 +26,6 @@ use protoc_gen_gorums_rs::{Parameters, Unit};
 pub(crate) use self::deferred::warn;
 pub(crate) use self::descriptor_set::write_descriptor_set;
 pub(crate) use self::history::write_code;
-use self::pruning::Removals;
 use crate::error::Error;
 use crate::output;
 use crate::source::{Descriptors, Input};
@@ -138,21 +137,12 @@ struct Written {
 struct Pruned {
     /// The full names of the removed items.
     names: BTreeSet<String>,
+    /// The code that an include file has in place of other files, by their names.
+    inlined: BTreeMap<String, String>,
     code: String,
 }
 
 impl Written {
-    /// Generates this record's `file` without its `removals`, if it has any.
-    fn without(&self, file: &str, removals: &Removals) -> Result<Option<Pruned>, Error> {
-        let items = removals.keys().filter(|it| it.file == file);
-        let names: BTreeSet<_> = items.map(|it| it.name.clone()).collect();
-        if names.is_empty() {
-            return Ok(None);
-        }
-        let code = self.source.unit.generate_without(file, &names)?;
-        Ok(Some(Pruned { names, code }))
-    }
-
     /// Writes the `pruned` code to `path`, or else the full code, unless the script has edited it.
     fn replace(&mut self, path: &Path, pruned: Option<Pruned>) -> Result<(), Error> {
         if (pruned.is_some() || self.pruned.is_some()) && self.is_intact(path) {

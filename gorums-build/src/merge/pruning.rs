@@ -12,6 +12,7 @@ use protoc_gen_gorums_rs::{Dependency, Item};
 use super::conflicts::Conflict;
 use super::copies::Copies;
 use super::{Call, Written};
+use crate::error::Error;
 
 /// The items to remove, each with the full name of the type that is the cause.
 pub(super) type Removals = BTreeMap<Item, String>;
@@ -66,6 +67,23 @@ impl<'a> View<'a> {
             }
         }
         removals
+    }
+
+    /// Generates the files that have `removals` without them, and returns their code by name.
+    pub(super) fn generate(&self, removals: &Removals) -> Result<BTreeMap<String, String>, Error> {
+        let mut by_source = HashMap::<_, Vec<_>>::new();
+        let source = |item: &Item| &self.files[&*item.file].source;
+        for item in removals.keys() {
+            by_source
+                .entry(Arc::as_ptr(source(item)))
+                .or_default()
+                .push(item);
+        }
+        let mut files = BTreeMap::new();
+        for items in by_source.values() {
+            files.extend(source(items[0]).unit.generate_without(items)?);
+        }
+        Ok(files)
     }
 
     /// Returns the kept items that would send a wrong type, each with that type.

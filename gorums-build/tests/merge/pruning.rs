@@ -280,6 +280,61 @@ fn include_file_inlines_pruned_code_and_the_original_stays() {
 }
 
 #[test]
+fn include_file_returns_to_a_file_that_the_script_edits_or_repairs() {
+    for (file, is_inlined) in [("x.rs", false), ("p.rs", false), ("y.rs", true)] {
+        let project = three_calls(USES_ID, TEXT_ID);
+        project.write("b/new.proto", "package y; message New {}");
+        run_script(|| {
+            project
+                .compile("include_file=mod.rs", "a/old.proto")
+                .unwrap();
+            let types = project.code("p.rs");
+            for proto in ["b/new.proto", "c/types.proto"] {
+                project.compile("include_file=mod.rs", proto).unwrap();
+            }
+            let edited = project.code(file) + "// Edited.";
+            let code = if file == "p.rs" { types } else { edited };
+            fs::write(project.path("out").join(file), code).unwrap();
+        });
+        assert_eq!(
+            !project.code("mod.rs").contains("x.rs"),
+            is_inlined,
+            "{file}"
+        );
+    }
+}
+
+#[test]
+fn inlined_code_may_be_behind_a_disabled_feature() {
+    let project = three_calls(USES_ID, TEXT_ID);
+    let calls = ["a/old.proto", "c/types.proto"];
+    compile_all(
+        &project,
+        &calls.map(|it| ("gen_crate=protos,include_file=src/mod.rs", it)),
+    );
+    assert!(!project.code("src/mod.rs").contains("x.rs"));
+    assert_eq!(rustc(&project, &[("all", "src/mod.rs")]), Ok(()));
+}
+
+#[test]
+fn file_of_another_package_is_no_copy() {
+    let project = three_calls(USES_ID, TEXT_ID);
+    project.write(
+        "a/twin.proto",
+        "package q; message Id { uint64 number = 1; }",
+    );
+    project.write(
+        "c/new.proto",
+        "package x; import 'types.proto'; message New {}",
+    );
+    compile_all(
+        &project,
+        &["a/twin.proto", "a/old.proto", "c/new.proto"].map(|it| ("", it)),
+    );
+    assert!(!project.code("x.rs").contains("struct M "));
+}
+
+#[test]
 fn type_that_another_file_needs_stays_for_its_guard() {
     let project = Project::new(&[
         (

@@ -49,8 +49,10 @@ pub(crate) fn include_file(files: &[Included], is_crate_root: bool) -> String {
 
 /// Replaces the lines of an include file that refer to these paths with the given code.
 pub(crate) fn inline<'a>(content: &str, files: impl Iterator<Item = (String, &'a str)>) -> String {
-    // With a macro, a `cfg` on the line applies to all of its items.
-    const MACRO: &str = "macro_rules! gorums_inline {\n    ($($code:tt)*) => { $($code)* };\n}";
+    // With a macro, a `cfg` on the line applies to all of its items. The empty call prevents
+    // `unused_macros` if every such `cfg` is false.
+    const MACRO: &str = "macro_rules! gorums_inline { ($($code:tt)*) => { $($code)* }; }\n\
+                         gorums_inline! {}";
     let (header, modules) = content.rsplit_once("\n\n").unwrap_or(("", content));
     let content = format!("{header}\n\n{MACRO}\n\n{modules}");
     files.fold(content, |content, (path, code)| {
