@@ -261,6 +261,11 @@ impl Declarations {
         }
     }
 
+    /// Returns the declarations that the run generates code for.
+    pub(crate) fn items(&self) -> impl Iterator<Item = Item> {
+        self.0.keys().filter_map(|it| self.item(it))
+    }
+
     /// Returns the declaration `name`, if the run generates code for it.
     pub(crate) fn item(&self, name: &str) -> Option<Item> {
         Some(Item {

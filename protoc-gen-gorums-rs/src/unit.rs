@@ -7,7 +7,7 @@ use crate::check::{Coverage, check_paths, empty_input};
 use crate::dependencies::{Dependencies, Dependency};
 use crate::descriptor::{Source, Sources};
 use crate::generate::generate_sources;
-use crate::output::{Cache, GeneratedFile, HEADER, inline, relative, source_file_name};
+use crate::output::{Cache, GeneratedFile, HEADER, source_file_name};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
@@ -88,17 +88,6 @@ impl Unit {
         self.parameters.included_by()
     }
 
-    /// Returns the code of the unit's include file, with the given code in place of some `files`.
-    pub fn inline(&self, include_file: &str, files: &BTreeMap<String, String>) -> String {
-        let root = self.include_file().unwrap_or_default();
-        inline(
-            include_file,
-            files
-                .iter()
-                .map(|(name, code)| (relative(name, root), &**code)),
-        )
-    }
-
     /// Returns the file names of the unit's packages, including those without code.
     pub fn package_files(&self) -> BTreeSet<String> {
         let sources = self
@@ -160,6 +149,23 @@ impl Unit {
             files.entry(file.name).and_modify(|it| *it = file.content);
         }
         Ok(files)
+    }
+
+    /// Generates the [include file](Self::include_file) without these files.
+    ///
+    /// # Errors
+    ///
+    /// Returns every problem found in the input.
+    pub fn include_without(&self, is_omitted: impl Fn(&str) -> bool) -> Result<String, Problems> {
+        let items = self
+            .declarations()
+            .items()
+            .filter(|it| is_omitted(&it.file));
+        let mut files = self
+            .generate_files(&items.map(|it| it.name).collect())?
+            .into_iter();
+        let root = files.find(|it| Some(&*it.name) == self.include_file());
+        Ok(root.map(|it| it.content).unwrap_or_default())
     }
 
     fn generate_files(&self, omitted: &BTreeSet<String>) -> Result<Vec<GeneratedFile>, Problems> {

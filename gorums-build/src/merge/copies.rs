@@ -22,11 +22,6 @@ impl Versions {
         }
     }
 
-    /// Returns whether `code` is a version of `file`.
-    pub(super) fn has(&self, file: &str, code: &str) -> bool {
-        self.0.get(file).is_some_and(|it| it.contains_key(code))
-    }
-
     /// Returns the versions that `directory` still has, under any name.
     pub(super) fn copies<'a>(&'a self, directory: &'a Path) -> Copies<'a> {
         Copies {

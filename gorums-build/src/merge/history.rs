@@ -1,15 +1,14 @@
 //! Records the code that this process has written, and updates it with each call.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::code::Output;
 use super::conflicts::Conflict;
 use super::copies::Versions;
-use super::pruning::{self, Scope, View};
-use super::{Call, Pruned, Written, deferred, guards, include};
+use super::pruning::{self, View};
+use super::{Call, Pruned, Written, deferred, guards};
 use crate::error::Error;
 use crate::output;
 
@@ -50,7 +49,7 @@ impl Directory {
         let record = |it: &'a String| (&**it, &written[&path.join(it)]);
         Some(View {
             files: self.files.iter().map(record).collect(),
-            scope: Scope::Directory(self.versions.copies(path)),
+            copies: self.versions.copies(path),
             has_lost_service: self.unmerged.is_some(),
             latest: self.latest.as_ref()?,
         })
@@ -66,27 +65,31 @@ impl Directory {
         let Some(view) = self.view(path, written) else {
             return Ok(());
         };
-        let mut removals = view.removals(&self.conflicts);
-        let mut generated = view.generate(&removals)?;
-        let (mut updates, mut warnings) = (Vec::new(), Vec::new());
-        for (&file, record) in &view.files {
-            let pruned = if record.source.unit.include_file() == Some(file) {
-                include::prune(path, &view, file, &self.conflicts, &removals, &mut warnings)?
-            } else {
-                let items = removals.keys().filter(|it| it.file == file);
-                generated.remove(file).map(|code| Pruned {
-                    names: items.map(|it| it.name.clone()).collect(),
-                    inlined: BTreeMap::new(),
-                    code,
-                })
-            };
-            updates.push((path.join(file), pruned));
+        let (mut removals, includes) = view.prune(&self.conflicts);
+        let (mut pruned, mut warnings) = (BTreeMap::new(), Vec::new());
+        for (file, code) in view.generate(&removals)? {
+            let items = removals.keys().filter(|it| it.file == file);
+            let names = items.map(|it| it.name.clone()).collect();
+            pruned.insert(file, Pruned { names, code });
         }
-        replace(written, updates)?;
+        for include in includes.iter().filter(|it| !it.omitted.is_empty()) {
+            let (unit, root) = (
+                &view.files[include.name].source.unit,
+                path.join(include.name),
+            );
+            let code = unit.include_without(|it| include.omitted.contains_key(it))?;
+            let names = BTreeSet::new();
+            pruned.insert(include.name.to_owned(), Pruned { names, code });
+            warnings.extend(
+                include
+                    .omitted
+                    .iter()
+                    .map(|(file, cause)| pruning::warning(&root, file, cause)),
+            );
+        }
+        self.replace(path, written, pruned)?;
         removals.retain(|it, _| written[&path.join(&it.file)].is_pruned(&it.name));
-        warnings.extend(pruning::warnings(&removals, |it| {
-            path.join(it).display().to_string()
-        }));
+        warnings.extend(pruning::warnings(path, &removals));
         warnings.extend(
             self.conflicts
                 .iter()
@@ -94,6 +97,22 @@ impl Directory {
         );
         warnings.retain(|it| self.warnings.insert(it.clone()));
         warnings.iter().for_each(output::warn);
+        Ok(())
+    }
+
+    /// Writes the `pruned` files in `path`, and the full code of all others.
+    fn replace(
+        &self,
+        path: &Path,
+        written: &mut BTreeMap<PathBuf, Written>,
+        mut pruned: BTreeMap<String, Pruned>,
+    ) -> Result<(), Error> {
+        for file in &self.files {
+            let path = path.join(file);
+            if let Some(record) = written.get_mut(&path) {
+                record.replace(&path, pruned.remove(file))?;
+            }
+        }
         Ok(())
     }
 }
@@ -129,7 +148,7 @@ pub(crate) fn write_code(directory: &Path, call: &Arc<Call>) -> Result<(), Error
     Ok(())
 }
 
-/// Undoes the pruning that the script's last steps have made needless, and appends the guards.
+/// Undoes the pruning if the script has since copied back the types, and appends the guards.
 ///
 /// This runs in a thread-local destructor. It must not generate code, which starts threads.
 pub(super) fn finish(directory: &Path) -> Result<(), Error> {
@@ -138,38 +157,12 @@ pub(super) fn finish(directory: &Path) -> Result<(), Error> {
         directories,
     } = &mut *HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
     let state = &directories[directory];
-    let mut updates = Vec::new();
-    if let Some(view) = state.view(directory, written) {
-        let is_repaired = view.removals(&state.conflicts).is_empty();
-        let has_restored = |file: &str| {
-            let path = directory.join(file);
-            let is_changed = view.files.get(file).is_some_and(|it| !it.is_intact(&path));
-            is_changed && fs::read_to_string(&path).is_ok_and(|it| state.versions.has(file, &it))
-        };
-        for (&file, record) in &view.files {
-            if record.source.unit.include_file() == Some(file) {
-                updates.push((
-                    directory.join(file),
-                    include::finish(directory, &view, file, has_restored),
-                ));
-            } else if is_repaired {
-                updates.push((directory.join(file), None));
-            }
-        }
+    let is_repaired = state.view(directory, written).is_some_and(|view| {
+        let (removals, includes) = view.prune(&state.conflicts);
+        removals.is_empty() && includes.iter().all(|it| it.omitted.is_empty())
+    });
+    if is_repaired {
+        state.replace(directory, written, BTreeMap::new())?;
     }
-    replace(written, updates)?;
     guards::append(directory, &state.conflicts, written)
-}
-
-/// Writes the pruned or full code of these files.
-fn replace(
-    written: &mut BTreeMap<PathBuf, Written>,
-    updates: Vec<(PathBuf, Option<Pruned>)>,
-) -> Result<(), Error> {
-    for (path, pruned) in updates {
-        if let Some(record) = written.get_mut(&path) {
-            record.replace(&path, pruned)?;
-        }
-    }
-    Ok(())
 }

@@ -1,96 +1,89 @@
-//! Prunes a merged include file, by replacing its `include!` lines with pruned code.
+//! Finds the files that a merge has kept in an include file, and that would break it.
 //!
-//! The included files stay as they are, because a program may also use them beside a copy of their
-//! types. There are no new files, because scripts copy and list their output.
+//! These files stay as they are, because a program may include them beside a copy of their types.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::Arc;
 
+use protoc_gen_gorums_rs::Item;
+
 use super::conflicts::Conflict;
-use super::pruning::{self, Removals, Scope, View};
-use super::{Pruned, Written};
-use crate::error::Error;
-use crate::output;
+use super::pruning::{Removals, View};
 
-/// Inlines each file that loses more items in the include file `root` than its `removals`. Returns
-/// the new code of `root`, if there is such a file.
-pub(super) fn prune(
-    directory: &Path,
-    all: &View<'_>,
-    root: &str,
-    conflicts: &[Conflict],
-    removals: &Removals,
-    warnings: &mut Vec<String>,
-) -> Result<Option<Pruned>, Error> {
-    let (record, path) = (all.files[root], directory.join(root));
-    let is_merged =
-        |owner: &&Arc<_>| !Arc::ptr_eq(owner, &record.source) && record.is_intact(&path);
-    let Some(owner) = record.owner.as_ref().filter(is_merged) else {
-        return Ok(None);
-    };
-    let unit = &record.source.unit;
-    let (mut files, included) = (all.files.clone(), unit.package_files());
-    files.retain(|it, _| included.contains(*it));
-    let scope = Scope::Include {
-        kept_files: &included - &owner.unit.package_files(),
-        avoids_conflict: record.avoids_conflict,
-    };
-    let view = View {
-        files,
-        scope,
-        ..*all
-    };
-    let mut further = view.removals(conflicts);
-
-    let mut inlined = view.generate(&further)?;
-    further.retain(|it, _| !removals.contains_key(it));
-    inlined.retain(|file, _| {
-        further.keys().any(|it| it.file == *file)
-            && all.files[&**file].is_intact(&directory.join(file))
-    });
-    further.retain(|it, _| inlined.contains_key(&it.file));
-    warnings.extend(pruning::warnings(&further, |_| path.display().to_string()));
-    Ok(with_inlined(record, inlined))
+/// A merged include file.
+pub(super) struct Include<'a> {
+    pub(super) name: &'a str,
+    files: BTreeSet<String>,
+    /// The files that it includes only because of a merge.
+    kept: BTreeSet<String>,
+    /// Whether 856d98c refused the script, or merged the calls differently.
+    is_unreleased: bool,
+    /// The kept files to leave out, each with the full name of the type that is the cause.
+    pub(super) omitted: BTreeMap<&'a str, String>,
 }
 
-/// Returns the new code of the include file `root` when the script ends. It refers again to the
-/// files that the script has edited, and to all files if the script `has_restored` one.
-pub(super) fn finish(
-    directory: &Path,
-    all: &View<'_>,
-    root: &str,
-    has_restored: impl Fn(&str) -> bool,
-) -> Option<Pruned> {
-    let (record, path) = (all.files[root], directory.join(root));
-    let mut inlined = record.pruned.as_ref()?.inlined.clone();
-    if record
-        .source
-        .unit
-        .package_files()
-        .iter()
-        .any(|it| has_restored(it))
-    {
-        return None;
+impl<'a> Include<'a> {
+    /// Returns the include files that may need pruning.
+    pub(super) fn all(view: &View<'a>) -> Vec<Self> {
+        let all = view.files.iter().filter_map(|(&name, written)| {
+            let (source, owner) = (&written.source, written.owner.as_ref()?);
+            let is_merged = source.unit.include_file() == Some(name) && !Arc::ptr_eq(source, owner);
+            (is_merged && view.is_due(name, written.pruned.is_some())).then(|| {
+                let files = source.unit.package_files();
+                Self {
+                    name,
+                    kept: &files - &owner.unit.package_files(),
+                    files,
+                    is_unreleased: view.is_unreleased(name),
+                    omitted: BTreeMap::new(),
+                }
+            })
+        });
+        all.collect()
     }
-    inlined.retain(|file, _| {
-        let is_intact = all.files[&**file].is_intact(&directory.join(file));
-        if !is_intact && path.exists() && !record.is_intact(&path) {
-            output::warn(format!(
-                "{} has its own copy of {file}, without the edits to that file; give each \
-                 compile_protos call its own Builder::out_dir",
-                path.display()
-            ));
-        }
-        is_intact
-    });
-    with_inlined(record, inlined)
-}
 
-fn with_inlined(record: &Written, inlined: BTreeMap<String, String>) -> Option<Pruned> {
-    (!inlined.is_empty()).then(|| Pruned {
-        names: BTreeSet::new(),
-        code: record.source.unit.inline(&record.code, &inlined),
-        inlined,
-    })
+    /// Omits the kept files that are wrong or do not compile despite the `removals`. Returns whether
+    /// there are new ones.
+    pub(super) fn omit(
+        &mut self,
+        view: &View<'a>,
+        conflicts: &'a [Conflict],
+        removals: &Removals,
+    ) -> bool {
+        let count = self.omitted.len();
+        let wrong = conflicts.iter().map(|it| &it.redeclared);
+        let mut causes: Vec<_> = wrong
+            .flat_map(|it| it.broken.iter().map(|user| (user, it.name.clone())))
+            .collect();
+        if self.is_unreleased || !conflicts.is_empty() {
+            causes.extend(view.dependencies().filter_map(|it| {
+                let target = &it.target;
+                let is_missing = !self.files.contains(&target.file) || !view.satisfies(it);
+                let cause = (self.omitted.get(&*target.file))
+                    .or_else(|| removals.get(target))
+                    .or((is_missing && self.is_unreleased).then_some(&target.name));
+                Some((&it.user, cause?.clone()))
+            }));
+        }
+        for (user, cause) in causes {
+            if self.kept.contains(&user.file) && !removals.contains_key(user) {
+                self.omitted.entry(&user.file).or_insert(cause);
+            }
+        }
+        self.omitted.len() > count
+    }
+
+    /// Returns the kept items in the remaining files that need an omitted file, each with its cause.
+    pub(super) fn orphans(&self, view: &View<'a>) -> Vec<(&'a Item, String)> {
+        if self.omitted.is_empty() {
+            return Vec::new();
+        }
+        let is_own = |it: &Item| self.files.contains(&it.file) && !self.kept.contains(&it.file);
+        let dependencies = view
+            .dependencies()
+            .filter(|it| is_own(&it.user) && view.is_kept(&it.user));
+        let orphans = dependencies
+            .filter_map(|it| Some((&it.user, self.omitted.get(&*it.target.file)?.clone())));
+        orphans.collect()
+    }
 }

@@ -16,7 +16,7 @@ mod include;
 mod pruning;
 mod symbols;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -132,20 +132,20 @@ struct Written {
     pruned: Option<Pruned>,
 }
 
-/// A file without some of its items.
+/// A file without some of its items, or an include file without some of its files.
 #[derive(Clone)]
 struct Pruned {
     /// The full names of the removed items.
     names: BTreeSet<String>,
-    /// The code that an include file has in place of other files, by their names.
-    inlined: BTreeMap<String, String>,
     code: String,
 }
 
 impl Written {
     /// Writes the `pruned` code to `path`, or else the full code, unless the script has edited it.
     fn replace(&mut self, path: &Path, pruned: Option<Pruned>) -> Result<(), Error> {
-        if (pruned.is_some() || self.pruned.is_some()) && self.is_intact(path) {
+        if (pruned.is_some() || self.pruned.is_some())
+            && fs::read_to_string(path).is_ok_and(|it| self.is_unedited(&it))
+        {
             let code = pruned.as_ref().map_or(&self.code, |it| &it.code);
             output::write_file(path, code.as_bytes())?;
             self.pruned = pruned;
@@ -155,11 +155,6 @@ impl Written {
 
     fn is_pruned(&self, name: &str) -> bool {
         (self.pruned.as_ref()).is_some_and(|it| it.names.contains(name))
-    }
-
-    /// Returns whether the file still exists at `path`, unedited.
-    fn is_intact(&self, path: &Path) -> bool {
-        fs::read_to_string(path).is_ok_and(|it| self.is_unedited(&it))
     }
 
     fn is_unedited(&self, on_disk: &str) -> bool {

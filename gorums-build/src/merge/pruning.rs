@@ -4,59 +4,68 @@
 //! program of 856d98c may use them, and supply a missing type or trait itself. An item that only
 //! fails to compile therefore stays wherever that release wrote the same code.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::path::Path;
 use std::sync::Arc;
 
 use protoc_gen_gorums_rs::{Dependency, Item};
 
 use super::conflicts::Conflict;
 use super::copies::Copies;
+use super::include::Include;
 use super::{Call, Written};
 use crate::error::Error;
 
 /// The items to remove, each with the full name of the type that is the cause.
 pub(super) type Removals = BTreeMap<Item, String>;
 
-/// The files that a program may compile together: a directory, or those of an include file.
+/// The files of an output directory.
 pub(super) struct View<'a> {
     pub(super) files: BTreeMap<&'a str, &'a Written>,
-    pub(super) scope: Scope<'a>,
+    /// The copies that a program may use in place of a file.
+    pub(super) copies: Copies<'a>,
     /// Whether a call has lost a service. 856d98c refused such scripts.
     pub(super) has_lost_service: bool,
     /// The source of the files that the latest call has written.
     pub(super) latest: &'a Arc<Call>,
 }
 
-pub(super) enum Scope<'a> {
-    /// A directory, whose copies a program may use in place of a file.
-    Directory(Copies<'a>),
-    /// The files of a merged include file.
-    Include {
-        /// The files that it includes only because of a merge. All of their items count as kept.
-        kept_files: BTreeSet<String>,
-        avoids_conflict: bool,
-    },
-}
-
 impl<'a> View<'a> {
-    pub(super) fn removals(&self, conflicts: &'a [Conflict]) -> Removals {
+    /// Returns the items to remove, and the include files with the files that they must omit.
+    pub(super) fn prune(&self, conflicts: &'a [Conflict]) -> (Removals, Vec<Include<'a>>) {
+        let mut includes = Include::all(self);
         // Listing the dependencies is slow.
         if conflicts.is_empty() && !self.files.keys().any(|it| self.is_unreleased(it)) {
-            return Removals::new();
+            return (Removals::new(), includes);
         }
-        let mut users = HashMap::<_, Vec<_>>::new();
-        let mut open = self.wrong_items(conflicts);
-        for dependency in self.dependencies() {
-            let (user, target) = (&dependency.user, &dependency.target);
-            let writer = self.files.get(&*target.file);
-            if !writer.is_some_and(|it| it.source.unit.satisfies(dependency))
-                && self.is_unreleased(&user.file)
-                && self.is_removable(dependency)
-            {
-                open.push_back((user, &target.name));
+        let mut causes = self.wrong_items(conflicts);
+        let unsatisfied = self.dependencies().filter(|it| {
+            self.is_unreleased(&it.user.file) && !self.satisfies(it) && self.is_removable(it)
+        });
+        causes.extend(unsatisfied.map(|it| (&it.user, it.target.name.clone())));
+        loop {
+            let removals = self.with_users(&causes);
+            let mut is_changed = false;
+            for include in &mut includes {
+                is_changed |= include.omit(self, conflicts, &removals);
+                causes.extend(include.orphans(self));
             }
-            users.entry(target).or_default().push(dependency);
+            if !is_changed {
+                return (removals, includes);
+            }
         }
+    }
+
+    /// Returns these items, and those that must go with them.
+    fn with_users(&self, causes: &[(&Item, String)]) -> Removals {
+        let mut users = HashMap::<_, Vec<_>>::new();
+        for dependency in self.dependencies() {
+            users
+                .entry(&dependency.target)
+                .or_default()
+                .push(dependency);
+        }
+        let mut open: VecDeque<_> = causes.iter().map(|(item, cause)| (*item, cause)).collect();
         let mut removals = Removals::new();
         while let Some((item, cause)) = open.pop_front() {
             if !removals.contains_key(item) {
@@ -87,37 +96,28 @@ impl<'a> View<'a> {
     }
 
     /// Returns the kept items that would send a wrong type, each with that type.
-    fn wrong_items(&self, conflicts: &'a [Conflict]) -> VecDeque<(&'a Item, &'a String)> {
-        let mut wrong = VecDeque::new();
-        let exported = self.exported();
+    fn wrong_items(&self, conflicts: &'a [Conflict]) -> Vec<(&'a Item, String)> {
+        let (mut wrong, exported) = (Vec::new(), self.exported());
         for Conflict { call, redeclared } in conflicts {
             let (name, file) = (&redeclared.name, &*redeclared.file);
             let is_right = |it: &Call| it.unit.generates(name, file) && !call.is_broken_by(it);
-            // An item stays if only a later call makes it wrong: it may be beside an unknown copy.
-            let is_due = |item: &Item| {
-                let written = self.files[&*item.file];
-                Arc::ptr_eq(&written.source, self.latest)
-                    || written.is_pruned(&item.name)
-                    || self.has_lost_service
+            let is_beside = |item: &Item| {
+                let is_pruned = self.files[&*item.file].is_pruned(&item.name);
+                item.file == file
+                    || (self.is_due(&item.file, is_pruned) && !self.copies.any(file, is_right))
             };
-            let imports = redeclared
-                .affected
-                .iter()
-                .filter(|it| !exported.contains(it));
-            let items = redeclared.broken.iter().chain(imports).filter(|it| {
-                match self.scope {
-                    // Inlined code has no guard, so it must not have any wrong item.
-                    Scope::Include { .. } => self.files.contains_key(&*it.file),
-                    Scope::Directory(_) => {
-                        self.is_kept(it)
-                            && !exported.contains(it)
-                            && (it.file == file || (is_due(it) && !self.has_copy(file, is_right)))
-                    }
-                }
-            });
-            wrong.extend(items.map(|it| (it, name)));
+            let items = redeclared.broken.iter().chain(&redeclared.affected);
+            let items =
+                items.filter(|it| self.is_kept(it) && !exported.contains(it) && is_beside(it));
+            wrong.extend(items.map(|it| (it, name.clone())));
         }
         wrong
+    }
+
+    /// Returns whether to prune `file` for a conflict. A conflict that only a later call causes does
+    /// not count, because the file may be beside an unknown copy of its types.
+    pub(super) fn is_due(&self, file: &str, is_pruned: bool) -> bool {
+        is_pruned || self.has_lost_service || Arc::ptr_eq(&self.files[file].source, self.latest)
     }
 
     /// Returns the types that another file needs. That file may be guarded, edited or copied, so
@@ -139,10 +139,17 @@ impl<'a> View<'a> {
     /// Returns whether the user in `dependency` must go if the view lacks its type.
     fn is_removable(&self, dependency: &Dependency) -> bool {
         self.is_kept(&dependency.user)
-            && !self.has_copy(&dependency.target.file, |it| it.unit.satisfies(dependency))
+            && !self
+                .copies
+                .any(&dependency.target.file, |it| it.unit.satisfies(dependency))
     }
 
-    fn dependencies(&self) -> impl Iterator<Item = &'a Dependency> {
+    pub(super) fn satisfies(&self, dependency: &Dependency) -> bool {
+        let writer = self.files.get(&*dependency.target.file);
+        writer.is_some_and(|it| it.source.unit.satisfies(dependency))
+    }
+
+    pub(super) fn dependencies(&self) -> impl Iterator<Item = &'a Dependency> {
         self.files.iter().flat_map(|(file, written)| {
             let all = written.source.unit.dependencies().iter();
             all.filter(move |it| it.user.file == *file)
@@ -150,33 +157,20 @@ impl<'a> View<'a> {
     }
 
     /// Returns whether 856d98c refused the script, or merged the calls of `file` differently.
-    fn is_unreleased(&self, file: &str) -> bool {
-        self.has_lost_service
-            || self.files[file].avoids_conflict
-            || matches!(
-                self.scope,
-                Scope::Include {
-                    avoids_conflict: true,
-                    ..
-                }
-            )
+    pub(super) fn is_unreleased(&self, file: &str) -> bool {
+        self.has_lost_service || self.files[file].avoids_conflict
     }
 
-    fn is_kept(&self, item: &Item) -> bool {
+    /// Returns whether a file has `item` only because of a merge.
+    pub(super) fn is_kept(&self, item: &Item) -> bool {
         let generates = |call: &Arc<Call>| call.unit.generates(&item.name, &item.file);
-        let is_file_kept = matches!(&self.scope, Scope::Include { kept_files, .. } if kept_files.contains(&item.file));
-        self.files.get(&*item.file).is_some_and(|it| {
-            generates(&it.source) && (is_file_kept || !it.owner.as_ref().is_some_and(generates))
-        })
-    }
-
-    fn has_copy(&self, file: &str, is_suitable: impl Fn(&Call) -> bool) -> bool {
-        matches!(&self.scope, Scope::Directory(copies) if copies.any(file, is_suitable))
+        let written = self.files.get(&*item.file);
+        written.is_some_and(|it| generates(&it.source) && !it.owner.as_ref().is_some_and(generates))
     }
 }
 
-/// Returns one warning for each file and cause among `removals`. `describe` names a file.
-pub(super) fn warnings(removals: &Removals, describe: impl Fn(&str) -> String) -> Vec<String> {
+/// Returns one warning for each file and cause among `removals`.
+pub(super) fn warnings(directory: &Path, removals: &Removals) -> Vec<String> {
     let mut groups = BTreeMap::<_, Vec<&str>>::new();
     for (item, cause) in removals {
         let names = groups.entry((&item.file, cause)).or_default();
@@ -187,13 +181,15 @@ pub(super) fn warnings(removals: &Removals, describe: impl Fn(&str) -> String) -
             names.push(&item.name);
         }
     }
-    let warnings = groups.into_iter().map(|((file, cause), names)| {
-        format!(
-            "{} omits `{}`, because a later compile_protos call changes or drops `{cause}`; give \
-             each call its own Builder::out_dir",
-            describe(file),
-            names.join("`, `")
-        )
-    });
+    let warnings = (groups.into_iter())
+        .map(|((file, cause), names)| warning(&directory.join(file), &names.join("`, `"), cause));
     warnings.collect()
+}
+
+pub(super) fn warning(path: &Path, omitted: &str, cause: &str) -> String {
+    format!(
+        "{} omits `{omitted}`, because a later compile_protos call changes or drops `{cause}`; \
+         give each call its own Builder::out_dir",
+        path.display()
+    )
 }

@@ -3,7 +3,7 @@
 use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all};
 
 #[test]
-fn merge_omits_an_item_whose_wire_type_would_change() {
+fn merge_omits_code_whose_wire_type_would_change() {
     for (a, parameters) in [(A, ""), (USES_ID, "include_file=mod.rs")] {
         let project = Project::new(&[
             ("a/a.proto", a),
@@ -15,11 +15,8 @@ fn merge_omits_an_item_whose_wire_type_would_change() {
             &project,
             &["a/a.proto", "b/b.proto"].map(|it| (parameters, it)),
         );
-        let mut code = project.code("p.rs");
-        if !parameters.is_empty() {
-            code += &project.code("mod.rs");
-            assert!(code.contains("mod x") && !code.contains("x.rs"));
-        }
+        let code = project.code("p.rs");
+        assert!(parameters.is_empty() || !project.code("mod.rs").contains("mod x"));
         let has = |item| code.contains(item);
         assert_eq!(
             ["pub text", "b_gorums", "a_gorums", "struct M "].map(has),

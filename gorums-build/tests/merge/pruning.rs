@@ -2,6 +2,7 @@
 //! compile.
 
 use std::fs;
+use std::path::Path;
 
 use crate::project::{
     B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, copy, files, run_script, rustc,
@@ -145,26 +146,8 @@ fn kept_item_stays_for_a_program_that_may_supply_its_type() {
             ],
         );
         assert!(project.code("x.rs").contains("struct M "));
-        assert!(!project.all_code().contains("gorums_inline"));
+        assert!(parameters.is_empty() || project.code("mod.rs").contains("p.rs"));
     }
-}
-
-#[test]
-fn inlined_code_of_a_guarded_file_has_no_wrong_item() {
-    let project = three_calls(USES_ID, TEXT_ID);
-    project.write(
-        "a/new.proto",
-        "package x; import 'types.proto'; message New { p.Id id = 1; }",
-    );
-    run_script(|| {
-        for proto in ["a/old.proto", "a/new.proto"] {
-            project.compile("include_file=mod.rs", proto).unwrap();
-        }
-        copy(&project, "p.rs", "copy.rs");
-        project.compile("", "c/types.proto").unwrap();
-    });
-    assert!(project.is_refused("x.rs") && !project.code("mod.rs").contains("x.rs"));
-    assert!(!project.code("mod.rs").contains("struct"));
 }
 
 #[test]
@@ -252,71 +235,6 @@ fn removed_item_returns_if_the_script_restores_the_file_of_its_type() {
 }
 
 #[test]
-fn include_file_inlines_pruned_code_and_the_original_stays() {
-    const INCLUDE: &str = "include_file=mod.rs";
-    let old = format!("{USES_ID} message Right {{}}");
-    for (last, parameters) in [
-        (TEXT_ID, INCLUDE),
-        (TEXT_ID, ""),
-        ("package p; message Tag {}", ""),
-    ] {
-        let project = three_calls(&old, last);
-        project.write("b/new.proto", "package y; message New {}");
-        project.compile(INCLUDE, "a/old.proto").unwrap();
-        let types = project.code("p.rs");
-        compile_all(
-            &project,
-            &[(INCLUDE, "b/new.proto"), (parameters, "c/types.proto")],
-        );
-        let code = project.code("mod.rs");
-        assert!(code.contains("struct Right ") && !code.contains("struct M "));
-        assert_eq!(rustc(&project, &[("all", "mod.rs")]), Ok(()), "{last}");
-        assert_eq!(files(&project.path("out")).len(), 4);
-
-        fs::write(project.path("out/copy.rs"), types).unwrap();
-        assert!(project.code("x.rs").contains("struct M "));
-        assert_eq!(rustc(&project, &[("x", "x.rs"), ("p", "copy.rs")]), Ok(()));
-    }
-}
-
-#[test]
-fn include_file_returns_to_a_file_that_the_script_edits_or_repairs() {
-    for (file, is_inlined) in [("x.rs", false), ("p.rs", false), ("y.rs", true)] {
-        let project = three_calls(USES_ID, TEXT_ID);
-        project.write("b/new.proto", "package y; message New {}");
-        run_script(|| {
-            project
-                .compile("include_file=mod.rs", "a/old.proto")
-                .unwrap();
-            let types = project.code("p.rs");
-            for proto in ["b/new.proto", "c/types.proto"] {
-                project.compile("include_file=mod.rs", proto).unwrap();
-            }
-            let edited = project.code(file) + "// Edited.";
-            let code = if file == "p.rs" { types } else { edited };
-            fs::write(project.path("out").join(file), code).unwrap();
-        });
-        assert_eq!(
-            !project.code("mod.rs").contains("x.rs"),
-            is_inlined,
-            "{file}"
-        );
-    }
-}
-
-#[test]
-fn inlined_code_may_be_behind_a_disabled_feature() {
-    let project = three_calls(USES_ID, TEXT_ID);
-    let calls = ["a/old.proto", "c/types.proto"];
-    compile_all(
-        &project,
-        &calls.map(|it| ("gen_crate=protos,include_file=src/mod.rs", it)),
-    );
-    assert!(!project.code("src/mod.rs").contains("x.rs"));
-    assert_eq!(rustc(&project, &[("all", "src/mod.rs")]), Ok(()));
-}
-
-#[test]
 fn file_of_another_package_is_no_copy() {
     let project = three_calls(USES_ID, TEXT_ID);
     project.write(
@@ -332,6 +250,61 @@ fn file_of_another_package_is_no_copy() {
         &["a/twin.proto", "a/old.proto", "c/new.proto"].map(|it| ("", it)),
     );
     assert!(!project.code("x.rs").contains("struct M "));
+}
+
+#[test]
+fn include_file_omits_a_wrong_file_and_its_users_until_the_type_returns() {
+    const INCLUDE: &str = "include_file=mod.rs";
+    let uses =
+        |package| format!("package {package}; import 'r.proto'; message Uses {{ x.R r = 1; }}");
+    let project = Project::new(&[
+        ("a/x.proto", USES_ID),
+        ("a/r.proto", "package x; message R {}"),
+        ("a/y.proto", &uses("y")),
+        ("a/p.proto", &format!("{} message Right {{}}", uses("p"))),
+        ("a/z.proto", "package z; message Z {}"),
+        ("b/b.proto", "package p; import 'types.proto';"),
+        ("a/types.proto", NUMBER_ID),
+        ("b/types.proto", TEXT_ID),
+    ]);
+    let protos = ["x.proto", "y.proto", "p.proto", "z.proto"];
+    project
+        .builder(INCLUDE, "out")
+        .compile_protos(&protos, &[project.path("a")])
+        .unwrap();
+    let first = files(&project.path("out"));
+    project.compile(INCLUDE, "b/b.proto").unwrap();
+    let has = |item| (project.code("mod.rs") + &project.code("p.rs")).contains(item);
+    assert_eq!(
+        ["x.rs", "y.rs", "struct Uses", "z.rs", "struct Right"].map(has),
+        [false, false, false, true, true]
+    );
+    assert_eq!(rustc(&project, &[("all", "mod.rs")]), Ok(()));
+    assert_eq!(project.code("x.rs").as_bytes(), first[Path::new("x.rs")]);
+
+    project.compile(INCLUDE, "a/types.proto").unwrap();
+    assert!(files(&project.path("out")) == first);
+}
+
+#[test]
+fn include_file_omits_a_file_that_loses_its_type_with_a_service() {
+    let project = three_calls(USES_ID, "package p; message Tag {}");
+    project.write("a/types.proto", &format!("{NUMBER_ID} service Lost {{}}"));
+    project.write("a/y.proto", "package y; message Y {}");
+    let include = "include_file=mod.rs";
+    compile_all(
+        &project,
+        &[
+            (include, "a/old.proto"),
+            (include, "a/y.proto"),
+            ("", "c/types.proto"),
+        ],
+    );
+    assert_eq!(
+        ["x.rs", "y.rs"].map(|it| project.code("mod.rs").contains(it)),
+        [false, true]
+    );
+    assert_eq!(rustc(&project, &[("all", "mod.rs")]), Ok(()));
 }
 
 #[test]

@@ -47,26 +47,6 @@ pub(crate) fn include_file(files: &[Included], is_crate_root: bool) -> String {
     content
 }
 
-/// Replaces the lines of an include file that refer to these paths with the given code.
-pub(crate) fn inline<'a>(content: &str, files: impl Iterator<Item = (String, &'a str)>) -> String {
-    // With a macro, a `cfg` on the line applies to all of its items. The empty call prevents
-    // `unused_macros` if every such `cfg` is false.
-    const MACRO: &str = "macro_rules! gorums_inline { ($($code:tt)*) => { $($code)* }; }\n\
-                         gorums_inline! {}";
-    let (header, modules) = content.rsplit_once("\n\n").unwrap_or(("", content));
-    let content = format!("{header}\n\n{MACRO}\n\n{modules}");
-    files.fold(content, |content, (path, code)| {
-        content.replace(
-            &include_line(&path),
-            &format!("gorums_inline! {{\n{code}}}"),
-        )
-    })
-}
-
-fn include_line(path: &str) -> String {
-    format!("include!({path:?});")
-}
-
 impl<'a> Tree<'a> {
     fn write(&self, content: &mut String, path: &mut Vec<&'a str>) {
         let indent = "    ".repeat(path.len());
@@ -77,7 +57,7 @@ impl<'a> Tree<'a> {
             if path.is_empty() || !self.inner.is_empty() {
                 write_feature(file, &indent, content);
             }
-            let _ = writeln!(content, "{indent}{}", include_line(&file.path));
+            let _ = writeln!(content, "{indent}include!({:?});", file.path);
         }
         for (&name, inner) in &self.inner {
             path.push(name.strip_prefix("r#").unwrap_or(name));

@@ -14,7 +14,7 @@ mod spacing;
 
 pub(crate) use cache::Cache;
 pub use file::GeneratedFile;
-pub(crate) use include::{Included, include_file, inline};
+pub(crate) use include::{Included, include_file};
 pub(crate) use insertion::insertion;
 pub(crate) use layout::{file_name, relative, source_file_name};
 pub(crate) use package_file::package_file;
