@@ -71,7 +71,7 @@ impl<'a> View<'a> {
             if !removals.contains_key(item) {
                 removals.insert(item.clone(), cause.clone());
                 let users = users.get(item).into_iter().flatten();
-                let users = users.filter(|it| it.user.file == item.file || self.is_removable(it));
+                let users = users.filter(|it| it.user.file == item.file || self.is_kept(&it.user));
                 open.extend(users.map(|it| (&it.user, cause)));
             }
         }

@@ -308,6 +308,33 @@ fn include_file_omits_a_file_that_loses_its_type_with_a_service() {
 }
 
 #[test]
+fn kept_user_in_another_file_goes_with_its_type() {
+    let project = Project::new(&[
+        (
+            "a/l.proto",
+            "package r; import 'x.proto'; message L { x.M m = 1; }",
+        ),
+        ("a/x.proto", USES_ID),
+        ("a/types.proto", &format!("{NUMBER_ID} service Lost {{}}")),
+        ("b/b.proto", "package r; import 'new.proto'; message B {}"),
+        ("b/new.proto", "package x; message New {}"),
+        ("c/tag.proto", "package p; message Tag {}"),
+    ]);
+    compile_all(
+        &project,
+        &[
+            ("", "a/l.proto"),
+            ("", "b/b.proto"),
+            ("bytes=.", "c/tag.proto"),
+        ],
+    );
+    assert_eq!(
+        rustc(&project, &[("r", "r.rs"), ("x", "x.rs"), ("p", "p.rs")]),
+        Ok(())
+    );
+}
+
+#[test]
 fn type_that_another_file_needs_stays_for_its_guard() {
     let project = Project::new(&[
         (
