@@ -1,6 +1,6 @@
 //! Calls that declare one name differently.
 
-use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all};
+use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, files};
 
 #[test]
 fn merge_omits_code_whose_wire_type_would_change() {
@@ -15,13 +15,15 @@ fn merge_omits_code_whose_wire_type_would_change() {
             &project,
             &["a/a.proto", "b/b.proto"].map(|it| (parameters, it)),
         );
-        let code = project.code("p.rs");
-        assert!(parameters.is_empty() || !project.code("mod.rs").contains("mod x"));
-        let has = |item| code.contains(item);
-        assert_eq!(
-            ["pub text", "b_gorums", "a_gorums", "struct M "].map(has),
-            [true, true, false, false]
-        );
+        let builder = project.builder(parameters, "last");
+        builder
+            .compile_protos(&["b.proto"], &[project.path("b")])
+            .unwrap();
+        for (name, code) in files(&project.path("last")) {
+            let both = project.code(name.to_str().unwrap());
+            let rest = both.strip_prefix(str::from_utf8(&code).unwrap()).unwrap();
+            assert!(!rest.contains("mod "), "{rest}");
+        }
     }
 }
 
