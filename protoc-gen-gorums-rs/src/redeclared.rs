@@ -34,7 +34,7 @@ pub struct Redeclared {
     pub file: String,
     /// A hash of the earlier run's version.
     pub version: u64,
-    /// The earlier run's items that would send the wrong type. Empty if the encoding stays the same.
+    /// The earlier run's items that would send the wrong type. Empty if the encoding is the same.
     pub affected: Vec<Item>,
     /// The affected items that a program is likely to use.
     pub broken: Vec<Item>,

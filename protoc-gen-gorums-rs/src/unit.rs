@@ -151,7 +151,7 @@ impl Unit {
         Ok(files)
     }
 
-    /// Generates the [include file](Self::include_file) without these files.
+    /// Generates the [include file](Self::include_file) without the omitted files.
     ///
     /// # Errors
     ///

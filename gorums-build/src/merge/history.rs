@@ -65,7 +65,7 @@ impl Directory {
         let Some(view) = self.view(path, written) else {
             return Ok(());
         };
-        let (mut removals, includes) = view.prune(&self.conflicts);
+        let (mut removals, includes) = view.removals(&self.conflicts);
         let (mut pruned, mut warnings) = (BTreeMap::new(), Vec::new());
         for (file, code) in view.generate(&removals)? {
             let items = removals.keys().filter(|it| it.file == file);
@@ -158,7 +158,7 @@ pub(super) fn finish(directory: &Path) -> Result<(), Error> {
     } = &mut *HISTORY.lock().unwrap_or_else(PoisonError::into_inner);
     let state = &directories[directory];
     let is_repaired = state.view(directory, written).is_some_and(|view| {
-        let (removals, includes) = view.prune(&state.conflicts);
+        let (removals, includes) = view.removals(&state.conflicts);
         removals.is_empty() && includes.iter().all(|it| it.omitted.is_empty())
     });
     if is_repaired {

@@ -42,8 +42,8 @@ impl<'a> Include<'a> {
         all.collect()
     }
 
-    /// Omits the kept files that are wrong or do not compile despite the `removals`. Returns whether
-    /// there are new ones.
+    /// Omits the kept files that are wrong or do not compile despite the `removals`. Returns
+    /// whether there are new ones.
     pub(super) fn omit(
         &mut self,
         view: &View<'a>,
@@ -73,7 +73,7 @@ impl<'a> Include<'a> {
         self.omitted.len() > count
     }
 
-    /// Returns the kept items in the remaining files that need an omitted file, each with its cause.
+    /// Returns the remaining kept items that need an omitted file, each with its cause.
     pub(super) fn orphans(&self, view: &View<'a>) -> Vec<(&'a Item, String)> {
         if self.omitted.is_empty() {
             return Vec::new();

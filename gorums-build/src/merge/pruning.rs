@@ -32,7 +32,7 @@ pub(super) struct View<'a> {
 
 impl<'a> View<'a> {
     /// Returns the items to remove, and the include files with the files that they must omit.
-    pub(super) fn prune(&self, conflicts: &'a [Conflict]) -> (Removals, Vec<Include<'a>>) {
+    pub(super) fn removals(&self, conflicts: &'a [Conflict]) -> (Removals, Vec<Include<'a>>) {
         let mut includes = Include::all(self);
         // Listing the dependencies is slow.
         if conflicts.is_empty() && !self.files.keys().any(|it| self.is_unreleased(it)) {
@@ -114,8 +114,8 @@ impl<'a> View<'a> {
         wrong
     }
 
-    /// Returns whether to prune `file` for a conflict. A conflict that only a later call causes does
-    /// not count, because the file may be beside an unknown copy of its types.
+    /// Returns whether to prune `file` for a conflict. A conflict that only a later call causes
+    /// does not count, because the file may be beside an unknown copy of its types.
     pub(super) fn is_due(&self, file: &str, is_pruned: bool) -> bool {
         is_pruned || self.has_lost_service || Arc::ptr_eq(&self.files[file].source, self.latest)
     }

@@ -12,7 +12,7 @@ const PROGRAM: [(&str, &str); 2] = [("x", "x.rs"), ("p", "p.rs")];
 
 /// Returns a project in which `b/new.proto` is merged with `old`, which keeps its own imports.
 /// `c/types.proto` then replaces the package of `Id`.
-fn three_calls(old: &str, last: &str) -> Project {
+fn with_own_imports(old: &str, last: &str) -> Project {
     Project::new(&[
         ("a/old.proto", old),
         ("a/types.proto", NUMBER_ID),
@@ -109,7 +109,7 @@ fn kept_item_stays_exactly_if_it_compiles_beside_the_later_type() {
             "package x; import 'types.proto'; message Right {{}}
              message Old {{ {fields} }} message Outer {{ repeated Old old = 1; }}"
         );
-        let project = three_calls(&old, last);
+        let project = with_own_imports(&old, last);
         let calls = [
             (first, "a/old.proto"),
             (first, "b/new.proto"),
@@ -135,7 +135,7 @@ fn kept_item_stays_exactly_if_it_compiles_beside_the_later_type() {
 #[test]
 fn kept_item_stays_for_a_program_that_may_supply_its_type() {
     for parameters in ["", "include_file=mod.rs"] {
-        let project = three_calls(USES_ID, "package p; message Tag {}");
+        let project = with_own_imports(USES_ID, "package p; message Tag {}");
         project.write("b/types.proto", NUMBER_ID);
         compile_all(
             &project,
@@ -161,7 +161,7 @@ fn kept_service_is_removed_with_any_type_that_it_names() {
             "package x; import 'types.proto'; import 'gorums.proto';
              message M {{}} message Old {{ p.Id id = 1; }} service S {{ rpc Get(M) {method} }}"
         );
-        let project = three_calls(&old, "package p; message Tag {}");
+        let project = with_own_imports(&old, "package p; message Tag {}");
         let calls = [
             ("", "a/old.proto"),
             ("", "b/new.proto"),
@@ -181,7 +181,7 @@ fn kept_service_is_removed_with_any_type_that_it_names() {
 #[test]
 fn kept_item_stays_if_the_script_has_a_copy_of_its_type() {
     for name in ["copy.rs", "v1/p.rs"] {
-        let project = three_calls(USES_ID, TEXT_ID);
+        let project = with_own_imports(USES_ID, TEXT_ID);
         run_script(|| {
             project.compile("", "a/old.proto").unwrap();
             fs::create_dir(project.path("out/v1")).unwrap();
@@ -202,7 +202,7 @@ fn kept_item_stays_if_the_script_has_a_copy_of_its_type() {
 
 #[test]
 fn copy_of_a_pruned_file_counts() {
-    let project = three_calls(USES_ID, TEXT_ID);
+    let project = with_own_imports(USES_ID, TEXT_ID);
     let user = "package p; import 'types.proto'; message Wrong { Id id = 1; }";
     project.write("c/wrong.proto", user);
     project.write(
@@ -221,7 +221,7 @@ fn copy_of_a_pruned_file_counts() {
 
 #[test]
 fn removed_item_returns_if_the_script_restores_the_file_of_its_type() {
-    let project = three_calls(USES_ID, TEXT_ID);
+    let project = with_own_imports(USES_ID, TEXT_ID);
     run_script(|| {
         project.compile("", "a/old.proto").unwrap();
         project.compile("", "b/new.proto").unwrap();
@@ -236,7 +236,7 @@ fn removed_item_returns_if_the_script_restores_the_file_of_its_type() {
 
 #[test]
 fn file_of_another_package_is_no_copy() {
-    let project = three_calls(USES_ID, TEXT_ID);
+    let project = with_own_imports(USES_ID, TEXT_ID);
     project.write(
         "a/twin.proto",
         "package q; message Id { uint64 number = 1; }",
@@ -288,7 +288,7 @@ fn include_file_omits_a_wrong_file_and_its_users_until_the_type_returns() {
 
 #[test]
 fn include_file_omits_a_file_that_loses_its_type_with_a_service() {
-    let project = three_calls(USES_ID, "package p; message Tag {}");
+    let project = with_own_imports(USES_ID, "package p; message Tag {}");
     project.write("a/types.proto", &format!("{NUMBER_ID} service Lost {{}}"));
     project.write("a/y.proto", "package y; message Y {}");
     let include = "include_file=mod.rs";
@@ -365,7 +365,7 @@ fn type_that_another_file_needs_stays_for_its_guard() {
 
 #[test]
 fn removed_item_returns_with_its_type() {
-    let project = three_calls(USES_ID, TEXT_ID);
+    let project = with_own_imports(USES_ID, TEXT_ID);
     compile_all(&project, &[("", "a/old.proto"), ("", "b/new.proto")]);
     let merged = files(&project.path("out"));
     compile_all(&project, &[("", "c/types.proto")]);
@@ -397,7 +397,7 @@ fn shared_import_stays_if_it_is_right_for_one_call() {
 
 #[test]
 fn edited_file_keeps_its_items() {
-    let project = three_calls(USES_ID, TEXT_ID);
+    let project = with_own_imports(USES_ID, TEXT_ID);
     compile_all(&project, &[("", "a/old.proto"), ("", "b/new.proto")]);
     let edited = project.code("x.rs").replace("super::p::", "crate::first::");
     fs::write(project.path("out/x.rs"), &edited).unwrap();

@@ -295,7 +295,8 @@ impl Parameters {
             .any(|(path, _)| matches(path, full_name))
     }
 
-    /// Returns these parameters, with which prost-build skips the types that `names` lists.
+    /// Returns these parameters, with which prost-build skips the types that `names` lists. They
+    /// become extern, because removing their descriptors would shift the locations of comments.
     pub(crate) fn without(&self, names: &BTreeSet<String>) -> Self {
         let mut parameters = self.clone();
         let paths = names
