@@ -45,6 +45,8 @@ const ELSEWHERE: &[(&str, &str)] = &[
     ("core::net::ip_addr::IpAddr", "std::net::IpAddr"),
     ("core::net::socket_addr::SocketAddr", "std::net::SocketAddr"),
     ("core::ops::async_function::AsyncFn", "AsyncFn"),
+    ("core::ops::async_function::AsyncFnMut", "AsyncFnMut"),
+    ("core::ops::async_function::AsyncFnOnce", "AsyncFnOnce"),
     ("core::ops::drop::Drop", "Drop"),
     ("core::ops::function::Fn", "Fn"),
     ("core::ops::function::FnMut", "FnMut"),
