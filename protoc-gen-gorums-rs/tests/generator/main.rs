@@ -1,7 +1,6 @@
 //! Integration tests for the generator, in one binary to save link time.
 
 mod bad_protos;
-mod combinations;
 mod command_line;
 mod gen_crate;
 mod golden;

@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::path::Path;
 use std::{env, fs};
 
-pub(crate) mod cargo;
 pub(crate) mod protoc;
 
 pub(crate) use protoc::golden;

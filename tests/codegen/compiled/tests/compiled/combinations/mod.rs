@@ -7,12 +7,11 @@
 mod proto;
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::{env, fs};
 
 use fastrand::Rng;
 
-use crate::support::cargo::{cargo_check, written};
-use crate::support::{generate_with_warnings, seeds};
+use crate::support::{cargo_check, generate_with_warnings, written};
 
 const MANIFEST: &str = r#"
 [package]
@@ -95,7 +94,9 @@ fn parameters(random: &mut Rng) -> String {
 
 #[test]
 fn random_protos_compile_with_random_parameters() {
-    let seeds = seeds("COMBINATIONS", 8);
+    let seeds = env::var("COMBINATIONS").unwrap_or_else(|_| "8".to_owned());
+    let (start, end) = seeds.split_once("..").unwrap_or(("0", &seeds));
+    let seeds = start.parse::<u64>().expect("a seed")..end.parse().expect("a seed");
     let mut files = BTreeMap::from([("Cargo.toml".to_owned(), MANIFEST.to_owned())]);
     let mut root = EXTERN_TYPES.to_owned();
     let directory = tempfile::tempdir().expect("a temporary directory");
@@ -110,9 +111,9 @@ fn random_protos_compile_with_random_parameters() {
         }
         fs::write(directory.path().join("base.proto"), base).expect("a writable directory");
         fs::write(directory.path().join("app.proto"), app).expect("a writable directory");
-        let (generated, _) =
-            generate_with_warnings(directory.path(), &["base.proto", "app.proto"], &parameters)
-                .unwrap_or_else(|error| panic!("{error}\n{input}"));
+        let protos = ["base.proto", "app.proto"];
+        let generated = generate_with_warnings(directory.path(), &protos, &parameters, drop)
+            .unwrap_or_else(|error| panic!("{error}\n{input}"));
         for (name, code) in generated {
             files.insert(format!("src/seed_{seed}/{name}"), code);
         }
