@@ -104,7 +104,7 @@ pub(crate) fn module(
         .has_quorum_functions()
         .then(|| quorum_spec::quorum_spec(service, &names));
     let configuration = configuration::configuration(service, &names);
-    let node = node::node(service, &names, parameters.has_client());
+    let node = node::node(service, &names, parameters);
     let handle = node::handle(service, &names);
     let calls_trait = parameters
         .calls_trait

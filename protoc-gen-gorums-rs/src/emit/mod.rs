@@ -13,8 +13,10 @@ mod quorum_spec;
 mod replica;
 mod rust_type;
 mod service_code;
+mod stub_attributes;
 mod tonic;
 
 pub(crate) use gorums::module;
 pub(crate) use service_code::ServiceCode;
+pub(crate) use stub_attributes::StubAttributes;
 pub(crate) use tonic::{client, server};

@@ -3,20 +3,26 @@
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 
+use super::StubAttributes;
 use super::configuration::SENT;
 use super::doc::doc;
 use super::gorums::{Names, function_doc};
 use super::service_code::{MethodCode, ServiceCode};
 use crate::model::Form;
+use crate::parameters::Parameters;
 
 /// Emits the node type and its single-node calls.
-pub(super) fn node(service: &ServiceCode<'_>, names: &Names, has_client: bool) -> TokenStream {
+pub(super) fn node(
+    service: &ServiceCode<'_>,
+    names: &Names,
+    parameters: &Parameters,
+) -> TokenStream {
     let name = &names.node;
     let type_doc = doc(&[format!(
         "A client that calls the `{}` service on one node.",
         service.service.full_name
     )]);
-    let client = has_client.then(|| client(service));
+    let client = parameters.has_client().then(|| client(service, parameters));
     let calls = service.methods.iter().filter(|code| {
         matches!(
             code.method.form(),
@@ -125,11 +131,14 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     }
 }
 
-fn client(service: &ServiceCode<'_>) -> TokenStream {
+fn client(service: &ServiceCode<'_>, parameters: &Parameters) -> TokenStream {
+    let attributes = StubAttributes::client(service.package, service.service, parameters);
+    let conditions = attributes.conditions();
     let module = format_ident!("{}_client", service.service.module_stem());
     let client = format_ident!("{}Client", service.type_name);
     quote! {
         /// Returns a tonic client for this node. Use it for streaming methods.
+        #conditions
         pub fn client(&self) -> super::#module::#client<gorums_runtime::NodeChannel> {
             super::#module::#client::new(self.0.as_node().channel())
         }

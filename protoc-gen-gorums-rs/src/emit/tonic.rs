@@ -3,12 +3,12 @@
 use proc_macro2::{Group, Ident, Literal, TokenStream, TokenTree};
 use quote::ToTokens;
 use syn::{ItemMod, parse_quote};
-use tonic_build::{Attributes, CodeGenBuilder};
+use tonic_build::CodeGenBuilder;
 
 use super::service_code::{MethodCode, ServiceCode};
-use super::{doc, lints};
+use super::{StubAttributes, doc, lints};
 use crate::names;
-use crate::parameters::{Parameters, matches};
+use crate::parameters::Parameters;
 
 const CODEC: &str = "gorums_runtime::codegen::ProstCodec";
 
@@ -53,13 +53,9 @@ pub(crate) fn client(
     service: &ServiceCode<'_>,
     parameters: &Parameters,
 ) -> Result<ItemMod, syn::Error> {
-    let attributes = attributes(
-        service,
-        &parameters.client_mod_attribute,
-        &parameters.client_attribute,
-    );
+    let attributes = StubAttributes::client(service.package, service.service, parameters);
     let tokens = CodeGenBuilder::new()
-        .attributes(attributes)
+        .attributes(attributes.into_tonic())
         .generate_client(&Stubs::new(service), "super");
     complete(service, &lints::of_service(service), tokens)
 }
@@ -69,14 +65,10 @@ pub(crate) fn server(
     service: &ServiceCode<'_>,
     parameters: &Parameters,
 ) -> Result<ItemMod, syn::Error> {
-    let attributes = attributes(
-        service,
-        &parameters.server_mod_attribute,
-        &parameters.server_attribute,
-    );
+    let attributes = StubAttributes::server(service.package, service.service, parameters);
     let mut stubs = Stubs::new(service);
     let mut builder = CodeGenBuilder::new();
-    builder.attributes(attributes);
+    builder.attributes(attributes.into_tonic());
     let tokens = if names_of_server(service).any(|taken| taken == stubs.type_name) {
         stubs.type_name.push('_');
         let renamed = [
@@ -132,27 +124,6 @@ fn rename(tokens: TokenStream, names: &[(String, String)]) -> TokenStream {
         other => other,
     });
     tokens.collect()
-}
-
-/// Selects the attributes that match the service. tonic's own matching does not support a leading
-/// dot.
-fn attributes(
-    service: &ServiceCode<'_>,
-    module: &[(String, String)],
-    structure: &[(String, String)],
-) -> Attributes {
-    let mut attributes = Attributes::default();
-    for (path, attribute) in module {
-        if matches(path, service.package) {
-            attributes.push_mod(".", attribute);
-        }
-    }
-    for (path, attribute) in structure {
-        if matches(path, &service.service.full_name) {
-            attributes.push_struct(".", attribute);
-        }
-    }
-    attributes
 }
 
 /// Imports tonic from the runtime, adds the lints to those that tonic's module allows, and

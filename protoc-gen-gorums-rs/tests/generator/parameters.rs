@@ -120,6 +120,23 @@ fn tonic_attribute_paths_match_by_prefix_and_suffix() {
 }
 
 #[test]
+fn client_function_has_only_the_conditions_of_its_own_client() {
+    for (parameter, is_conditional) in [
+        ("client_mod_attribute=register=#[cfg(a)]", true),
+        ("client_attribute=Register=#[cfg(a)]", true),
+        ("extern_client,client_mod_attribute=.=#[cfg(a)]", true),
+        ("client_mod_attribute=.imports=#[cfg(a)]", false),
+        ("client_attribute=.imports=#[cfg(a)]", false),
+        ("client_mod_attribute=.=#[doc(cfg(a))]", false),
+    ] {
+        let files = generate(&golden(), &["register.proto", "imports.proto"], parameter);
+        let code = &files.expect("good protos")["register.rs"];
+        let (before, _) = code.split_once("pub fn client(").expect("the function");
+        assert_eq!(before.contains("cfg"), is_conditional, "{parameter}");
+    }
+}
+
+#[test]
 fn prost_path_applies_to_messages() {
     let usual = &register("")["register.rs"];
     assert!(usual.contains("::gorums_runtime::prost::Message"));

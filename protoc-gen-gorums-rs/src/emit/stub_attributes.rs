@@ -1,0 +1,86 @@
+//! The user's attributes for tonic's stubs, and the `cfg` conditions among them.
+
+use proc_macro2::{TokenStream, TokenTree};
+use quote::{ToTokens, quote};
+use syn::Attribute;
+use syn::parse::Parser;
+use tonic_build::Attributes;
+
+use crate::model::Service;
+use crate::parameters::{Parameters, matches};
+
+/// The attributes for the client or the server of one service.
+pub(crate) struct StubAttributes {
+    module: Vec<String>,
+    structure: Vec<String>,
+}
+
+impl StubAttributes {
+    pub(crate) fn client(package: &str, service: &Service, parameters: &Parameters) -> Self {
+        Self::new(
+            select(&parameters.client_mod_attribute, package),
+            select(&parameters.client_attribute, &service.full_name),
+        )
+    }
+
+    pub(crate) fn server(package: &str, service: &Service, parameters: &Parameters) -> Self {
+        Self::new(
+            select(&parameters.server_mod_attribute, package),
+            select(&parameters.server_attribute, &service.full_name),
+        )
+    }
+
+    fn new(mut module: Vec<String>, structure: Vec<String>) -> Self {
+        // The rest of the module does not compile without the struct. clippy warns of duplicates.
+        for condition in conditions(&structure).map(|it| it.to_string()) {
+            if conditions(&module).all(|it| it.to_string() != condition) {
+                module.push(condition);
+            }
+        }
+        Self { module, structure }
+    }
+
+    /// Returns the attributes that decide whether the stub is compiled.
+    pub(crate) fn conditions(&self) -> TokenStream {
+        conditions(&self.module).collect()
+    }
+
+    pub(super) fn into_tonic(self) -> Attributes {
+        let mut attributes = Attributes::default();
+        for attribute in self.module {
+            attributes.push_mod(".", attribute);
+        }
+        for attribute in self.structure {
+            attributes.push_struct(".", attribute);
+        }
+        attributes
+    }
+}
+
+/// Selects the attributes that match `name`. tonic's own matching does not support a leading dot.
+fn select(attributes: &[(String, String)], name: &str) -> Vec<String> {
+    let matching = attributes.iter().filter(|(path, _)| matches(path, name));
+    matching.map(|(_, text)| text.clone()).collect()
+}
+
+fn conditions(texts: &[String]) -> impl Iterator<Item = TokenStream> {
+    (texts.iter())
+        .flat_map(|text| Attribute::parse_outer.parse_str(text).unwrap_or_default())
+        .filter_map(|it| condition(&Vec::from_iter(it.meta.to_token_stream())))
+        .map(|it| quote!(#[#it]))
+}
+
+/// Reduces the content of an attribute to its `cfg`s, because the rest may not suit another item.
+fn condition(meta: &[TokenTree]) -> Option<TokenStream> {
+    match meta {
+        [TokenTree::Ident(name), predicate] if name == "cfg" => Some(quote!(cfg #predicate)),
+        [TokenTree::Ident(name), TokenTree::Group(list)] if name == "cfg_attr" => {
+            let tokens = Vec::from_iter(list.stream());
+            let mut parts = tokens.split(|it| it.to_string() == ",");
+            let predicate = parts.next()?;
+            let inner: Vec<_> = parts.filter_map(condition).collect();
+            (!inner.is_empty()).then(|| quote!(cfg_attr(#(#predicate)*, #(#inner),*)))
+        }
+        _ => None,
+    }
+}

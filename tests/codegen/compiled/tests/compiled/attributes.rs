@@ -1,0 +1,71 @@
+//! Generated code builds with the user's `cfg` and lint attributes.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use crate::support::{cargo_check, generate, written};
+
+const MANIFEST: &str = r#"
+[package]
+name = "attributes"
+edition = "2024"
+
+[dependencies]
+gorums-runtime = "*"
+
+[features]
+on = []
+"#;
+
+const PROTO: &str = "syntax = 'proto3'; package p; import 'gorums.proto';
+    message M { enum E { A = 0; } E e = 1; oneof choice { bool b = 2; } }
+    service S {
+        rpc Get(M) returns (M) { option (gorums.quorumcall) = true; }
+        rpc Watch(stream M) returns (stream M);
+    }";
+
+/// Checks a crate with and without its feature. Each case becomes a module, and has its parameters
+/// and its first lines.
+fn check(cases: &[(impl AsRef<str>, &str)]) {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    fs::write(directory.path().join("p.proto"), PROTO).expect("a writable directory");
+    let mut files = BTreeMap::from([("Cargo.toml".to_owned(), MANIFEST.to_owned())]);
+    let mut root = String::new();
+    for (index, (parameters, start)) in cases.iter().enumerate() {
+        let code = generate(directory.path(), &["p.proto"], parameters.as_ref());
+        let code = format!("{start}\n{}", code.expect("a good proto")["p.rs"]);
+        files.insert(format!("src/case_{index}.rs"), code);
+        root += &format!("/// A case.\npub mod case_{index};\n");
+    }
+    files.insert("src/lib.rs".to_owned(), root);
+    let directory = written(&files);
+    cargo_check(directory.path(), &[]);
+    cargo_check(directory.path(), &["--features=on"]);
+}
+
+#[test]
+fn stubs_can_be_behind_a_feature() {
+    let always = "pub fn f(node: s_gorums::SNode) { node.client(); }";
+    let if_on = format!("#[cfg(feature = \"on\")] {always}");
+    let mut cases = Vec::new();
+    for (parameter, user) in [
+        ("client_mod", &*if_on),
+        ("client", &if_on),
+        ("server_mod", always),
+        ("server", always),
+    ] {
+        for attribute in [
+            r#"#[allow(unused)] #[cfg(all())] #[cfg(any(test\, feature = "on"))]"#,
+            r#"#[cfg_attr(true\, allow(unused)\, cfg_attr(not(feature = "on")\, cfg(false)))]"#,
+        ] {
+            cases.push((
+                format!("server,calls_trait,{parameter}_attribute=.p={attribute}"),
+                user,
+            ));
+        }
+    }
+    // These attributes are not valid on a function.
+    let others = r"client_mod_attribute=.=#[cfg_attr(true\, macro_use\, cfg(true))],client_attribute=.=#[cfg_attr(true\, non_exhaustive)]";
+    cases.push((others.to_owned(), always));
+    check(&cases);
+}
