@@ -67,6 +67,19 @@ fn compilers() -> [Builder; 2] {
 }
 
 #[test]
+fn include_file_accepts_an_import_that_only_supplies_options() {
+    let options = format!("syntax = 'proto2'; package rules; {OPTIONS}");
+    let body = "import 'rules.proto'; option (rules.tree).n = 1; message M {}";
+    let project = Project::new()
+        .raw("rules.proto", options.as_bytes())
+        .proto("a.proto", body);
+    for builder in compilers() {
+        let builder = builder.parameters(Parameters::new().include_file("mod.rs"));
+        project.compile(builder, "a.proto").unwrap();
+    }
+}
+
+#[test]
 fn latin_1_bytes_do_not_affect_other_text() {
     let proto = b"// Bj\xf8rn's \xc3\xb8\nmessage M {
         optional string city = 1 [default = 'Troms\xc3\xb8'];

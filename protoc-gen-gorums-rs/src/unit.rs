@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::OnceLock;
 
-use crate::check::{Coverage, check_paths, empty_input};
+use crate::check::{Coverage, check_paths, empty_input, missing_packages};
 use crate::dependencies::{Dependencies, Dependency};
 use crate::descriptor::{Source, Sources};
 use crate::generate::generate_sources;
@@ -194,6 +194,13 @@ impl Unit {
             .iter()
             .flat_map(|it| it.parameters.overridden_traits());
         let overridden = overridden.filter(|it| seen.insert(it.to_string()));
-        warnings.chain(empty).chain(overridden).collect()
+        let missing = units
+            .iter()
+            .flat_map(|it| missing_packages(&it.sources, &it.parameters).warnings);
+        warnings
+            .chain(empty)
+            .chain(overridden)
+            .chain(missing)
+            .collect()
     }
 }

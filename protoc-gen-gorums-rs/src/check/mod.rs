@@ -3,6 +3,7 @@
 //! Distinct proto names can map to the same Rust name. To detect this, [`messages`] and
 //! [`services`] register every generated name in a [`Scope`].
 
+mod imports;
 mod messages;
 mod packages;
 mod paths;
@@ -20,6 +21,7 @@ use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
 
+pub(crate) use imports::missing_packages;
 pub use paths::Coverage;
 pub(crate) use paths::check_paths;
 use scope::{Named, Scope};
@@ -34,7 +36,8 @@ pub(crate) fn check(
     problems: &mut Problems,
     of_messages: &mut Problems,
 ) {
-    packages::check(packages, sources, parameters, problems);
+    packages::check(packages, parameters, problems);
+    problems.extend(missing_packages(sources, parameters).errors);
     references::check(packages, sources, problems);
     wrappers::check(packages, sources, parameters, problems);
     required::check(packages, lowered, of_messages);

@@ -12,17 +12,11 @@ use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
 
-/// Field numbers in `FileDescriptorProto`.
+/// The field number in `FileDescriptorProto`.
 const PACKAGE: i32 = 2;
-const DEPENDENCY: i32 = 3;
 
 /// Reports packages whose module, file or feature name is invalid or already taken.
-pub(super) fn check(
-    packages: &[Package<'_>],
-    sources: &Sources,
-    parameters: &Parameters,
-    problems: &mut Problems,
-) {
+pub(super) fn check(packages: &[Package<'_>], parameters: &Parameters, problems: &mut Problems) {
     let mut owners = taken_names(parameters);
     for package in packages {
         let mut parts = package.name.split('.');
@@ -47,9 +41,6 @@ pub(super) fn check(
             let text = format!("the feature name `{feature}` is reserved; rename the package");
             problems.push(of_package(file, &text));
         }
-    }
-    if parameters.included_by().is_some() {
-        check_included(packages, sources, parameters, problems);
     }
 }
 
@@ -80,34 +71,6 @@ fn taken_names(parameters: &Parameters) -> HashMap<String, String> {
     taken
 }
 
-/// Reports imported packages that would be missing from the include file.
-fn check_included(
-    packages: &[Package<'_>],
-    sources: &Sources,
-    parameters: &Parameters,
-    problems: &mut Problems,
-) {
-    let by_name: HashMap<&str, &Source> = sources.iter().map(|file| (file.name(), file)).collect();
-    for file in packages.iter().flat_map(|package| &package.files) {
-        for (name, index) in file.proto.dependency.iter().zip(0..) {
-            let Some(import) = by_name.get(name.as_str()) else {
-                continue;
-            };
-            let package = import.package();
-            let is_included = packages.iter().any(|included| included.name == package);
-            if is_included || !has_module(import, parameters) {
-                continue;
-            }
-            let text = format!(
-                "package `{package}` is imported but not generated, so it would be missing from the include file; \
-                 pass its files to the same protoc run (for buf, set `strategy: all`), or set `extern_path`"
-            );
-            let line = file.line(&[DEPENDENCY, index]);
-            problems.push(Problem::in_file(file.name(), text).at(line));
-        }
-    }
-}
-
 /// Creates the scope of a package's module, with the names of its subpackages reserved.
 pub(super) fn scope(package: &Package<'_>, sources: &Sources, parameters: &Parameters) -> Scope {
     let mut scope = Scope::default();
@@ -124,7 +87,7 @@ pub(super) fn scope(package: &Package<'_>, sources: &Sources, parameters: &Param
 }
 
 /// Returns whether `file` contributes code to its package's module.
-fn has_module(file: &Source, parameters: &Parameters) -> bool {
+pub(super) fn has_module(file: &Source, parameters: &Parameters) -> bool {
     let package = file.package();
     let is_elsewhere = match package {
         "gorums" => true,

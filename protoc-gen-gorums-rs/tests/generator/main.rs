@@ -4,6 +4,7 @@ mod bad_protos;
 mod command_line;
 mod gen_crate;
 mod golden;
+mod imports;
 mod mutations;
 mod parameters;
 mod support;
