@@ -127,9 +127,27 @@ pub(crate) fn compile(
     let includes: Vec<&Path> = includes.iter().copied().chain(more.as_deref()).collect();
     encoding::check(protos, &includes)?;
     run(compiler, protos, &includes).map_err(|error| match error {
-        Error::Compile { .. } => missing_file(protos, &includes).unwrap_or(error),
+        Error::Compile { compiler, message } => {
+            missing_file(protos, &includes).unwrap_or(Error::Compile {
+                compiler,
+                message: with_import_hint(message),
+            })
+        }
         other => other,
     })
+}
+
+/// Adds the remedy to a compiler's `message` if it reports an undeclared size option.
+fn with_import_hint(mut message: String) -> String {
+    let lacks_import = message.lines().any(|line| {
+        let has_any = |parts: [&str; 2]| parts.iter().any(|it| line.contains(it));
+        has_any(["gorums.max_request_bytes", "gorums.max_reply_bytes"])
+            && has_any(["unknown", "not defined"])
+    });
+    if lacks_import {
+        message += "\nthe size options need `import \"gorums_limits.proto\";`";
+    }
+    message
 }
 
 /// Returns an error if one of `protos` does not exist. The compilers blame the include path

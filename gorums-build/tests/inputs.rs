@@ -67,6 +67,30 @@ fn compilers() -> [Builder; 2] {
 }
 
 #[test]
+fn size_option_without_its_import_names_the_file() {
+    for option in ["max_request_bytes", "max_reply_bytes"] {
+        for (import, value, has_hint) in [
+            ("gorums", "1", true),
+            ("indirect", "1", true),
+            ("gorums_limits", "'text'", false),
+        ] {
+            let body = format!(
+                "import '{import}.proto'; message M {{}}
+                 service S {{ rpc Get(M) returns (M) {{ option (gorums.{option}) = {value}; }} }}"
+            );
+            let project = Project::new()
+                .proto("indirect.proto", "import 'gorums_limits.proto';")
+                .proto("a.proto", body);
+            for builder in compilers() {
+                let error = project.compile(builder, "a.proto").unwrap_err().to_string();
+                let hint = r#"`import "gorums_limits.proto";`"#;
+                assert_eq!(error.contains(hint), has_hint, "{error}");
+            }
+        }
+    }
+}
+
+#[test]
 fn include_file_accepts_an_import_that_only_supplies_options() {
     let options = format!("syntax = 'proto2'; package rules; {OPTIONS}");
     let body = "import 'rules.proto'; option (rules.tree).n = 1; message M {}";
