@@ -24,8 +24,8 @@ pub mod old {
         mod deprecated_ {
             use super::*;
 
-            #[deprecated]
             #[allow(missing_docs)]
+            #[deprecated]
             #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
             #[prost(prost_path = "::gorums_runtime::prost")]
             pub struct Deeper {
@@ -41,8 +41,8 @@ pub mod old {
         }
     }
 
-    #[allow(deprecated)]
     #[allow(missing_docs)]
+    #[allow(deprecated)]
     #[derive(Clone, PartialEq, ::gorums_runtime::prost::Oneof)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     #[allow(clippy::large_enum_variant)]
@@ -55,8 +55,8 @@ pub mod old {
     }
 }
 
-#[allow(deprecated)]
 #[allow(missing_docs)]
+#[allow(deprecated)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct New {
@@ -76,7 +76,6 @@ pub struct New {
     #[prost(int32, repeated, tag = "7")]
     pub numbers: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
     #[allow(deprecated)]
-    #[allow(missing_docs)]
     #[prost(oneof = "new::Choice", tags = "5, 6")]
     pub choice: ::core::option::Option<new::Choice>,
 }
@@ -121,8 +120,8 @@ pub mod new {
         }
     }
 
-    #[allow(deprecated)]
     #[allow(missing_docs)]
+    #[allow(deprecated)]
     #[derive(Clone, PartialEq, ::gorums_runtime::prost::Oneof)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     #[allow(clippy::large_enum_variant)]
@@ -174,8 +173,8 @@ mod deprecated_ {
     use super::*;
 
     /// Do not use.
-    #[deprecated]
     #[allow(missing_docs)]
+    #[deprecated]
     #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub struct Old {
@@ -193,13 +192,12 @@ mod deprecated_ {
             ::gorums_runtime::prost::alloc::boxed::Box<old::nested::Deeper>,
         >,
         #[allow(deprecated)]
-        #[allow(missing_docs)]
         #[prost(oneof = "old::Choice", tags = "5, 6")]
         pub choice: ::core::option::Option<old::Choice>,
     }
 
-    #[deprecated]
     #[allow(missing_docs)]
+    #[deprecated]
     #[derive(
         Clone,
         Copy,

@@ -20,7 +20,6 @@ pub struct Choice {
     #[prost(int32, tag = "1")]
     pub scalar: i32,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "choice::Kind", tags = "2, 3")]
     pub kind: ::core::option::Option<choice::Kind>,
 }

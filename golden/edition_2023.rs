@@ -30,7 +30,6 @@ pub struct Request {
     #[prost(message, optional, tag = "9")]
     pub message: ::core::option::Option<request::Nested>,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "request::Choice", tags = "6, 7")]
     pub choice: ::core::option::Option<request::Choice>,
 }

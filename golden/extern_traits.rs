@@ -6,7 +6,6 @@
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct WithBare {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "with_bare::Value", tags = "1, 2")]
     pub value: ::core::option::Option<with_bare::Value>,
 }
@@ -91,7 +90,6 @@ pub struct WithPlain {
     #[prost(bool, tag = "4")]
     pub old: bool,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "with_plain::Value", tags = "1, 2")]
     pub value: ::core::option::Option<with_plain::Value>,
 }
@@ -202,7 +200,6 @@ where
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Key {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "key::Value", tags = "1")]
     pub value: ::core::option::Option<key::Value>,
 }
@@ -268,12 +265,12 @@ pub mod key {
 }
 
 /// Has derives of the user's, which prost omits because of the recursion.
+#[allow(clippy::empty_docs)]
 #[derive(Eq, Hash)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Tree {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "tree::Value", tags = "1, 2")]
     pub value: ::core::option::Option<tree::Value>,
 }
@@ -304,8 +301,8 @@ mod deprecated_ {
     use super::*;
 
     ///
-    #[deprecated]
     #[allow(clippy::empty_docs)]
+    #[deprecated]
     #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub struct Old {

@@ -60,11 +60,9 @@ pub struct Everything {
     #[prost(string, tag = "20")]
     pub old: ::gorums_runtime::prost::alloc::string::String,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "everything::Choice", tags = "5, 6, 7")]
     pub choice: ::core::option::Option<everything::Choice>,
     /// Either of two.
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "everything::Documented", tags = "8, 9")]
     pub documented: ::core::option::Option<everything::Documented>,
 }

@@ -88,7 +88,6 @@ pub struct Grouped {
     #[prost(group, optional, tag = "9")]
     pub apart: ::core::option::Option<grouped::Apart>,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "grouped::Choice", tags = "4")]
     pub choice: ::core::option::Option<grouped::Choice>,
 }

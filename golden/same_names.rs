@@ -9,7 +9,6 @@ pub struct SameNames {
     #[prost(message, optional, tag = "1")]
     pub entry: ::core::option::Option<same_names::Entry>,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "same_names::Choice", tags = "2, 3")]
     pub choice: ::core::option::Option<same_names::Choice>,
 }
@@ -23,7 +22,6 @@ pub mod same_names {
     #[prost(prost_path = "::gorums_runtime::prost")]
     pub struct Entry {
         ///
-        #[allow(clippy::empty_docs)]
         #[prost(oneof = "entry::EntryOneOf", tags = "1")]
         pub entry: ::core::option::Option<entry::EntryOneOf>,
     }

@@ -9,7 +9,6 @@ pub struct Option {
     #[prost(int32, tag = "1")]
     pub x: i32,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "option::O", tags = "2")]
     pub o: ::core::option::Option<option::O>,
 }
@@ -173,7 +172,6 @@ pub struct Message {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Oneof {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "oneof::X", tags = "1, 2")]
     pub x: ::core::option::Option<oneof::X>,
 }
@@ -301,7 +299,6 @@ pub struct Name {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Str {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "str::O", tags = "1, 2")]
     pub o: ::core::option::Option<str::O>,
 }
@@ -328,7 +325,6 @@ pub mod str {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct I32 {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "i32::O", tags = "1")]
     pub o: ::core::option::Option<i32::O>,
 }
@@ -352,7 +348,6 @@ pub mod i32 {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Bool {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "bool::O", tags = "1")]
     pub o: ::core::option::Option<bool::O>,
 }
@@ -376,7 +371,6 @@ pub mod bool {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct U8 {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "u8::O", tags = "1")]
     pub o: ::core::option::Option<u8::O>,
 }
@@ -400,7 +394,6 @@ pub mod u8 {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct F32 {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "f32::O", tags = "1")]
     pub o: ::core::option::Option<f32::O>,
 }
@@ -424,7 +417,6 @@ pub mod f32 {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Core {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "core::O", tags = "1")]
     pub o: ::core::option::Option<core::O>,
 }
@@ -454,7 +446,6 @@ pub struct Std {
         Std,
     >,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "std::O", tags = "1")]
     pub o: ::core::option::Option<std::O>,
 }
@@ -478,7 +469,6 @@ pub mod std {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Prost {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "prost::O", tags = "1")]
     pub o: ::core::option::Option<prost::O>,
 }
@@ -502,7 +492,6 @@ pub mod prost {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Alloc {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "alloc::O", tags = "1")]
     pub o: ::core::option::Option<alloc::O>,
 }
@@ -526,7 +515,6 @@ pub mod alloc {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Tonic {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "tonic::O", tags = "1")]
     pub o: ::core::option::Option<tonic::O>,
 }
@@ -550,7 +538,6 @@ pub mod tonic {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct GorumsRuntime {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "gorums_runtime::O", tags = "1")]
     pub o: ::core::option::Option<gorums_runtime::O>,
 }
@@ -574,7 +561,6 @@ pub mod gorums_runtime {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Super {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "super_::O", tags = "1")]
     pub o: ::core::option::Option<super_::O>,
 }
@@ -598,7 +584,6 @@ pub mod super_ {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Crate {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "crate_::O", tags = "1")]
     pub o: ::core::option::Option<crate_::O>,
 }
@@ -622,7 +607,6 @@ pub mod crate_ {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Http {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "http::O", tags = "1")]
     pub o: ::core::option::Option<http::O>,
 }
@@ -666,7 +650,6 @@ pub struct Status {
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Methods {
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "methods::O", tags = "1")]
     pub o: ::core::option::Option<methods::O>,
 }
@@ -774,7 +757,6 @@ pub struct Uses {
     #[prost(map = "int32, enumeration(BTreeMap)", tag = "74")]
     pub d7: ::std::collections::HashMap<i32, i32>,
     ///
-    #[allow(clippy::empty_docs)]
     #[prost(oneof = "uses::E", tags = "80, 81")]
     pub e: ::core::option::Option<uses::E>,
 }
@@ -796,8 +778,8 @@ pub mod uses {
 }
 
 ///
-#[allow(clippy::len_without_is_empty)]
 #[allow(clippy::empty_docs)]
+#[allow(clippy::len_without_is_empty)]
 #[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Fields {

@@ -456,22 +456,38 @@ fn missing_docs_is_allowed_only_if_the_crate_cannot_forbid_it() {
         service S { rpc Get(M) returns (M); }";
     let project = Project::new().proto("a.proto", body);
     let (new, deny) = (Parameters::new, "#[deny(unused, missing_docs)]");
-    for (parameters, is_allowed) in [
-        (new().type_attribute(".", "#[must_use]"), true),
-        (new().type_attribute(".", "#[forbid(missing_docs)]"), false),
-        (new().message_attribute("M", deny), false),
-        (new().enum_attribute("E", deny), false),
-        (new().field_attribute("M.n", deny), false),
-        (new().server_mod_attribute(".", "#[cfg(test)]"), false),
-        (new().client_mod_attribute(".", "#[cfg (test)]"), false),
+    let without_client = || new().client(false);
+    // The numbers of `allow` attributes for this lint, and of empty comments.
+    for (parameters, expected) in [
+        (new().type_attribute(".", "#[must_use]"), (2, 0)),
+        (new().type_attribute(".", "#[forbid(missing_docs)]"), (0, 4)),
+        (new().message_attribute("M", deny), (1, 2)),
+        (new().enum_attribute("E", deny), (1, 2)),
+        (new().field_attribute("M.n", deny), (1, 2)),
+        (
+            new().server(true).server_mod_attribute(".", "#[cfg(test)]"),
+            (2, 0),
+        ),
+        (new().client_mod_attribute(".q", "#[cfg(test)]"), (2, 0)),
+        (new().client_mod_attribute(".", "#[cfg (test)]"), (0, 4)),
+        (without_client().server(true), (2, 0)),
+        (
+            without_client()
+                .server(true)
+                .server_mod_attribute(".", "#[cfg(test)]"),
+            (0, 4),
+        ),
+        (
+            without_client().type_attribute(".", "#[allow(missing_docs)]"),
+            (2, 0),
+        ),
     ] {
         let builder = protox().parameters(parameters);
         let code = project.compile(builder, "a.proto").unwrap();
         let (messages, _) = code.split_once("impl E ").unwrap();
-        let has_allow = messages.contains("#[allow(missing_docs)]");
-        let empty_docs = messages.lines().filter(|it| it.trim() == "///").count();
-        let expected = if is_allowed { (true, 0) } else { (false, 4) };
-        assert_eq!((has_allow, empty_docs), expected, "{code}");
+        let count = |line| messages.lines().filter(|it| it.trim() == line).count();
+        let counts = (count("#[allow(missing_docs)]"), count("///"));
+        assert_eq!(counts, expected, "{code}");
     }
 }
 

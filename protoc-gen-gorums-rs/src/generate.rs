@@ -116,19 +116,7 @@ pub(crate) fn generate_sources(
     let mut docs = Docs::default();
     let deprecated = Deprecated::new(sources);
     for file in wanted.iter_mut() {
-        // tonic's modules allow `missing_docs`, so a crate that has them can only forbid it in an
-        // attribute parameter.
-        let has_stubs = parameters.has_unconditional_stubs()
-            && packages
-                .iter()
-                .any(|it| it.name == file.package() && !it.services.is_empty());
-        docs::complete(
-            file,
-            has_stubs && !parameters.has_attribute("missing_docs"),
-            &parameters.disable_comments,
-            &deprecated,
-            &mut docs,
-        );
+        docs::complete(file, &parameters.disable_comments, &deprecated, &mut docs);
     }
     let mut generated = messages::generate(wanted, others, &parameters.without(omitted))?;
     generated.document(&docs);

@@ -15,12 +15,8 @@ use crate::parameters::any_matches;
 
 /// Adds a source location for every element. Comments are moved to `docs` and replaced with
 /// placeholders.
-///
-/// Unless the code `may_allow_missing_docs`, a type or member without a comment gets an empty one.
-/// A crate may forbid that lint.
 pub(crate) fn complete(
     file: &mut FileDescriptorProto,
-    may_allow_missing_docs: bool,
     disabled: &[String],
     deprecated: &Deprecated,
     docs: &mut Docs,
@@ -33,7 +29,6 @@ pub(crate) fn complete(
         .collect();
     let mut completion = Completion {
         known,
-        may_allow_missing_docs,
         disabled,
         deprecated,
         docs,
@@ -47,11 +42,9 @@ pub(crate) fn complete(
         completion.enumeration(&item);
     }
     for service in declared.services() {
-        let comment = completion.take_comment(&service);
-        completion.locate(&service, comment, Vec::new());
+        completion.document(&service, Vec::new());
         for method in service.methods() {
-            let comment = completion.take_comment(&method);
-            completion.locate(&method, comment, Vec::new());
+            completion.document(&method, Vec::new());
         }
     }
     file.source_code_info = Some(SourceCodeInfo {
@@ -63,7 +56,6 @@ const DEPRECATED: &str = "#[deprecated]";
 
 struct Completion<'a> {
     known: HashMap<Vec<i32>, Location>,
-    may_allow_missing_docs: bool,
     disabled: &'a [String],
     deprecated: &'a Deprecated,
     docs: &'a mut Docs,
@@ -71,32 +63,6 @@ struct Completion<'a> {
 }
 
 impl Completion<'_> {
-    /// Records a member's comment, and returns whether it has a comment.
-    fn document<T>(&mut self, element: &Element<'_, T>) -> bool {
-        let lines = self.take_comment(element);
-        let is_documented = !lines.is_empty();
-        self.record(element, lines, Vec::new());
-        is_documented
-    }
-
-    /// Records a type's comment and `attributes`. One more attribute silences the lint for the type
-    /// and its members.
-    fn document_type<T>(
-        &mut self,
-        element: &Element<'_, T>,
-        mut attributes: Vec<&'static str>,
-        has_documented_members: bool,
-    ) {
-        let lines = self.take_comment(element);
-        if lines.is_empty() || !has_documented_members {
-            attributes.push(match self.may_allow_missing_docs {
-                true => "#[allow(missing_docs)]",
-                false => "#[allow(clippy::empty_docs)]",
-            });
-        }
-        self.record(element, lines, attributes);
-    }
-
     fn take_comment<T>(&mut self, element: &Element<'_, T>) -> Vec<String> {
         let known = self
             .known
@@ -114,24 +80,9 @@ impl Completion<'_> {
         lines
     }
 
-    fn record<T>(
-        &mut self,
-        element: &Element<'_, T>,
-        mut lines: Vec<String>,
-        attributes: Vec<&'static str>,
-    ) {
-        if lines.is_empty() && !self.may_allow_missing_docs {
-            lines.push(String::new());
-        }
-        self.locate(element, lines, attributes);
-    }
-
-    fn locate<T>(
-        &mut self,
-        element: &Element<'_, T>,
-        lines: Vec<String>,
-        attributes: Vec<&'static str>,
-    ) {
+    /// Records an element's comment and `attributes`.
+    fn document<T>(&mut self, element: &Element<'_, T>, attributes: Vec<&'static str>) {
+        let lines = self.take_comment(element);
         let is_needed = !lines.is_empty() || !attributes.is_empty();
         let location = Location {
             path: element.path.clone(),
@@ -163,32 +114,27 @@ impl Completion<'_> {
             // prost may derive an accessor named `len`.
             attributes.push("#[allow(clippy::len_without_is_empty)]");
         }
-        let undocumented: Vec<_> = (message.fields().iter())
-            .filter(|field| !self.document(field))
-            .map(|field| field.proto)
-            .collect();
-        let has_documented_members = undocumented.iter().all(|field| in_oneof(field));
+        for field in message.fields() {
+            self.document(&field, Vec::new());
+        }
         for (oneof, index) in message.oneofs().iter().zip(0..) {
             let is_variant =
                 |field: &FieldDescriptorProto| in_oneof(field) && field.oneof_index == Some(index);
             let variants = fields.iter().filter(|field| is_variant(field));
             let attributes = self.attributes(message.proto, "", variants);
-            self.document_type(
-                oneof,
-                attributes,
-                !undocumented.iter().any(|it| is_variant(it)),
-            );
+            self.document(oneof, attributes);
         }
-        self.document_type(message, attributes, has_documented_members);
+        self.document(message, attributes);
     }
 
     fn enumeration(&mut self, item: &Element<'_, EnumDescriptorProto>) {
         let name = &item.full_name;
         let is_deprecated = self.deprecated.contains(&format!(".{name}"));
         let attributes = Vec::from_iter(is_deprecated.then_some(DEPRECATED));
-        let values = item.values();
-        let documented = values.iter().filter(|value| self.document(value)).count();
-        self.document_type(item, attributes, documented == values.len());
+        for value in item.values() {
+            self.document(&value, Vec::new());
+        }
+        self.document(item, attributes);
     }
 }
 
@@ -221,7 +167,7 @@ mod tests {
     fn comments(mut file: FileDescriptorProto, disabled: &[String]) -> Vec<String> {
         let mut docs = Docs::default();
         let none = Deprecated::default();
-        complete(&mut file, true, disabled, &none, &mut docs);
+        complete(&mut file, disabled, &none, &mut docs);
         let info = file.source_code_info.unwrap();
         info.location
             .into_iter()
@@ -240,13 +186,7 @@ mod tests {
     fn every_element_has_one_location_even_without_source_information() {
         let mut file = file(&[]);
         file.source_code_info = None;
-        complete(
-            &mut file,
-            true,
-            &[],
-            &Deprecated::default(),
-            &mut Docs::default(),
-        );
+        complete(&mut file, &[], &Deprecated::default(), &mut Docs::default());
         let paths: Vec<_> = file
             .source_code_info
             .unwrap()

@@ -9,6 +9,7 @@ mod include;
 mod insertion;
 mod layout;
 mod message_attributes;
+mod missing_docs;
 mod package_file;
 mod spacing;
 

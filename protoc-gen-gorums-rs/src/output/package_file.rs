@@ -8,7 +8,9 @@ use prettyplease::unparse;
 use syn::{File, Item, ItemMod};
 
 use super::deprecated::{is_allowed, wrap as wrap_deprecated};
-use super::{Cache, GeneratedFile, HEADER, conditional, file_name, message_attributes, spacing};
+use super::{
+    Cache, GeneratedFile, HEADER, conditional, file_name, message_attributes, missing_docs, spacing,
+};
 use crate::docs::Deprecated;
 use crate::emit::{self, ServiceCode};
 use crate::messages::Generated;
@@ -49,6 +51,7 @@ fn messages(
     let files = package.files.iter().filter(|_| parameters.messages);
     let texts = files.filter_map(|file| generated.text.get(file.name()));
     let allows_deprecated = texts.clone().any(|text| is_allowed(text));
+    let may_allow_missing_docs = missing_docs::may_allow(package, parameters);
     let modules = package.modules();
     let around = modules.last().map(|name| &**name);
     let (mut parts, mut deprecated_files) = (Vec::new(), 0);
@@ -57,11 +60,12 @@ fn messages(
         deprecated_files += usize::from(has_deprecated);
         let number = if has_deprecated { deprecated_files } else { 1 };
         let key = format!(
-            "messages {} {number} {allows_deprecated} {text}",
+            "messages {} {number} {allows_deprecated} {may_allow_missing_docs} {text}",
             package.name
         );
         parts.push(cache.get_or_format(key, || {
             let mut file = syn::parse_file(text)?;
+            missing_docs::silence(&mut file.items, may_allow_missing_docs);
             message_attributes::add(&mut file.items, around, parameters.has_usual_prost());
             let items = wrap_deprecated(file.items, number)?;
             file.items = conditional::replace_derives(items, 0, allows_deprecated)?;

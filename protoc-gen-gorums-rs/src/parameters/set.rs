@@ -258,13 +258,8 @@ impl Parameters {
             &self.enum_attribute,
             &self.field_attribute,
         ];
-        any_contains(&all, text)
-    }
-
-    /// Returns whether a package with a service always compiles one of tonic's modules.
-    pub(crate) fn has_unconditional_stubs(&self) -> bool {
-        let attributes = [&self.client_mod_attribute, &self.server_mod_attribute];
-        (self.generates_client() || self.server) && !any_contains(&attributes, "cfg(")
+        let mut all = all.into_iter().flatten();
+        all.any(|(_, it)| it.replace(' ', "").contains(text))
     }
 
     /// Returns the name set with [`gen_crate`](Self::gen_crate), if any.
@@ -312,9 +307,4 @@ impl Parameters {
             .iter()
             .any(|(path, _)| path == ".google.protobuf")
     }
-}
-
-fn any_contains(attributes: &[&Vec<(String, String)>], text: &str) -> bool {
-    let mut all = attributes.iter().copied().flatten();
-    all.any(|(_, it)| it.replace(' ', "").contains(text))
 }

@@ -69,3 +69,18 @@ fn stubs_can_be_behind_a_feature() {
     cases.push((others.to_owned(), always));
     check(&cases);
 }
+
+#[test]
+fn protos_without_comments_do_not_trigger_missing_docs() {
+    let (deny, forbid) = ("#![deny(missing_docs)]", "#![forbid(missing_docs)]");
+    check(&[
+        ("client=false", forbid),
+        ("client_mod_attribute=.=#[cfg(false)]", forbid),
+        ("client_attribute=.=#[cfg(false)]", forbid),
+        ("server,server_mod_attribute=.=#[cfg(false)]", deny),
+        ("enum_attribute=.=#[forbid(missing_docs)]", deny),
+        ("field_attribute=.=#[deny(missing_docs)]", deny),
+        ("field_attribute=e=#[allow(missing_docs)]", deny),
+        ("client=false,enum_attribute=.=#[allow(missing_docs)]", deny),
+    ]);
+}
