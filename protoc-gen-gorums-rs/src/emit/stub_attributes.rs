@@ -31,12 +31,8 @@ impl StubAttributes {
     }
 
     fn new(mut module: Vec<String>, structure: Vec<String>) -> Self {
-        // The rest of the module does not compile without the struct. clippy warns of duplicates.
-        for condition in conditions(&structure).map(|it| it.to_string()) {
-            if conditions(&module).all(|it| it.to_string() != condition) {
-                module.push(condition);
-            }
-        }
+        // The rest of the module does not compile without the struct.
+        module.extend(conditions(&structure).map(|it| it.to_string()));
         Self { module, structure }
     }
 
