@@ -4,6 +4,49 @@
 //! A package has one output file, and all packages share the include file. If two calls write to
 //! one of these, the second generates it from the protos of both. A descriptor set is merged only
 //! on request, because scripts copy or read it after each call.
+//!
+//! # Merging
+//!
+//! Calls are merged only if the later one would drop an item.
+//!
+//! * They are not merged if their parameters differ, one reads a descriptor set, or one call could
+//!   not compile all their protos. Once a service is dropped, no further calls with that `out_dir`
+//!   are merged.
+//! * A call that repeats all protos of an earlier one and its `descriptor_set` replaces its code
+//!   without a warning. Paths are compared as written. A call that reads a descriptor set generates
+//!   all of it, and can silently undo earlier parameters.
+//! * A merge writes all files of both calls, so the time is quadratic in the number of calls. It
+//!   can undo a call in between, or change the derives of an import that another file needs.
+//! * Imports come from the later call's include directories, then the earlier call's, then
+//!   `PROTOC_INCLUDE`. If that causes a conflict, each call keeps its own imports if possible.
+//! * A call overwrites the script's edits to the include file, and to the packages that it compiles
+//!   or imports. A merge overwrites other edited files only if their code changes, and then warns.
+//! * Descriptor sets are not merged if two files or symbols would have one name.
+//!
+//! # Conflicts
+//!
+//! The last declaration of a type wins, with a warning. It *conflicts* with a remaining service, or
+//! a message in a proto that no other imports, if that would be encoded differently: a number or a
+//! method's streaming differs, or a field's type is incompatible or narrower. Removed and renamed
+//! members, and the replies of one-way methods, do not count. An item is *kept* if its file has it
+//! only because of a merge.
+//!
+//! * [`pruning`] omits a kept item with a conflict, and the kept items that use it, until a call
+//!   restores the type. It spares edited files, and items whose type has an unchanged copy in
+//!   `out_dir`. [`mod@include`] omits such packages from a merged include file.
+//! * For an item that is not kept, [`guards`] makes rustc refuse the file beside the new type.
+//!
+//! A wrong type can still compile, with a warning, if:
+//!
+//! * a kept item is spared, or the conflicting call does not write its file;
+//! * the file has a `cfg`, or the script has moved, copied or edited it;
+//! * a field reaches the type under a new name in another package;
+//! * the calls do not run on the main thread, or its thread-local destructors do not run.
+//!
+//! A conflict can go unnoticed if a proto imports the type's user, or if the type is extern, is
+//! left to `messages=false`, is in `google.protobuf` or moves to another package. So can a new
+//! `required` field, changed options, oneofs or presence, reordered enum values, two proto names
+//! with one Rust name, and a message that becomes an enum.
 
 mod code;
 mod conflicts;
