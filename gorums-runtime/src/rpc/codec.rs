@@ -1,33 +1,51 @@
 //! Type-erased messages, and their encoding and decoding.
 
-use std::any::Any;
+use std::any::{Any, TypeId};
 use std::fmt;
 
 use bytes::{Buf, Bytes};
-use prost::Message;
+use prost::{DecodeError, Message};
 use tonic::Status;
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 
 use super::size_limit::MessageSize;
 use crate::util::{Panicked, catch_panic, decode_error};
 
+/// A dyn-compatible encoder, implemented for every message.
+pub(crate) trait Encode: Message {
+    fn append_to(&self, buffer: &mut Vec<u8>);
+}
+
+impl<T: Message> Encode for T {
+    fn append_to(&self, buffer: &mut Vec<u8>) {
+        self.encode_raw(buffer);
+    }
+}
+
+impl dyn Encode + '_ {
+    pub(crate) fn to_vec(&self) -> Vec<u8> {
+        let mut buffer = Vec::with_capacity(self.encoded_len());
+        self.append_to(&mut buffer);
+        buffer
+    }
+}
+
+/// A message that can be encoded and downcast without knowing its type.
+pub(crate) trait DynMessage: Encode + Any {}
+
+impl<T: Message + Any> DynMessage for T {}
+
 /// A type-erased request or reply, for code such as interceptors that handles every method.
 pub struct AnyMessage(Box<dyn Erased>);
 
-/// The dyn-compatible operations on a message.
-trait Erased: Any + Message {
-    fn to_bytes(&self) -> Vec<u8>;
-
+/// The operations of an [`AnyMessage`]. They are separate, so that a client does not compile them.
+trait Erased: DynMessage {
     fn write_to(&self, buffer: &mut EncodeBuf<'_>);
 
     fn type_name(&self) -> &'static str;
 }
 
 impl<T: Message + Any> Erased for T {
-    fn to_bytes(&self) -> Vec<u8> {
-        self.encode_to_vec()
-    }
-
     fn write_to(&self, buffer: &mut EncodeBuf<'_>) {
         buffer.reserve(self.encoded_len());
         self.encode_raw(buffer);
@@ -62,14 +80,28 @@ impl AnyMessage {
     ///
     /// Returns `self` if the message has another type.
     pub fn downcast<T: Message + 'static>(self) -> Result<T, Self> {
-        match self.downcast_ref::<T>() {
-            Some(_) => {
-                let message: Box<dyn Any> = self.0;
-                let message = message.downcast();
-                Ok(*message.expect("its type was just checked"))
-            }
-            None => Err(self),
+        match self.check_type(TypeId::of::<T>())?.into_any().downcast() {
+            Ok(message) => Ok(*message),
+            Err(_) => unreachable!("its type was just checked"),
         }
+    }
+
+    /// Returns the message as an error unless it has the `expected` type.
+    pub(crate) fn check_type(self, expected: TypeId) -> Result<Self, Self> {
+        let message: &dyn Any = &*self.0;
+        if message.type_id() == expected {
+            Ok(self)
+        } else {
+            Err(self)
+        }
+    }
+
+    fn into_any(self) -> Box<dyn Any> {
+        self.0
+    }
+
+    pub(crate) fn as_encode(&self) -> &dyn Encode {
+        &*self.0
     }
 
     /// Returns the encoded size of the message in bytes.
@@ -79,7 +111,7 @@ impl AnyMessage {
 
     /// Encodes the message.
     pub fn encode_to_vec(&self) -> Vec<u8> {
-        self.0.to_bytes()
+        self.as_encode().to_vec()
     }
 
     /// Encodes the message for tonic.
@@ -154,11 +186,13 @@ impl Decoder for AnyCodec {
     }
 }
 
-/// Decodes a reply.
+/// Runs the decoder of a reply, and turns its error or panic into a status.
 #[inline]
-pub(crate) fn decode<R: Message + Default>(message: impl Buf) -> Result<R, Status> {
+pub(crate) fn decode_reply<R>(
+    decode: impl FnOnce() -> Result<R, DecodeError>,
+) -> Result<R, Status> {
     // `Message::decode` may be user code.
-    let decoded = catch_panic(|| R::decode(message)).map_err(|Panicked(message)| {
+    let decoded = catch_panic(decode).map_err(|Panicked(message)| {
         Status::internal(format!("the reply decoder panicked: {message}"))
     })?;
     decoded.map_err(|error| {
@@ -213,7 +247,7 @@ mod tests {
             outer.append(&mut bytes);
             bytes = outer;
         }
-        let status = decode::<Nested>(&*bytes).expect_err("too deep");
+        let status = decode_reply(|| Nested::decode(&*bytes)).expect_err("too deep");
         assert_eq!(status.code(), Code::Internal);
         let text = status.message();
         assert!(text.len() < MAX_DECODE_ERROR_BYTES + 100, "{text}");
@@ -248,7 +282,7 @@ mod tests {
 
     #[test]
     fn decoder_panic_becomes_error() {
-        let status = decode::<Panicking>(&[8, 1][..]).expect_err("it panics");
+        let status = decode_reply(|| Panicking::decode(&[8, 1][..])).expect_err("it panics");
         assert_eq!(status.code(), Code::Internal);
         assert_eq!(status.message(), "the reply decoder panicked: as asked");
     }

@@ -18,7 +18,7 @@ mod timer;
 pub use address::NodeSpec;
 pub(crate) use address::{Address, NodeAddress};
 pub use codec::AnyMessage;
-pub(crate) use codec::{AnyCodec, decode};
+pub(crate) use codec::{AnyCodec, DynMessage, Encode, decode_reply};
 pub(crate) use deadline::{Deadline, GRPC_TIMEOUT, parse_grpc_timeout};
 pub use id::{ConfigurationId, NodeId};
 pub(crate) use identity_headers::{

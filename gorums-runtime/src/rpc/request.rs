@@ -8,7 +8,7 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::deadline::{Deadline, GRPC_TIMEOUT, GrpcTimeout};
-use super::method::{Method, MethodDescriptor};
+use super::method::MethodDescriptor;
 use crate::util::Mutex;
 
 /// The attributes that all requests of a call share, on any transport.
@@ -22,19 +22,20 @@ pub(crate) struct Envelope {
 }
 
 impl Envelope {
-    /// Creates the envelope for a call of `M` that starts at `now`.
+    /// Creates the envelope for a call of `method` that starts at `now`.
     #[inline]
-    pub(crate) fn new<M: Method>(
+    pub(crate) fn new(
+        method: &'static MethodDescriptor,
         metadata: Option<Arc<MetadataMap>>,
         deadline: Deadline,
         now: Instant,
     ) -> Self {
-        if !M::DESCRIPTOR.streams_requests() {
-            return Self::with_timeout::<M>(metadata, deadline, now);
+        if !method.streams_requests() {
+            return Self::with_timeout(method, metadata, deadline, now);
         }
         // A request stream outlives the call that opens it, so it carries no timeout.
         Self {
-            method: &M::DESCRIPTOR,
+            method,
             deadline,
             metadata,
             timeout: None,
@@ -54,7 +55,8 @@ impl Envelope {
     /// Creates an envelope that sends the deadline to the nodes, even for a client-streaming
     /// method.
     #[inline]
-    pub(crate) fn with_timeout<M: Method>(
+    pub(crate) fn with_timeout(
+        method: &'static MethodDescriptor,
         mut metadata: Option<Arc<MetadataMap>>,
         deadline: Deadline,
         now: Instant,
@@ -67,7 +69,7 @@ impl Envelope {
             Arc::make_mut(metadata).remove(GRPC_TIMEOUT);
         }
         Self {
-            method: &M::DESCRIPTOR,
+            method,
             deadline,
             metadata,
             timeout,

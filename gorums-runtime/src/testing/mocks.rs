@@ -75,7 +75,9 @@ pub fn undecided_call<M: Method>(
         }
     }
     let unanswered = unanswered.into_iter().map(Into::into).collect();
-    quorum_call_error::<M>(kind, replies.len(), errors).with_answers(replied, replies, unanswered)
+    let mut error = quorum_call_error::<M>(kind, 0, errors);
+    error.set_replies(replies.len(), replies);
+    error.with_nodes(replied, unanswered)
 }
 
 /// Creates a multicast error for method `M` from the number of target nodes and the errors of the

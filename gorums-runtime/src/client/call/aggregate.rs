@@ -61,7 +61,7 @@ impl<M: Method> AggregateCall<M> {
         Self(CallArgs::new(caller, request).per_node(per_node))
     }
 
-    option_methods!(decided 0.options);
+    option_methods!(decided 0.setup.options);
 
     /// Waits for the first successful reply.
     pub fn first(self) -> QuorumCall<Aggregated<M>, FirstReply> {
@@ -73,7 +73,7 @@ impl<M: Method> AggregateCall<M> {
     /// Skipped nodes count towards the total, so that any two majorities intersect. A streaming
     /// node counts once, and all its replies so far are returned.
     pub fn majority(self) -> QuorumCall<Aggregated<M>, Threshold> {
-        let majority = Threshold::majority(&self.0.configuration);
+        let majority = Threshold::majority(&self.0.setup.configuration);
         self.decided_by(majority)
     }
 
@@ -149,7 +149,7 @@ impl<M: Method> AggregateCall<M> {
                 "`matching` needs a method with one reply per node"
             );
         }
-        let matching = MatchingReplies::new(system, key, &self.0.configuration);
+        let matching = MatchingReplies::new(system, key, &self.0.setup.configuration);
         self.decided_by(matching)
     }
 
@@ -213,8 +213,8 @@ impl<M: Method> AggregateCall<M> {
 
 debug_fields!([M: Method] AggregateCall<M>, |it| {
     method: M::DESCRIPTOR.full_name(),
-    configuration: it.0.configuration.id(),
-    options: it.0.options,
+    configuration: it.0.setup.configuration.id(),
+    options: it.0.setup.options,
 });
 
 /// The replies that [`AggregateCall::replies`] waits for.
@@ -317,8 +317,8 @@ impl<M: Method> AsyncCall<M> {
         Self(AggregateCall::per_node(caller, request, per_node))
     }
 
-    option_methods!(decided 0.0.options);
-    option_methods!(grace 0.0.options);
+    option_methods!(decided 0.0.setup.options);
+    option_methods!(grace 0.0.setup.options);
 
     /// Starts a call that waits for the first successful reply.
     pub fn first(self) -> QuorumCallHandle<M::Reply> {

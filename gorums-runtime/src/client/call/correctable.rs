@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use futures::{FutureExt, Stream};
+use futures::Stream;
 use tokio::sync::watch;
 
 use super::decide::{Decide, Tally};
@@ -223,7 +223,7 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
         let method = M::DESCRIPTOR.full_name();
         let progress = call.spec.progress.clone();
         let receiver = progress.subscribe();
-        let runtime = call.args.configuration.tasks().runtime().clone();
+        let runtime = call.args.setup.configuration.tasks().runtime().clone();
         let publish = async move {
             let end = catch_panic_async(call.into_future()).await;
             let end = end.unwrap_or_else(|panicked| {
@@ -234,7 +234,7 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
         Correctable {
             method,
             progress: receiver,
-            task: CallTask::start(publish.boxed(), &runtime),
+            task: CallTask::start(publish, &runtime),
         }
     }
 }

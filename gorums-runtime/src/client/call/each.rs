@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::future::poll_fn;
-use std::sync::Arc;
+use std::marker::PhantomData;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
@@ -15,18 +15,19 @@ use super::ending::{
 };
 use super::error::QuorumCallError;
 use super::not_a_future::not_a_future;
+use super::plan::{AnyInbox, Inbox, Plan};
 use super::quorum::QuorumCallHandle;
 use super::replies::Replies;
 use super::rest::Rest;
-use super::running::{Plan, RunningCall};
+use super::running::RunningCall;
 use super::stub::{Caller, NodeCaller};
 use crate::client::configuration::Configuration;
-use crate::client::fan_out::{CallKind, CallScope, FanOut, Recipients, UserFuture};
-use crate::client::node::{Node, RunningSteps};
+use crate::client::fan_out::{AnyReply, AnySlot, CallKind, CallScope, FanOut, Slot, UserFuture};
+use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
 use crate::rpc::status::may_be_handled;
-use crate::rpc::{MethodDescriptor, NodeId};
+use crate::rpc::{DynMessage, MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
 /// Calls with several steps for each node. Every generated configuration implements this trait.
@@ -60,18 +61,20 @@ pub trait Each {
         let steps = move |node: NodeCaller| {
             let (id, steps) = (node.as_node().id(), steps.clone());
             async move {
-                steps(handle(node))
-                    .await
-                    .map_err(|error| failure(id, error))
+                match steps(handle(node)).await {
+                    Ok(result) => Ok(Box::new(result) as AnyReply),
+                    Err(error) => Err(failure(id, error)),
+                }
             }
             .boxed()
         };
-        EachCall {
+        let setup = EachSetup {
             method: Self::EACH,
             configuration: caller.configuration(),
             options: caller.options().clone(),
             steps: Box::new(steps),
-        }
+        };
+        EachCall(setup, PhantomData)
     }
 }
 
@@ -112,18 +115,21 @@ pub trait Each {
 /// many nodes, they fail instead of waiting if the node's send queue is full. All nodes are
 /// contacted, even if the options are thrifty.
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
-pub struct EachCall<T> {
+pub struct EachCall<T>(EachSetup, PhantomData<fn() -> T>);
+
+/// The arguments of an [`EachCall`] of any type.
+struct EachSetup {
     method: &'static MethodDescriptor,
     configuration: Configuration,
     options: CallOptions,
-    steps: StepFactory<T>,
+    steps: StepFactory,
 }
 
 /// Factory for a node's steps.
-type StepFactory<T> = Box<dyn Fn(NodeCaller) -> UserFuture<T> + Send>;
+type StepFactory = Box<dyn Fn(NodeCaller) -> UserFuture + Send>;
 
 impl<T: Send + Sync + 'static> EachCall<T> {
-    option_methods!(each T, options);
+    option_methods!(each T, 0.options);
 
     /// Waits for the first successful result.
     pub fn first(self) -> EachQuorumCall<T, T> {
@@ -132,7 +138,7 @@ impl<T: Send + Sync + 'static> EachCall<T> {
 
     /// Waits for results from more than half of the configuration's nodes.
     pub fn majority(self) -> EachQuorumCall<T> {
-        let majority = Threshold::majority(&self.configuration);
+        let majority = Threshold::majority(&self.0.configuration);
         self.decided_by(majority)
     }
 
@@ -166,7 +172,7 @@ impl<T: Send + Sync + 'static> EachCall<T> {
         S: QuorumSystem<Node = NodeId> + Clone + Send + 'static,
         K: Eq + Send + 'static,
     {
-        let matching = MatchingReplies::new(system, key, &self.configuration);
+        let matching = MatchingReplies::new(system, key, &self.0.configuration);
         self.decided_by(matching)
     }
 
@@ -191,9 +197,9 @@ impl<T: Send + Sync + 'static> EachCall<T> {
 }
 
 debug_fields!([T] EachCall<T>, |it| {
-    method: it.method.full_name(),
-    configuration: it.configuration.id(),
-    options: it.options,
+    method: it.0.method.full_name(),
+    configuration: it.0.configuration.id(),
+    options: it.0.options,
 });
 
 /// Converts the error of the steps for `node`. The error of a call to that node keeps its status,
@@ -225,7 +231,7 @@ pub struct EachQuorumCall<T, O = Replies<T>> {
 type BoxEnding<T, O> = Box<dyn Ending<T, Output = O> + Send>;
 
 impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
-    option_methods!(each T, call.options);
+    option_methods!(each T, call.0.options);
 
     /// Also returns the nodes whose results the aggregation saw.
     ///
@@ -233,10 +239,12 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
     ///
     /// Fails in the same cases as awaiting the call.
     pub async fn with_node_ids(self) -> Result<Decided<O>, QuorumCallError> {
-        let mut call = self.begin()?;
-        let (value, nodes) = poll_fn(|cx| call.poll_outcome(cx)).await?;
-        let node_ids = nodes.into_vec();
-        Ok(Decided { value, node_ids })
+        let (mut call, mut plan) = self.begin()?;
+        poll_fn(|cx| call.poll_outcome(&mut plan, cx)).await?;
+        Ok(Decided {
+            value: plan.take_output(),
+            node_ids: call.replied(),
+        })
     }
 
     /// Runs the call, and returns its result together with a stream of the remaining results. See
@@ -246,23 +254,41 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
     ///
     /// Fails in the same cases as awaiting the call.
     pub async fn with_rest(self) -> Result<(O, Rest<T>), QuorumCallError> {
-        self.begin()?.run_with_rest().await
+        let (mut call, mut plan) = self.begin()?;
+        poll_fn(|cx| call.poll_decision(&mut plan, cx)).await?;
+        let value = plan.take_output();
+        Ok((value, call.into_rest(plan.selects_replies(), plan.inbox)))
     }
 
     /// Starts the call immediately and returns a handle to its result.
     pub fn start(self) -> QuorumCallHandle<O> {
-        let (method, tasks) = (self.call.method, self.call.configuration.tasks());
+        let (method, tasks) = (self.call.0.method, self.call.0.configuration.tasks());
         let runtime = tasks.runtime().clone();
-        QuorumCallHandle::spawn(*method, self.with_node_ids().boxed(), &runtime)
+        QuorumCallHandle::spawn(*method, self.with_node_ids(), &runtime)
     }
 
-    fn begin(self) -> Result<RunningCall<BoxEnding<T, O>>, QuorumCallError> {
-        let EachCall {
+    fn begin(self) -> Result<(RunningCall, EachPlan<T, O>), QuorumCallError> {
+        let inbox = Inbox {
+            slot: Slot::for_steps(),
+            replies: Replies::of(self.call.0.configuration.size()),
+        };
+        let mut plan = EachPlan {
+            ending: self.ending,
+            inbox,
+            output: None,
+        };
+        Ok((self.call.0.start(&mut plan)?, plan))
+    }
+}
+
+impl EachSetup {
+    fn start(self, plan: &mut dyn Plan) -> Result<RunningCall, QuorumCallError> {
+        let Self {
             method,
             mut configuration,
             mut options,
             steps,
-        } = self.call;
+        } = self;
         options.thrifty = None;
         configuration.prepare_call(method, &mut options);
         let kind = CallKind::Quorum(&configuration);
@@ -276,20 +302,19 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
             .nodes()
             .map(Node::for_steps)
             .map(|(node, state)| {
-                let running = RunningSteps(Arc::clone(&state));
                 let steps = steps(NodeCaller::new(node).with_options(inherited.clone()));
-                (state, steps.inspect(|_| drop(running)).boxed())
+                (state, steps)
             });
         let steps = steps.collect();
         let fan_out = |nodes| FanOut::with_steps(method, nodes, &options, scope, steps);
-        let mut call = RunningCall::new(self.ending, configuration, &options, fan_out);
-        call.start(&options)?;
+        let mut call = RunningCall::new(configuration, None, &options, fan_out);
+        call.start(plan, &options)?;
         Ok(call)
     }
 }
 
 impl<T: Send + Sync + 'static> EachQuorumCall<T> {
-    option_methods!(grace call.options);
+    option_methods!(grace call.0.options);
 }
 
 impl<T: Send + Sync + 'static, O: Send + 'static> IntoFuture for EachQuorumCall<T, O> {
@@ -305,28 +330,45 @@ not_a_future!(EachQuorumCall<T, O>, T, O);
 
 debug_fields!([T, O] EachQuorumCall<T, O>, |it| (it.call));
 
-impl<T: Send + Sync + 'static, O> Plan for Box<dyn Ending<T, Output = O> + Send + '_> {
-    type Reply = T;
-    type Output = O;
+struct EachPlan<T, O> {
+    ending: BoxEnding<T, O>,
+    inbox: Inbox<T>,
+    output: Option<O>,
+}
 
-    /// Does nothing, because the steps start with the fan-out.
-    fn contact(&mut self, _: &mut FanOut<T>, _: Recipients<'_>) -> Vec<NodeId> {
-        Vec::new()
+impl<T, O> EachPlan<T, O> {
+    fn take_output(&mut self) -> O {
+        self.output.take().expect("the call is decided")
+    }
+}
+
+impl<T: Send + Sync + 'static, O> Plan for EachPlan<T, O> {
+    fn request(&mut self) -> Option<&mut dyn DynMessage> {
+        None
     }
 
-    fn decide(&self, replies: &mut Replies<T>) -> Option<O> {
-        (**self).decide(replies)
+    fn slot(&mut self) -> &mut dyn AnySlot {
+        &mut self.inbox.slot
     }
 
-    fn is_complete(&self, replies: &mut Replies<T>) -> Option<bool> {
-        (**self).is_complete(replies)
+    fn inbox(&mut self) -> &mut dyn AnyInbox {
+        &mut self.inbox
     }
 
-    fn reachable(&self, replies: &Replies<T>, rest: &Outstanding<'_>) -> bool {
-        (**self).reachable(replies, rest)
+    fn decide(&mut self) -> bool {
+        self.output = self.ending.decide(&mut self.inbox.replies);
+        self.output.is_some()
+    }
+
+    fn is_complete(&mut self) -> Option<bool> {
+        self.ending.is_complete(&mut self.inbox.replies)
+    }
+
+    fn reachable(&self, rest: &Outstanding<'_>) -> bool {
+        self.ending.reachable(&self.inbox.replies, rest)
     }
 
     fn selects_replies(&self) -> bool {
-        (**self).selects_replies()
+        self.ending.selects_replies()
     }
 }

@@ -139,18 +139,22 @@ impl QuorumCallError {
         self
     }
 
-    /// Records which nodes answered, and the replies that the quorum function did not take.
-    pub(crate) fn with_answers<T: Send + Sync + 'static>(
-        mut self,
-        replied: Vec<NodeId>,
-        replies: Replies<T>,
-        unanswered: Vec<NodeId>,
-    ) -> Self {
+    /// Records the nodes that have replied, and those that have neither replied nor failed.
+    pub(crate) fn with_nodes(mut self, replied: Vec<NodeId>, unanswered: Vec<NodeId>) -> Self {
         self.0.replied = replied;
-        self.0.shortage = replies.shortage();
-        self.0.held = Some(Arc::new(replies));
         self.0.unanswered = unanswered;
         self
+    }
+
+    /// Records the number of replies that have `arrived`, and keeps those that were not taken.
+    pub(crate) fn set_replies<T: Send + Sync + 'static>(
+        &mut self,
+        arrived: usize,
+        held: Replies<T>,
+    ) {
+        self.0.replies = arrived;
+        self.0.shortage = held.shortage();
+        self.0.held = Some(Arc::new(held));
     }
 
     /// Returns the reason that the call failed.

@@ -11,6 +11,7 @@ mod not_a_future;
 mod one_way;
 mod one_way_send;
 mod outage;
+mod plan;
 mod poll_budget;
 mod quorum;
 mod quorum_future;

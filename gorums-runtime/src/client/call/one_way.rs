@@ -5,13 +5,13 @@ use std::task::{Context, Poll, ready};
 
 use super::error::MulticastError;
 use super::one_way_send::{PendingSend, encode};
-use super::stub::{CallArgs, Caller, NodeCaller};
+use super::stub::{CallArgs, CallSetup, Caller, NodeCaller};
 use crate::client::fan_out::{CallKind, CallScope, PerNode};
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::CallOptions;
-use crate::rpc::{CallOutcome, Envelope, Method, NodeId};
+use crate::rpc::{CallOutcome, DynMessage, Envelope, Method, MethodDescriptor, NodeId};
 use crate::util::{Panicked, catch_panic, debug_fields};
 
 /// A started one-way call to all nodes.
@@ -57,41 +57,64 @@ pub struct Multicast {
 }
 
 impl Multicast {
+    fn to_configuration(
+        method: &'static MethodDescriptor,
+        mut setup: CallSetup,
+        request: &mut dyn DynMessage,
+    ) -> Self {
+        setup.prepare(method);
+        let kind = CallKind::Multicast(&setup.configuration);
+        Self::start(method, kind, request, setup.per_node, setup.options)
+    }
+
+    fn to_node(
+        method: &'static MethodDescriptor,
+        caller: &NodeCaller,
+        request: &mut dyn DynMessage,
+    ) -> Self {
+        let (node, mut options) = (caller.as_node().clone(), caller.options().clone());
+        let node = node.prepare_call(method, &mut options);
+        Self::start(method, CallKind::Unicast(&node), request, None, options)
+    }
+
     /// Starts a one-way call of either kind.
-    fn start<M: Method>(
+    fn start(
+        method: &'static MethodDescriptor,
         kind: CallKind<'_>,
-        mut request: M::Request,
-        mut per_node: Option<PerNode<M::Request>>,
+        request: &mut dyn DynMessage,
+        mut per_node: Option<PerNode>,
         mut options: CallOptions,
     ) -> Self {
         let mut call = Self {
-            method: M::DESCRIPTOR.full_name(),
+            method: method.full_name(),
             nodes: 0,
             sending: Vec::new(),
             failed: Vec::new(),
             panicked: None,
             must_yield: matches!(kind, CallKind::Unicast(node) if node.steps().is_some()),
-            scope: CallScope::new(&M::DESCRIPTOR, kind, &options),
+            scope: CallScope::new(method, kind, &options),
         };
         let scope = &mut call.scope;
         let _span = scope.enter();
-        if let Err(rejection) = scope.admit::<M>(kind, &mut request, &mut options) {
+        if let Err(rejection) = scope.admit(method, kind, request, &mut options) {
             call.failed = rejection.errors(kind);
             call.nodes = call.failed.len();
             return call;
         }
-        let envelope = Envelope::new::<M>(options.metadata, scope.deadline, scope.started_at);
+        let envelope = Envelope::new(method, options.metadata, scope.deadline, scope.started_at);
         let send =
             |(node, request): (&Node, _)| PendingSend::start(node.clone(), request, &envelope);
         if let CallKind::Unicast(node) = kind {
-            call.sending = vec![send((node, encode(node, &request, &envelope)))];
+            call.sending = vec![send((node, encode(node, request, &envelope)))];
         } else {
             let mut shared = None;
             let requests = kind.nodes().filter_map(|node| {
                 let encoded = match &mut per_node {
-                    Some(per_node) => encode(node, &per_node(&request, node.id())?, &envelope),
+                    Some(per_node) => {
+                        per_node.encode(request, node.id(), |it| encode(node, it, &envelope))?
+                    }
                     None => shared
-                        .get_or_insert_with(|| encode(node, &request, &envelope))
+                        .get_or_insert_with(|| encode(node, request, &envelope))
                         .clone(),
                 };
                 Some((node, encoded))
@@ -192,19 +215,15 @@ impl<M: Method> MulticastCall<M> {
     }
 
     /// Sends the requests.
-    pub fn start(self) -> Multicast {
-        let mut args = self.0;
-        args.prepare(&M::DESCRIPTOR);
-        let configuration = args.configuration;
-        let kind = CallKind::Multicast(&configuration);
-        Multicast::start::<M>(kind, args.request, args.per_node, args.options)
+    pub fn start(mut self) -> Multicast {
+        Multicast::to_configuration(&M::DESCRIPTOR, self.0.setup, &mut self.0.request)
     }
 }
 
 debug_fields!([M: Method] MulticastCall<M>, |it| {
     method: M::DESCRIPTOR.full_name(),
-    configuration: it.0.configuration.id(),
-    options: it.0.options,
+    configuration: it.0.setup.configuration.id(),
+    options: it.0.setup.options,
 });
 
 /// A started one-way call to one node.
@@ -217,11 +236,8 @@ pub struct Unicast(Multicast);
 impl Unicast {
     /// Sends `request` to the node of `caller`. Used by generated code.
     #[doc(hidden)]
-    pub fn start<M: Method>(caller: &NodeCaller, request: M::Request) -> Self {
-        let (node, mut options) = (caller.as_node().clone(), caller.options().clone());
-        let node = node.prepare_call(&M::DESCRIPTOR, &mut options);
-        let kind = CallKind::Unicast(&node);
-        Self(Multicast::start::<M>(kind, request, None, options))
+    pub fn start<M: Method>(caller: &NodeCaller, mut request: M::Request) -> Self {
+        Self(Multicast::to_node(&M::DESCRIPTOR, caller, &mut request))
     }
 
     /// Lets the call continue in the background. See [`Multicast::detach`].

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use futures::FutureExt;
-use prost::Message;
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -18,7 +17,7 @@ use crate::client::grpc::EncodedRequest;
 use crate::client::node::{Node, Steps};
 use crate::client::node_state::NodeError;
 use crate::client::stream::Origin;
-use crate::rpc::{Deadline, DeadlineTimer, Envelope, NodeId, SendNotifier, SendResult};
+use crate::rpc::{Deadline, DeadlineTimer, Encode, Envelope, NodeId, SendNotifier, SendResult};
 use crate::util::debug_fields;
 use crate::wire::{CallId, Queue};
 
@@ -34,7 +33,7 @@ pub(super) struct PendingSend {
 }
 
 /// Encodes a one-way request with a new id.
-pub(super) fn encode(node: &Node, request: &impl Message, envelope: &Envelope) -> Encoded {
+pub(super) fn encode(node: &Node, request: &dyn Encode, envelope: &Envelope) -> Encoded {
     Encoded::new(node, node.stream().call_ids().one_way(), request, envelope)
 }
 

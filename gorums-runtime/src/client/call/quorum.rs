@@ -4,8 +4,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use futures::FutureExt;
-use futures::future::BoxFuture;
 use tokio::runtime::Handle;
 
 use super::decide::{Decide, Decided};
@@ -94,7 +92,7 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
         }
     }
 
-    option_methods!(decided args.options);
+    option_methods!(decided args.setup.options);
 
     /// Also returns the nodes whose replies the quorum function saw.
     pub fn with_node_ids(self) -> WithNodeIds<M, Q> {
@@ -129,7 +127,7 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
     ///
     /// Fails in the same cases as awaiting the call.
     pub async fn with_rest(self) -> Result<(M::Output, Rest<M::Reply>), QuorumCallError> {
-        FutureState::Ready(Some(self)).run_with_rest().await
+        FutureState::run_with_rest(self).await
     }
 }
 
@@ -138,14 +136,14 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
     ///
     /// Calls are sent in the order in which they are started.
     pub fn start(self) -> QuorumCallHandle<M::Output> {
-        let runtime = self.args.configuration.tasks().runtime().clone();
-        let call = self.with_node_ids().into_future().boxed();
+        let runtime = self.args.setup.configuration.tasks().runtime().clone();
+        let call = self.with_node_ids().into_future();
         QuorumCallHandle::spawn(M::DESCRIPTOR, call, &runtime)
     }
 }
 
 impl<M: Decide<Q, Output = Replies<<M as Method>::Reply>>, Q> QuorumCall<M, Q> {
-    option_methods!(grace args.options);
+    option_methods!(grace args.setup.options);
 }
 
 impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for QuorumCall<M, Q> {
@@ -153,7 +151,7 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for QuorumCall<M, Q> {
     type IntoFuture = QuorumCallFuture<M, Q>;
 
     fn into_future(self) -> Self::IntoFuture {
-        QuorumCallFuture(FutureState::Ready(Some(self)))
+        QuorumCallFuture(FutureState::new(self))
     }
 }
 
@@ -161,8 +159,8 @@ not_a_future!(QuorumCall<M, Q>, M: Decide<Q>, Q);
 
 debug_fields!([M: Decide<Q>, Q] QuorumCall<M, Q>, |it| {
     method: M::DESCRIPTOR.full_name(),
-    configuration: it.args.configuration.id(),
-    options: it.args.options,
+    configuration: it.args.setup.configuration.id(),
+    options: it.args.setup.options,
 });
 
 /// A quorum call that also returns the nodes that replied. Created by
@@ -177,7 +175,7 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for WithNodeIds<M, Q> {
     type IntoFuture = WithNodeIdsFuture<M, Q>;
 
     fn into_future(self) -> Self::IntoFuture {
-        WithNodeIdsFuture(FutureState::Ready(Some(self.0)))
+        WithNodeIdsFuture(FutureState::new(self.0))
     }
 }
 
@@ -203,7 +201,7 @@ type Outcome<T> = Result<Decided<T>, QuorumCallError>;
 impl<T: Send + 'static> QuorumCallHandle<T> {
     pub(super) fn spawn(
         method: MethodDescriptor,
-        call: BoxFuture<'static, Outcome<T>>,
+        call: impl Future<Output = Outcome<T>> + Send + 'static,
         runtime: &Handle,
     ) -> Self {
         let task = CallTask::start(call, runtime);

@@ -4,18 +4,19 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use futures::{Stream, StreamExt};
-use prost::Message;
 use tonic::{Code, Status};
 
 use super::outage::Outage;
 use super::poll_budget::PollBudget;
 use super::replies::Replies;
 use super::stub::CallArgs;
-use crate::client::fan_out::{CallKind, CallScope, FanOut, NodeState, Recipients, Target};
+use crate::client::fan_out::{
+    AnySlot, CallKind, CallScope, FanOut, NodeResponse, NodeState, Recipients, Slot, Target,
+};
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
-use crate::rpc::{CallOutcome, Method, NodeId};
+use crate::rpc::{CallOutcome, DynMessage, Method, MethodDescriptor, NodeId};
 use crate::util::{catch_panic, debug_fields};
 
 /// A stream of each node's reply or error, in arrival order.
@@ -31,8 +32,7 @@ use crate::util::{catch_panic, debug_fields};
 ///
 /// ```no_run
 /// # use gorums_runtime::{AggregateCall, Method, NodeId};
-/// # use prost::Message;
-/// # async fn example<M: Method>(call: AggregateCall<M>, suspected: NodeId) {
+/// # /// # async fn example<M: Method>(call: AggregateCall<M>, suspected: NodeId) {
 /// use std::future::ready;
 ///
 /// use futures::StreamExt;
@@ -59,7 +59,14 @@ use crate::util::{catch_panic, debug_fields};
 /// [`let_go`](Self::let_go) to keep them running.
 #[must_use = "a call does nothing until its stream is polled"]
 pub struct Responses<M: Method> {
-    state: ResponsesState<M>,
+    call: ResponsesCall,
+    slot: Slot<M::Reply>,
+}
+
+/// The part of [`Responses`] that does not depend on the method's types.
+struct ResponsesCall {
+    method: &'static MethodDescriptor,
+    state: ResponsesState,
     /// The size of the configuration.
     nodes: usize,
     skipped: usize,
@@ -69,20 +76,18 @@ pub struct Responses<M: Method> {
     clippy::large_enum_variant,
     reason = "boxing the running state would add an allocation to every call"
 )]
-enum ResponsesState<M: Method> {
-    Ready(Option<Box<CallArgs<M::Request>>>),
+enum ResponsesState {
+    Ready(Option<Box<CallArgs<dyn DynMessage>>>),
     /// Admission control may still delay the call.
-    Opened(Box<CallArgs<M::Request>>, CallScope),
-    Running(RunningResponses<M::Reply>),
+    Opened(Box<CallArgs<dyn DynMessage>>, CallScope),
+    Running(RunningResponses),
     /// The call has finished, and these errors have not been yielded yet.
     Finished(Vec<NodeError>),
 }
 
 /// A started call whose responses are yielded one by one.
-pub(super) struct RunningResponses<R> {
-    pub(super) fan_out: FanOut<R>,
-    /// The size of a reply, if nodes may reply more than once.
-    streamed_bytes: Option<fn(&R) -> usize>,
+pub(super) struct RunningResponses {
+    pub(super) fan_out: FanOut,
     /// Whether a node failed because of the deadline.
     late: bool,
     /// Whether the responses decide the call, instead of being its rest.
@@ -94,14 +99,20 @@ pub(super) struct RunningResponses<R> {
 pub(super) type Response<R> = (NodeId, Result<R, NodeError>);
 
 /// The next item of a running call, or the errors of the pending nodes if the call was aborted.
-type Next<R> = Result<Option<Response<R>>, Vec<NodeError>>;
+/// A reply is in the slot.
+type Next = Result<Option<Response<()>>, Vec<NodeError>>;
 
 impl<M: Method> Responses<M> {
     pub(super) fn new(call: CallArgs<M::Request>) -> Self {
-        Self {
-            nodes: call.configuration.size(),
+        let call = ResponsesCall {
+            method: &M::DESCRIPTOR,
+            nodes: call.setup.configuration.size(),
             skipped: 0,
             state: ResponsesState::Ready(Some(Box::new(call))),
+        };
+        Self {
+            call,
+            slot: Slot::for_messages(),
         }
     }
 
@@ -122,6 +133,50 @@ impl<M: Method> Responses<M> {
     /// A call that still waits for admission has no requests yet, and is cancelled.
     #[doc(alias = "detach")]
     pub fn let_go(self) {
+        self.call.let_go();
+    }
+}
+
+impl ResponsesCall {
+    fn poll_next(
+        &mut self,
+        slot: &mut dyn AnySlot,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Response<()>>> {
+        loop {
+            let errors = match &mut self.state {
+                ResponsesState::Ready(call) => {
+                    let Some(call) = call.take() else {
+                        return Poll::Ready(None);
+                    };
+                    match self.open(call) {
+                        Ok(()) => continue,
+                        Err(errors) => errors,
+                    }
+                }
+                ResponsesState::Opened(call, scope) => {
+                    let kind = CallKind::Responses(&call.setup.configuration);
+                    let admitted = ready!(scope.poll_admitted(kind, cx));
+                    let admitted = admitted.map_err(|rejection| rejection.errors(kind));
+                    match admitted.and_then(|()| self.start()) {
+                        Ok(()) => continue,
+                        Err(errors) => errors,
+                    }
+                }
+                ResponsesState::Running(running) => match ready!(running.poll_next(slot, cx)) {
+                    Ok(next) => return Poll::Ready(next),
+                    Err(errors) => errors,
+                },
+                ResponsesState::Finished(errors) => {
+                    let next = errors.pop();
+                    return Poll::Ready(next.map(|error| (error.node_id(), Err(error))));
+                }
+            };
+            self.state = ResponsesState::Finished(errors);
+        }
+    }
+
+    fn let_go(self) {
         if let ResponsesState::Running(mut running) = self.state {
             running.fan_out.detach(None);
             running.end(CallOutcome::Decided);
@@ -130,13 +185,18 @@ impl<M: Method> Responses<M> {
 
     /// Runs the interceptors and admission control. Returns an error for every node if they reject
     /// the call.
-    fn open(&mut self, mut call: Box<CallArgs<M::Request>>) -> Result<(), Vec<NodeError>> {
-        call.prepare(&M::DESCRIPTOR);
-        let kind = CallKind::Responses(&call.configuration);
-        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &call.options);
+    fn open(&mut self, mut call: Box<CallArgs<dyn DynMessage>>) -> Result<(), Vec<NodeError>> {
+        call.setup.prepare(self.method);
+        let kind = CallKind::Responses(&call.setup.configuration);
+        let mut scope = CallScope::new(self.method, kind, &call.setup.options);
         let _span = scope.enter();
         scope
-            .admit::<M>(kind, &mut call.request, &mut call.options)
+            .admit(
+                self.method,
+                kind,
+                &mut call.request,
+                &mut call.setup.options,
+            )
             .map_err(|rejection| rejection.errors(kind))?;
         self.state = ResponsesState::Opened(call, scope);
         Ok(())
@@ -145,8 +205,8 @@ impl<M: Method> Responses<M> {
     /// Sends the requests of an admitted call.
     fn start(&mut self) -> Result<(), Vec<NodeError>> {
         let state = std::mem::replace(&mut self.state, ResponsesState::Ready(None));
-        if let ResponsesState::Opened(call, scope) = state {
-            let running = RunningResponses::start::<M>(*call, scope)?;
+        if let ResponsesState::Opened(mut call, scope) = state {
+            let running = RunningResponses::start(self.method, &mut call, scope)?;
             self.skipped = running.fan_out.count(NodeState::Skipped);
             self.state = ResponsesState::Running(running);
         }
@@ -154,11 +214,10 @@ impl<M: Method> Responses<M> {
     }
 }
 
-impl<R: Send + 'static> RunningResponses<R> {
-    pub(super) fn new(fan_out: FanOut<R>, streamed_bytes: Option<fn(&R) -> usize>) -> Self {
+impl RunningResponses {
+    pub(super) fn new(fan_out: FanOut) -> Self {
         Self {
             fan_out,
-            streamed_bytes,
             late: false,
             is_undecided: false,
             budget: PollBudget::default(),
@@ -170,37 +229,29 @@ impl<R: Send + 'static> RunningResponses<R> {
     /// # Errors
     ///
     /// Returns an error for every node if the per-node function panics.
-    fn start<M: Method<Reply = R>>(
-        call: CallArgs<M::Request>,
+    fn start(
+        method: &'static MethodDescriptor,
+        CallArgs { setup, request }: &mut CallArgs<dyn DynMessage>,
         scope: CallScope,
-    ) -> Result<Self, Vec<NodeError>>
-    where
-        R: Message + Default,
-    {
-        let CallArgs {
-            configuration,
-            request,
-            mut per_node,
-            mut options,
-        } = call;
+    ) -> Result<Self, Vec<NodeError>> {
         let _span = scope.enter();
-        options.thrifty = None;
-        let mut fan_out = FanOut::new::<M>(Target::Configuration(configuration), &options, scope);
+        setup.options.thrifty = None;
+        let target = Target::Configuration(setup.configuration.clone());
+        let mut fan_out = FanOut::new(method, target, &setup.options, scope);
         if let Err(panic) =
-            catch_panic(|| fan_out.contact::<M>(&request, per_node.as_mut(), Recipients::All))
+            catch_panic(|| fan_out.contact(request, setup.per_node.as_mut(), Recipients::All))
         {
             fan_out.scope.end(CallOutcome::Panicked);
             let error = |node: &Node| node.info().error(Status::internal(panic.to_string()));
             return Err(fan_out.nodes().iter().map(error).collect());
         }
-        let is_streamed = M::DESCRIPTOR.streams_replies();
-        let mut running = Self::new(fan_out, is_streamed.then_some(R::encoded_len));
+        let mut running = Self::new(fan_out);
         running.is_undecided = true;
         Ok(running)
     }
 
     /// Polls for the next response. Responses that are ready when the deadline passes still count.
-    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Next<R>> {
+    pub(super) fn poll_next(&mut self, slot: &mut dyn AnySlot, cx: &mut Context<'_>) -> Poll<Next> {
         let _span = self.fan_out.scope.enter();
         let deadline = self.fan_out.scope.deadline;
         if self.budget.is_exhausted() {
@@ -211,7 +262,7 @@ impl<R: Send + 'static> RunningResponses<R> {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
-        while let Poll::Ready(next) = self.fan_out.poll_response(cx) {
+        while let Poll::Ready(next) = self.fan_out.poll_response(slot, cx) {
             let Some((node, arrived)) = next else {
                 self.end(if self.late {
                     CallOutcome::DeadlineExceeded
@@ -220,13 +271,13 @@ impl<R: Send + 'static> RunningResponses<R> {
                 });
                 return Poll::Ready(Ok(None));
             };
-            let Some(outcome) = arrived.transpose() else {
-                continue;
+            let outcome = match arrived {
+                NodeResponse::Reply => Ok(()),
+                NodeResponse::Failed(error) => Err(error),
+                NodeResponse::EndOfStream => continue,
             };
-            if let Some(size) = self.streamed_bytes
-                && let Ok(reply) = &outcome
-            {
-                self.budget.consume(size(reply));
+            if outcome.is_ok() && self.fan_out.method().streams_replies() {
+                self.budget.consume(slot.encoded_len());
             }
             // Servers enforce the deadline too, so their errors may arrive before the timer fires.
             let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
@@ -256,7 +307,7 @@ impl<R: Send + 'static> RunningResponses<R> {
 }
 
 /// Expedites reconnection if the caller has needed the reply of every healthy node.
-impl<R> Drop for RunningResponses<R> {
+impl Drop for RunningResponses {
     fn drop(&mut self) {
         let nodes = self.fan_out.nodes();
         if self.is_undecided
@@ -275,37 +326,9 @@ impl<M: Method> Stream for Responses<M> {
     type Item = (NodeId, Result<M::Reply, NodeError>);
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        loop {
-            let errors = match &mut self.state {
-                ResponsesState::Ready(call) => {
-                    let Some(call) = call.take() else {
-                        return Poll::Ready(None);
-                    };
-                    match self.open(call) {
-                        Ok(()) => continue,
-                        Err(errors) => errors,
-                    }
-                }
-                ResponsesState::Opened(call, scope) => {
-                    let kind = CallKind::Responses(&call.configuration);
-                    let admitted = ready!(scope.poll_admitted(kind, cx));
-                    let admitted = admitted.map_err(|rejection| rejection.errors(kind));
-                    match admitted.and_then(|()| self.start()) {
-                        Ok(()) => continue,
-                        Err(errors) => errors,
-                    }
-                }
-                ResponsesState::Running(running) => match ready!(running.poll_next(cx)) {
-                    Ok(next) => return Poll::Ready(next),
-                    Err(errors) => errors,
-                },
-                ResponsesState::Finished(errors) => {
-                    let next = errors.pop();
-                    return Poll::Ready(next.map(|error| (error.node_id(), Err(error))));
-                }
-            };
-            self.state = ResponsesState::Finished(errors);
-        }
+        let Self { call, slot } = &mut *self;
+        let next = ready!(call.poll_next(slot, cx));
+        Poll::Ready(next.map(|(node, response)| (node, response.map(|()| slot.take()))))
     }
 }
 
@@ -323,7 +346,7 @@ impl<M: Method> SuccessfulResponses<M> {
     /// [`Replies::is_majority`] refers to all its nodes.
     pub async fn collect_n(self, n: usize) -> Replies<M::Reply> {
         let mut responses = self.0;
-        let mut replies = Replies::of(responses.nodes);
+        let mut replies = Replies::of(responses.call.nodes);
         while replies.len() < n
             && let Some((node, response)) = responses.next().await
         {
@@ -332,7 +355,7 @@ impl<M: Method> SuccessfulResponses<M> {
                 Err(_) => _ = replies.fail(node),
             }
         }
-        replies.skip(responses.skipped);
+        replies.skip(responses.call.skipped);
         responses.let_go();
         replies
     }

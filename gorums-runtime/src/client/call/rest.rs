@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
+use std::marker::PhantomData;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 use futures::{FutureExt, Stream};
 use tokio::sync::mpsc;
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::responses::{Response, RunningResponses};
-use crate::client::fan_out::NodeState;
+use crate::client::fan_out::{AnyReply, AnySlot, NodeState, Slot, unbox};
 use crate::client::nested::{BlockingCall, Waiter};
 use crate::client::node_state::NodeError;
 use crate::rpc::{Deadline, DeadlineTimer, NodeId};
@@ -42,19 +43,61 @@ use crate::util::{debug_fields, delayable};
 /// A handler that has blocked its stream for a second must [release](crate::Context::release) it
 /// before it polls the rest, even briefly. Its request to its own process would otherwise fail as a
 /// deadlock.
-pub struct Rest<R: Send + 'static> {
-    /// The responses that had arrived by the decision.
-    ready: VecDeque<Response<R>>,
-    responses: mpsc::Receiver<Response<R>>,
-    waiter: Waiter,
-}
+pub struct Rest<R: Send + 'static>(AnyRest, PhantomData<fn() -> R>);
 
-impl<R: Send + 'static> Rest<R> {
+impl<R: Send + Sync + 'static> Rest<R> {
     /// Moves the stragglers of a call that was just decided to a task.
     pub(super) fn new(
         errors: Vec<NodeError>,
         unused: Vec<(NodeId, R)>,
-        stragglers: RunningResponses<R>,
+        stragglers: RunningResponses,
+        slot: Slot<R>,
+        cancel_rest: bool,
+    ) -> Self {
+        let mut ready: VecDeque<_> = errors.into_iter().map(failure).collect();
+        for (node, reply) in unused {
+            ready.push_back((node, Ok(Box::new(reply))));
+        }
+        Self(
+            AnyRest::new(ready, stragglers, Box::new(slot), cancel_rest),
+            PhantomData,
+        )
+    }
+}
+
+impl<R: Send + 'static> Stream for Rest<R> {
+    type Item = Response<R>;
+
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let next = ready!(self.0.poll_next(cx));
+        Poll::Ready(next.map(|(node, response)| (node, response.map(|reply| unbox(reply)))))
+    }
+}
+
+impl<R: Send + 'static> Drop for Rest<R> {
+    fn drop(&mut self) {
+        // Tells the task to detach or cancel the stragglers.
+        self.0.responses.close();
+    }
+}
+
+debug_fields!([R: Send + 'static] Rest<R>, |it| {
+    unread: it.0.ready.len() + it.0.responses.len(),
+});
+
+/// A [`Rest`] of any type.
+struct AnyRest {
+    /// The responses that had arrived by the decision.
+    ready: VecDeque<Response<AnyReply>>,
+    responses: mpsc::Receiver<Response<AnyReply>>,
+    waiter: Waiter,
+}
+
+impl AnyRest {
+    fn new(
+        mut ready: VecDeque<Response<AnyReply>>,
+        stragglers: RunningResponses,
+        slot: Box<dyn AnySlot>,
         cancel_rest: bool,
     ) -> Self {
         let nodes = stragglers.fan_out.nodes();
@@ -67,13 +110,12 @@ impl<R: Send + 'static> Rest<R> {
         let decided_at = Instant::now();
         let mut task = RestTask {
             stragglers,
+            slot,
             sender,
             decided_at,
             lag: Deadline::since(decided_at, max_lag).timer(),
             cancel_rest,
         };
-        let mut ready: VecDeque<_> = errors.into_iter().map(failure).collect();
-        ready.extend(unused.into_iter().map(|(node, reply)| (node, Ok(reply))));
         let mut cx = Context::from_waker(Waker::noop());
         BlockingCall::suspend(|| {
             while let Poll::Ready(Some(responses)) = task.poll_responses(&mut cx) {
@@ -90,15 +132,8 @@ impl<R: Send + 'static> Rest<R> {
             waiter,
         }
     }
-}
 
-// No field is structurally pinned.
-impl<R: Send + 'static> Unpin for Rest<R> {}
-
-impl<R: Send + 'static> Stream for Rest<R> {
-    type Item = Response<R>;
-
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Response<AnyReply>>> {
         match self.ready.pop_front() {
             Some(response) => Poll::Ready(Some(response)),
             None => {
@@ -109,31 +144,21 @@ impl<R: Send + 'static> Stream for Rest<R> {
     }
 }
 
-impl<R: Send + 'static> Drop for Rest<R> {
-    fn drop(&mut self) {
-        // Tells the task to detach or cancel the stragglers.
-        self.responses.close();
-    }
-}
-
-debug_fields!([R: Send + 'static] Rest<R>, |it| {
-    unread: it.ready.len() + it.responses.len(),
-});
-
-fn failure<R>(error: NodeError) -> Response<R> {
+fn failure(error: NodeError) -> Response<AnyReply> {
     (error.node_id(), Err(error))
 }
 
 /// The task that drives the stragglers of a [`Rest`].
-struct RestTask<R: Send + 'static> {
-    stragglers: RunningResponses<R>,
-    sender: mpsc::Sender<Response<R>>,
+struct RestTask {
+    stragglers: RunningResponses,
+    slot: Box<dyn AnySlot>,
+    sender: mpsc::Sender<Response<AnyReply>>,
     decided_at: Instant,
     lag: DeadlineTimer,
     cancel_rest: bool,
 }
 
-impl<R: Send + 'static> RestTask<R> {
+impl RestTask {
     async fn run(mut self: Box<Self>) {
         let sender = self.sender.clone();
         let forward = async {
@@ -152,9 +177,13 @@ impl<R: Send + 'static> RestTask<R> {
     }
 
     /// Polls for the next responses. Returns `None` once all nodes have ended.
-    fn poll_responses(&mut self, cx: &mut Context<'_>) -> Poll<Option<Vec<Response<R>>>> {
-        let errors = match self.stragglers.poll_next(cx) {
-            Poll::Ready(Ok(next)) => return Poll::Ready(next.map(|response| vec![response])),
+    fn poll_responses(&mut self, cx: &mut Context<'_>) -> Poll<Option<Vec<Response<AnyReply>>>> {
+        let errors = match self.stragglers.poll_next(&mut *self.slot, cx) {
+            Poll::Ready(Ok(None)) => return Poll::Ready(None),
+            Poll::Ready(Ok(Some((node, response)))) => {
+                let response = response.map(|()| self.slot.take_boxed());
+                return Poll::Ready(Some(vec![(node, response)]));
+            }
             Poll::Ready(Err(timeouts)) => timeouts,
             Poll::Pending if self.lag.poll_unpin(cx).is_pending() => return Poll::Pending,
             Poll::Pending => {
@@ -168,7 +197,7 @@ impl<R: Send + 'static> RestTask<R> {
     }
 }
 
-impl<R: Send + 'static> Drop for RestTask<R> {
+impl Drop for RestTask {
     fn drop(&mut self) {
         let fan_out = &mut self.stragglers.fan_out;
         if !self.sender.is_closed() {

@@ -1,7 +1,5 @@
 //! The state machine of a running quorum call.
 
-use std::fmt;
-use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -15,13 +13,14 @@ use super::decide::Outstanding;
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
 use super::grace::Grace;
 use super::outage::{self, Outage};
+use super::plan::{Inbox, Plan};
 use super::poll_budget::PollBudget;
-use super::replies::{Replies, ReplyLimitExceeded};
+use super::replies::ReplyLimitExceeded;
 use super::responses::RunningResponses;
 use super::rest::Rest;
 use crate::client::configuration::Configuration;
 use crate::client::fan_out::{
-    FanOut, INLINE_NODES, NodeResponse, NodeState, Progress, Recipients, reply_limit,
+    FanOut, INLINE_NODES, NodeResponse, NodeState, PerNode, Progress, Recipients, reply_limit,
 };
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
@@ -29,36 +28,13 @@ use crate::client::options::CallOptions;
 use crate::rpc::{CallOutcome, NodeId, Transport};
 use crate::util::catch_panic;
 
-/// The typed parts of a call: its requests and its decision. [`Decide`](super::Decide) describes
-/// the latter.
-pub(super) trait Plan {
-    type Reply: Send + Sync + 'static;
-    type Output;
-
-    /// The size of a reply, if nodes may reply more than once.
-    const STREAMED_BYTES: Option<fn(&Self::Reply) -> usize> = None;
-
-    /// Sends the request to `nodes`, and returns those that it skips.
-    fn contact(&mut self, fan_out: &mut FanOut<Self::Reply>, nodes: Recipients<'_>) -> Vec<NodeId>;
-
-    fn decide(&self, replies: &mut Replies<Self::Reply>) -> Option<Self::Output>;
-
-    fn is_complete(&self, replies: &mut Replies<Self::Reply>) -> Option<bool>;
-
-    fn reachable(&self, replies: &Replies<Self::Reply>, rest: &Outstanding<'_>) -> bool;
-
-    fn selects_replies(&self) -> bool;
-}
-
-/// The nodes that have replied, in order of arrival.
-pub(super) type Nodes = SmallVec<[NodeId; INLINE_NODES]>;
-
-/// A started call and its responses so far.
-pub(super) struct RunningCall<P: Plan> {
-    plan: P,
-    fan_out: FanOut<P::Reply>,
-    replies: Replies<P::Reply>,
-    nodes: Nodes,
+/// A started call. Its methods must all get the same [`Plan`], which holds the replies and the
+/// result.
+pub(super) struct RunningCall {
+    fan_out: FanOut,
+    per_node: Option<PerNode>,
+    /// The nodes that have replied, in order of arrival.
+    nodes: SmallVec<[NodeId; INLINE_NODES]>,
     errors: Vec<NodeError>,
     /// The nodes that will send no more replies.
     lost: Vec<NodeId>,
@@ -69,35 +45,28 @@ pub(super) struct RunningCall<P: Plan> {
     cancel_rest: bool,
 }
 
-/// The decision of a call, or the reason that it has none.
-type End<T> = Result<T, Undecided>;
+/// The end of a call: a decision, or the reason that it has none.
+type End = Result<(), Undecided>;
 
-impl<P: Plan> RunningCall<P> {
+impl RunningCall {
     /// Creates a call that has sent nothing. It is large, so move it to its place before you
     /// [`start`](Self::start) it.
     #[inline(always)]
     pub(super) fn new(
-        plan: P,
         configuration: Configuration,
+        per_node: Option<PerNode>,
         options: &CallOptions,
-        fan_out: impl FnOnce(Configuration) -> FanOut<P::Reply>,
+        fan_out: impl FnOnce(Configuration) -> FanOut,
     ) -> Self {
         let nodes = configuration.as_slice();
         let (outage, grace) = (Outage::among(nodes), options.grace().map(Grace::new));
         let closing = (nodes.first().map(Node::transport) == Some(Transport::Grpc))
             .then(|| Box::pin(configuration.tasks().closed().clone().cancelled_owned()));
-        let mut replies = if P::STREAMED_BYTES.is_some() {
-            Replies::streaming(nodes.len(), reply_limit(nodes))
-        } else {
-            Replies::of(nodes.len())
-        };
-        replies.prepare(outage.clone(), options.observes_failures);
         Self {
             fan_out: fan_out(configuration),
-            plan,
+            per_node,
             grace,
-            replies,
-            nodes: Nodes::new(),
+            nodes: SmallVec::new(),
             errors: Vec::new(),
             lost: Vec::new(),
             outage,
@@ -108,14 +77,24 @@ impl<P: Plan> RunningCall<P> {
 
     /// Sends the requests. A thrifty call defers this to its first poll.
     #[inline]
-    pub(super) fn start(&mut self, options: &CallOptions) -> Result<(), QuorumCallError> {
+    pub(super) fn start(
+        &mut self,
+        plan: &mut dyn Plan,
+        options: &CallOptions,
+    ) -> Result<(), QuorumCallError> {
+        let inbox = plan.inbox();
+        inbox.prepare(self.outage.clone(), options.observes_failures);
+        if self.fan_out.method().streams_replies() {
+            inbox.allow_streams(reply_limit(self.fan_out.nodes()));
+        }
         if options.thrifty.is_none()
             && let Err(cause) = self
-                .contact(Recipients::All)
-                .and_then(|()| self.check_reachable())
+                .contact(plan, Recipients::All)
+                .and_then(|()| self.check_reachable(plan))
         {
             self.fan_out.scope.end(cause.kind.into());
-            let error = QuorumCallError::new(self.fan_out.method_name(), cause, 0, Vec::new());
+            let error =
+                QuorumCallError::new(self.fan_out.method().full_name(), cause, 0, Vec::new());
             return Err(error.with_contacted(self.fan_out.contacted()));
         }
         Ok(())
@@ -127,10 +106,19 @@ impl<P: Plan> RunningCall<P> {
     ///
     /// Fails if the per-node function panics.
     #[inline]
-    fn contact(&mut self, nodes: Recipients<'_>) -> Result<(), Undecided> {
-        let skipped = catch_panic(|| self.plan.contact(&mut self.fan_out, nodes))?;
+    fn contact(&mut self, plan: &mut dyn Plan, nodes: Recipients<'_>) -> Result<(), Undecided> {
+        let Some(request) = plan.request() else {
+            return Ok(());
+        };
+        let skipped = catch_panic(|| {
+            let skipped = self.fan_out.contact(request, self.per_node.as_mut(), nodes);
+            if matches!(nodes, Recipients::All) {
+                self.per_node = None;
+            }
+            skipped
+        })?;
         if !skipped.is_empty() {
-            self.replies.skip(skipped.len());
+            plan.inbox().skip(skipped.len());
             self.lost.extend(skipped);
         }
         Ok(())
@@ -138,10 +126,10 @@ impl<P: Plan> RunningCall<P> {
 
     /// Returns an error if the remaining nodes cannot decide the call.
     #[inline]
-    fn check_reachable(&self) -> Result<(), Undecided> {
+    fn check_reachable(&self, plan: &dyn Plan) -> Result<(), Undecided> {
         let nodes = self.fan_out.pending() + self.fan_out.count(NodeState::NotContacted);
         let rest = Outstanding::new(nodes, &self.lost);
-        if self.plan.reachable(&self.replies, &rest) {
+        if plan.reachable(&rest) {
             Ok(())
         } else {
             Err(self.undecided().into())
@@ -149,21 +137,40 @@ impl<P: Plan> RunningCall<P> {
     }
 
     /// Polls for the outcome of the call, and ends the call with it.
-    #[inline]
     pub(super) fn poll_outcome(
         &mut self,
+        plan: &mut dyn Plan,
         cx: &mut Context<'_>,
-    ) -> Poll<Result<(P::Output, Nodes), QuorumCallError>> {
+    ) -> Poll<Result<(), QuorumCallError>> {
         let _span = self.fan_out.scope.enter();
-        let end = ready!(self.poll(cx));
-        Poll::Ready(self.end(end))
+        ready!(self.poll(plan, cx)).map_err(|cause| self.end_undecided(plan, cause))?;
+        self.expedite_if_critical();
+        if self.cancel_rest {
+            self.fan_out.cancel_rest();
+        } else {
+            self.fan_out.detach(None);
+        }
+        self.fan_out.scope.end(CallOutcome::Decided);
+        Poll::Ready(Ok(()))
+    }
+
+    /// Like [`poll_outcome`](Self::poll_outcome), but a decided call keeps its stragglers.
+    pub(super) fn poll_decision(
+        &mut self,
+        plan: &mut dyn Plan,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<(), QuorumCallError>> {
+        let _span = self.fan_out.scope.enter();
+        ready!(self.poll(plan, cx)).map_err(|cause| self.end_undecided(plan, cause))?;
+        self.expedite_if_critical();
+        Poll::Ready(Ok(()))
     }
 
     /// Polls for the decision. During a grace period, anything that would end the call ends only
     /// that period.
     #[inline]
-    fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End<P::Output>> {
-        let end = self.poll_responses(cx);
+    fn poll(&mut self, plan: &mut dyn Plan, cx: &mut Context<'_>) -> Poll<End> {
+        let end = self.poll_responses(plan, cx);
         let Some(grace) = &mut self.grace else {
             return end;
         };
@@ -175,10 +182,10 @@ impl<P: Plan> RunningCall<P> {
         }
         self.grace = None;
         let decision = if succeeds {
-            self.decide()
+            self.decide(plan)
         } else {
             // Updates the error's summary of the replies.
-            let _ = catch_panic(|| self.plan.is_complete(&mut self.replies));
+            let _ = catch_panic(|| plan.is_complete());
             None
         };
         Poll::Ready(decision.unwrap_or(Err(QuorumCallErrorKind::Incomplete.into())))
@@ -187,21 +194,25 @@ impl<P: Plan> RunningCall<P> {
     /// Processes responses. Those that are ready when the deadline passes or the manager closes
     /// still count, up to the poll budget.
     #[inline]
-    fn poll_responses(&mut self, cx: &mut Context<'_>) -> Poll<End<P::Output>> {
+    fn poll_responses(&mut self, plan: &mut dyn Plan, cx: &mut Context<'_>) -> Poll<End> {
         // Only streamed replies can be endless.
-        let mut budget = P::STREAMED_BYTES.map(|_| PollBudget::default());
+        let mut budget = self
+            .fan_out
+            .method()
+            .streams_replies()
+            .then(PollBudget::default);
         let must_yield = loop {
-            let end = match self.fan_out.poll_progress(cx) {
+            let end = match self.fan_out.poll_progress(plan.slot(), cx) {
                 Poll::Ready(Progress::Response(node, response)) => {
-                    self.process(node, response, budget.as_mut())
+                    self.process(plan, node, response, budget.as_mut())
                 }
                 Poll::Ready(Progress::Contact(nodes)) => {
                     // A call that can never succeed has no grace period.
                     let is_first =
                         self.fan_out.count(NodeState::NotContacted) == self.fan_out.nodes().len();
-                    match self.contact(Recipients::At(&nodes)) {
-                        Ok(()) if is_first => self.check_reachable().err().map(Err),
-                        Ok(()) => self.fail_if_unreachable(),
+                    match self.contact(plan, Recipients::At(&nodes)) {
+                        Ok(()) if is_first => self.check_reachable(plan).err().map(Err),
+                        Ok(()) => self.fail_if_unreachable(plan),
                         Err(cause) => Some(Err(cause)),
                     }
                 }
@@ -239,21 +250,22 @@ impl<P: Plan> RunningCall<P> {
     #[inline(always)]
     fn process(
         &mut self,
+        plan: &mut dyn Plan,
         node: NodeId,
-        arrived: NodeResponse<P::Reply>,
+        arrived: NodeResponse,
         budget: Option<&mut PollBudget>,
-    ) -> Option<End<P::Output>> {
-        let reply = match arrived {
-            Ok(Some(reply)) => reply,
-            Ok(None) => return self.lose(node),
-            Err(error) => return self.fail(error),
-        };
+    ) -> Option<End> {
+        match arrived {
+            NodeResponse::Reply => {}
+            NodeResponse::EndOfStream => return self.lose(plan, node),
+            NodeResponse::Failed(error) => return self.fail(plan, error),
+        }
         let mut bytes = 0;
-        if let (Some(size), Some(budget)) = (P::STREAMED_BYTES, budget) {
-            bytes = size(&reply);
+        if let Some(budget) = budget {
+            bytes = plan.slot().encoded_len();
             budget.consume(bytes);
         }
-        match self.replies.push(node, reply, bytes) {
+        match plan.inbox().push(node, bytes) {
             Ok(true) => self.nodes.push(node),
             Ok(false) => {}
             Err(ReplyLimitExceeded(limit)) => {
@@ -262,37 +274,37 @@ impl<P: Plan> RunningCall<P> {
                     limit.messages, limit.bytes
                 ));
                 let error = self.fan_out.reject_stream(node, status)?;
-                return self.fail(error);
+                return self.fail(plan, error);
             }
         }
-        self.decide().or_else(|| {
-            let may_fail = self.plan.selects_replies();
-            may_fail.then(|| self.fail_if_unreachable())?
+        self.decide(plan).or_else(|| {
+            let may_fail = plan.selects_replies();
+            may_fail.then(|| self.fail_if_unreachable(plan))?
         })
     }
 
     /// Runs the quorum function. Returns `Some` if it decides or panics.
     #[inline]
-    fn decide(&mut self) -> Option<End<P::Output>> {
+    fn decide(&mut self, plan: &mut dyn Plan) -> Option<End> {
         if self.grace.is_some() {
-            match self.postpone_decision() {
+            match self.postpone_decision(plan) {
                 Ok(true) => return None,
                 Ok(false) => {}
                 Err(cause) => return Some(Err(cause)),
             }
         }
-        let decision = catch_panic(|| self.plan.decide(&mut self.replies));
+        let decision = catch_panic(|| plan.decide().then_some(()));
         decision.map_err(Undecided::from).transpose()
     }
 
     /// Begins the grace period if the replies suffice. Returns `false` if the result could not
     /// include further replies.
     #[cold]
-    fn postpone_decision(&mut self) -> Result<bool, Undecided> {
+    fn postpone_decision(&mut self, plan: &mut dyn Plan) -> Result<bool, Undecided> {
         let Some(grace) = self.grace.as_mut().filter(|it| it.succeeds().is_none()) else {
             return Ok(true);
         };
-        let is_complete = catch_panic(|| self.plan.is_complete(&mut self.replies))?;
+        let is_complete = catch_panic(|| plan.is_complete())?;
         if is_complete == Some(true) {
             grace.begin(true, self.fan_out.scope.started_at)?;
             self.fan_out.stop_contacting(self.cancel_rest);
@@ -301,29 +313,29 @@ impl<P: Plan> RunningCall<P> {
     }
 
     /// Processes a node's error. Returns `Some` if it ends the call.
-    fn fail(&mut self, error: NodeError) -> Option<End<P::Output>> {
+    fn fail(&mut self, plan: &mut dyn Plan, error: NodeError) -> Option<End> {
         let node = error.node_id();
         self.errors.push(error);
         // Errors caused by the deadline or a closed manager must not decide the call.
-        if self.replies.fail(node)
+        if plan.inbox().fail(node)
             && self.undecided() == QuorumCallErrorKind::Incomplete
-            && let Some(end) = self.decide()
+            && let Some(end) = self.decide(plan)
         {
             return Some(end);
         }
-        self.lose(node)
+        self.lose(plan, node)
     }
 
     /// Records that a node will send no more replies. Returns `Some` if that ends the call.
-    fn lose(&mut self, node: NodeId) -> Option<End<P::Output>> {
+    fn lose(&mut self, plan: &mut dyn Plan, node: NodeId) -> Option<End> {
         self.lost.push(node);
-        self.fail_if_unreachable()
+        self.fail_if_unreachable(plan)
     }
 
     /// Returns `Some` if the remaining nodes cannot decide the call, unless a grace period delays
     /// its end.
-    fn fail_if_unreachable(&mut self) -> Option<End<P::Output>> {
-        let cause = self.check_reachable().err()?;
+    fn fail_if_unreachable(&mut self, plan: &dyn Plan) -> Option<End> {
+        let cause = self.check_reachable(plan).err()?;
         match &mut self.grace {
             Some(grace) if grace.succeeds().is_some() => None,
             Some(grace) if cause.kind == QuorumCallErrorKind::Incomplete => {
@@ -353,19 +365,6 @@ impl<P: Plan> RunningCall<P> {
         QuorumCallErrorKind::Incomplete
     }
 
-    #[inline]
-    fn end(&mut self, end: End<P::Output>) -> Result<(P::Output, Nodes), QuorumCallError> {
-        let value = end.map_err(|cause| self.end_undecided(cause))?;
-        self.expedite_if_critical();
-        if self.cancel_rest {
-            self.fan_out.cancel_rest();
-        } else {
-            self.fan_out.detach(None);
-        }
-        self.fan_out.scope.end(CallOutcome::Decided);
-        Ok((value, std::mem::take(&mut self.nodes)))
-    }
-
     /// Expedites reconnection if the decided call had no node to spare.
     #[inline]
     fn expedite_if_critical(&self) {
@@ -378,7 +377,7 @@ impl<P: Plan> RunningCall<P> {
     }
 
     #[cold]
-    fn end_undecided(&mut self, cause: Undecided) -> QuorumCallError {
+    fn end_undecided(&mut self, plan: &mut dyn Plan, cause: Undecided) -> QuorumCallError {
         outage::expedite(self.fan_out.nodes());
         let unanswered = self.fan_out.nodes_in(NodeState::is_unanswered);
         let unanswered = unanswered.map(Node::id).collect();
@@ -387,39 +386,42 @@ impl<P: Plan> RunningCall<P> {
         }
         self.fan_out.scope.end(cause.kind.into());
         let errors = std::mem::take(&mut self.errors);
-        let method = self.fan_out.method_name();
-        let replied = std::mem::take(&mut self.nodes).into_vec();
-        let replies = std::mem::take(&mut self.replies);
-        let error = QuorumCallError::new(method, cause, replies.arrived(), errors)
-            .with_contacted(self.fan_out.contacted());
-        error.with_answers(replied, replies, unanswered)
+        let method = self.fan_out.method().full_name();
+        let mut error = QuorumCallError::new(method, cause, 0, errors);
+        plan.inbox().move_to(&mut error);
+        error
+            .with_contacted(self.fan_out.contacted())
+            .with_nodes(self.replied(), unanswered)
     }
 
-    /// Runs the call until it is decided, and returns its stragglers with the result.
-    pub(super) async fn run_with_rest(
+    /// Returns the rest of a call that [`poll_decision`](Self::poll_decision) has decided.
+    pub(super) fn into_rest<R: Send + Sync + 'static>(
         mut self,
-    ) -> Result<(P::Output, Rest<P::Reply>), QuorumCallError> {
-        let decision = poll_fn(|cx| {
-            let _span = self.fan_out.scope.enter();
-            self.poll(cx).map_err(|cause| self.end_undecided(cause))
-        });
-        let value = decision.await?;
-        self.expedite_if_critical();
+        selects_replies: bool,
+        mut inbox: Inbox<R>,
+    ) -> Rest<R> {
         self.fan_out.decide(self.cancel_rest);
-        let stragglers = RunningResponses::new(self.fan_out, P::STREAMED_BYTES);
         let mut unused = Vec::new();
-        if self.plan.selects_replies() {
-            unused = self.replies.take_all();
+        if selects_replies {
+            unused = inbox.replies.take_all();
         }
-        let rest = Rest::new(self.errors, unused, stragglers, self.cancel_rest);
-        Ok((value, rest))
+        let stragglers = RunningResponses::new(self.fan_out);
+        Rest::new(
+            self.errors,
+            unused,
+            stragglers,
+            inbox.slot,
+            self.cancel_rest,
+        )
     }
-}
 
-impl<P: Plan> fmt::Debug for RunningCall<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (replies, errors) = (self.replies.arrived(), self.errors.len());
-        let method = self.fan_out.method_name();
-        write!(f, "{method} (replies: {replies}, errors: {errors})")
+    /// Returns the nodes that have replied, in order of arrival.
+    pub(super) fn replied(&self) -> Vec<NodeId> {
+        self.nodes.to_vec()
+    }
+
+    /// Returns the number of nodes that have failed.
+    pub(super) fn errors(&self) -> usize {
+        self.errors.len()
     }
 }

@@ -12,12 +12,14 @@ use tonic::Status;
 use super::not_a_future::not_a_future;
 use super::stub::NodeCaller;
 use super::task::CallTask;
-use crate::client::fan_out::{CallKind, CallScope, FanOut, Recipients, Target};
+use crate::client::fan_out::{
+    AnySlot, CallKind, CallScope, FanOut, NodeResponse, Recipients, Slot, Target,
+};
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
-use crate::rpc::{AnyMessage, CallOutcome, Method};
+use crate::rpc::{AnyMessage, CallOutcome, DynMessage, Method, MethodDescriptor};
 use crate::util::{Mutex, Panicked, debug_fields};
 
 /// A call to one node that has not started. Configure it, then await it.
@@ -96,7 +98,7 @@ impl<M: Method> NodeCall<M> {
     /// ```
     pub fn start(self) -> NodeCallHandle<M> {
         let node = self.node.clone();
-        let task = CallTask::start(self.into_boxed(), node.tasks().runtime());
+        let task = CallTask::start(self.run(), node.tasks().runtime());
         NodeCallHandle { node, task }
     }
 
@@ -130,70 +132,88 @@ impl<M: Method> NodeCall<M> {
         }
     }
 
-    #[inline]
-    fn into_boxed(self) -> BoxFuture<'static, Outcome<M>> {
-        match self.node.steps() {
-            None => self.run().boxed(),
-            Some(_) => self.run_step().boxed(),
-        }
-    }
-
     async fn run(self) -> Outcome<M> {
-        let mut fan_out = self.begin().await?;
-        poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await
-    }
-
-    /// Runs the call as a step of `each`.
-    async fn run_step(self) -> Outcome<M> {
-        let outcome = async {
-            let mut fan_out = self.begin().await?;
-            let outcome = poll_fn(|cx| poll_outcome(&mut fan_out, cx)).await;
-            if let Some(steps) = fan_out.nodes()[0].steps() {
-                fan_out.servers().for_each(|it| steps.record_answer(it));
-            }
-            outcome
+        let mut fan_out = {
+            let mut request = self.request;
+            begin(
+                &M::DESCRIPTOR,
+                self.node,
+                self.options,
+                &mut request,
+                self.stream,
+            )
+            .await?
         };
-        let outcome = outcome.await;
-        // A call can fail at once, so a step that retries it would otherwise block its own
-        // deadline.
-        if outcome.is_err() {
-            tokio::task::yield_now().await;
-        }
-        outcome
-    }
-
-    /// Admits the call and sends its request.
-    async fn begin(mut self) -> Result<FanOut<M::Reply>, NodeError> {
-        let node = self.node.prepare_call(&M::DESCRIPTOR, &mut self.options);
-        let kind = CallKind::Node(&node);
-        let mut scope = CallScope::new(&M::DESCRIPTOR, kind, &self.options);
-        let mut admitted = {
-            let _span = scope.enter();
-            scope.admit::<M>(kind, &mut self.request, &mut self.options)
-        };
-        if scope.is_waiting() {
-            admitted = poll_fn(|cx| scope.poll_admitted(kind, cx)).await;
-        }
-        admitted.map_err(|rejection| rejection.error(&node))?;
-        let _span = scope.enter();
-        self.options.thrifty = None;
-        let mut fan_out = FanOut::new::<M>(Target::Node(node), &self.options, scope);
-        match self.stream {
-            Some(requests) => fan_out.upload(requests.into_inner()),
-            None => drop(fan_out.contact::<M>(&self.request, None, Recipients::All)),
-        }
-        Ok(fan_out)
+        let mut slot = Slot::for_messages();
+        finish(&mut fan_out, &mut slot).await?;
+        Ok(slot.take())
     }
 }
 
-/// Polls a call to one node for its outcome, and reports it.
-fn poll_outcome<R: Send + 'static>(
-    fan_out: &mut FanOut<R>,
+/// Admits a call and sends its request.
+async fn begin(
+    method: &'static MethodDescriptor,
+    node: Node,
+    mut options: CallOptions,
+    request: &mut dyn DynMessage,
+    stream: Option<RequestStream>,
+) -> Result<FanOut, NodeError> {
+    let node = node.prepare_call(method, &mut options);
+    let kind = CallKind::Node(&node);
+    let mut scope = CallScope::new(method, kind, &options);
+    let mut admitted = {
+        let _span = scope.enter();
+        scope.admit(method, kind, request, &mut options)
+    };
+    if scope.is_waiting() {
+        admitted = poll_fn(|cx| scope.poll_admitted(kind, cx)).await;
+    }
+    if let Err(rejection) = admitted {
+        return Err(fail(&node, rejection.error(&node)).await);
+    }
+    let _span = scope.enter();
+    options.thrifty = None;
+    let mut fan_out = FanOut::new(method, Target::Node(node), &options, scope);
+    match stream {
+        Some(requests) => fan_out.upload(requests.into_inner()),
+        None => drop(fan_out.contact(request, None, Recipients::All)),
+    }
+    Ok(fan_out)
+}
+
+/// Waits until the reply is in `slot`.
+async fn finish(fan_out: &mut FanOut, slot: &mut dyn AnySlot) -> Result<(), NodeError> {
+    let outcome = poll_fn(|cx| poll_outcome(fan_out, slot, cx)).await;
+    let node = &fan_out.nodes()[0];
+    if let Some(steps) = node.steps() {
+        fan_out.servers().for_each(|it| steps.record_answer(it));
+    }
+    match outcome {
+        Ok(()) => Ok(()),
+        Err(error) => Err(fail(node, error).await),
+    }
+}
+
+/// Returns `error`. A step of `each` yields first: a call can fail at once, so a step that retries
+/// it would otherwise block its own deadline.
+async fn fail(node: &Node, error: NodeError) -> NodeError {
+    if node.steps().is_some() {
+        tokio::task::yield_now().await;
+    }
+    error
+}
+
+/// Polls for the only node's response, and ends the call with it.
+fn poll_outcome(
+    fan_out: &mut FanOut,
+    slot: &mut dyn AnySlot,
     cx: &mut Context<'_>,
-) -> Poll<Result<R, NodeError>> {
+) -> Poll<Result<(), NodeError>> {
     let _span = fan_out.scope.enter();
-    let outcome = match fan_out.poll_response(cx) {
-        Poll::Ready(next) => next.and_then(|(_, response)| response.transpose()),
+    let outcome = match fan_out.poll_response(slot, cx) {
+        Poll::Ready(Some((_, NodeResponse::Reply))) => Some(Ok(())),
+        Poll::Ready(Some((_, NodeResponse::Failed(error)))) => Some(Err(error)),
+        Poll::Ready(Some((_, NodeResponse::EndOfStream)) | None) => None,
         Poll::Pending if fan_out.poll_deadline(cx).is_ready() => {
             fan_out.cancel_single(None).map(Err)
         }
@@ -219,7 +239,7 @@ impl<M: Method> IntoFuture for NodeCall<M> {
     type IntoFuture = NodeCallFuture<M>;
 
     fn into_future(self) -> Self::IntoFuture {
-        NodeCallFuture(Either::Left(self.into_boxed()))
+        NodeCallFuture(Either::Left(self.run().boxed()))
     }
 }
 

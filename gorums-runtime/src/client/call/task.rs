@@ -1,5 +1,7 @@
 //! Runs a started call in a background task.
 
+use std::any::Any;
+use std::marker::PhantomData;
 use std::task::{Context, Poll, ready};
 
 use futures::FutureExt;
@@ -7,6 +9,7 @@ use futures::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
+use crate::client::fan_out::unbox;
 use crate::client::nested::Waiter;
 use crate::util::{Panicked, delayable};
 
@@ -14,31 +17,59 @@ use crate::util::{Panicked, delayable};
 #[derive(Debug)]
 pub(crate) struct CallTask<T> {
     /// `None` for a mock, a detached call, or a call whose result was taken.
-    task: Option<JoinHandle<T>>,
+    task: Option<JoinHandle<AnyOutput>>,
     waiter: Waiter,
+    output: PhantomData<JoinHandle<T>>,
+}
+
+/// The result of a task. It is boxed, so that tokio's task code is compiled once for all calls.
+type AnyOutput = Box<dyn Any + Send>;
+
+fn spawn(
+    mut call: BoxFuture<'static, AnyOutput>,
+    runtime: &Handle,
+) -> (JoinHandle<AnyOutput>, Waiter) {
+    // The first poll sends the requests. Leaving it to the task would let a later call overtake
+    // this one.
+    let started = {
+        let _runtime = runtime.enter();
+        (&mut call).now_or_never()
+    };
+    let waiter = Waiter::new();
+    let task_waiter = waiter.clone();
+    let task = runtime.spawn(delayable(async move {
+        match started {
+            Some(outcome) => outcome,
+            None => task_waiter.run(call).await,
+        }
+    }));
+    (task, waiter)
 }
 
 impl<T: Send + 'static> CallTask<T> {
     /// Polls `call` once, then spawns it on `runtime`.
-    pub(crate) fn start(mut call: BoxFuture<'static, T>, runtime: &Handle) -> Self {
-        // The first poll sends the requests. Leaving it to the task would let a later call overtake
-        // this one.
-        let started = {
-            let _runtime = runtime.enter();
-            (&mut call).now_or_never()
-        };
-        let waiter = Waiter::new();
-        let task_waiter = waiter.clone();
-        let task = runtime.spawn(delayable(async move {
-            match started {
-                Some(outcome) => outcome,
-                None => task_waiter.run(call).await,
-            }
-        }));
+    pub(crate) fn start(call: impl Future<Output = T> + Send + 'static, runtime: &Handle) -> Self {
+        let call = call.map(|outcome| Box::new(outcome) as AnyOutput);
+        let (task, waiter) = spawn(Box::pin(call), runtime);
         Self {
             task: Some(task),
             waiter,
+            output: PhantomData,
         }
+    }
+
+    /// Polls for the result. The error holds the task's panic, or `None` if its runtime shut down.
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<T, Option<Panicked>>> {
+        let Some(task) = &mut self.task else {
+            panic!("the handle of a call was polled after the call ended");
+        };
+        self.waiter.register();
+        let outcome = ready!(task.poll_unpin(cx));
+        self.task = None;
+        Poll::Ready(outcome.map(|it| unbox(it)).map_err(|error| {
+            let panic = error.try_into_panic().ok()?;
+            Some(Panicked::from_payload(&*panic))
+        }))
     }
 }
 
@@ -48,6 +79,7 @@ impl<T> CallTask<T> {
         Self {
             task: None,
             waiter: Waiter::default(),
+            output: PhantomData,
         }
     }
 
@@ -69,19 +101,5 @@ impl<T> CallTask<T> {
 
     pub(crate) fn waiter(&self) -> &Waiter {
         &self.waiter
-    }
-
-    /// Polls for the result. The error holds the task's panic, or `None` if its runtime shut down.
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<T, Option<Panicked>>> {
-        let Some(task) = &mut self.task else {
-            panic!("the handle of a call was polled after the call ended");
-        };
-        self.waiter.register();
-        let outcome = ready!(task.poll_unpin(cx));
-        self.task = None;
-        Poll::Ready(outcome.map_err(|error| {
-            let panic = error.try_into_panic().ok()?;
-            Some(Panicked::from_payload(&*panic))
-        }))
     }
 }

@@ -17,7 +17,7 @@ use super::waiting::Waiting;
 use crate::client::node::Node;
 use crate::client::node_state::DrainToken;
 use crate::client::options::Retry;
-use crate::rpc::{Deadline, DeadlineTimer, Envelope};
+use crate::rpc::{Deadline, DeadlineTimer, Encode, Envelope};
 use crate::wire::CallId;
 
 /// The call ids, retained requests, shutdown tokens and timer of a call's attempts.
@@ -86,11 +86,11 @@ impl Attempts {
     #[cold]
     pub(super) fn retain(
         &mut self,
-        request: &impl Message,
+        request: &dyn Encode,
         indices: impl IntoIterator<Item = usize>,
     ) {
         if self.retry.is_some() {
-            let request = Serialized(request.encode_to_vec().into());
+            let request = Serialized(request.to_vec().into());
             for index in indices {
                 self.slots[index].request = request.clone();
             }

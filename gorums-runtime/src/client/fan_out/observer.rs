@@ -71,17 +71,14 @@ impl CallObserver {
     ///
     /// Returns the status with which an interceptor rejected the reply.
     #[inline]
-    pub(crate) fn node<R: Any + Send>(
+    pub(crate) fn node(
         &mut self,
         node: NodeId,
-        outcome: Result<&mut R, &Status>,
+        outcome: Result<&mut (dyn Any + Send), &Status>,
     ) -> Result<(), Status> {
         match &mut self.watches {
             None => Ok(()),
-            Some(watches) => {
-                let outcome = outcome.map(|reply| Some(reply as &mut (dyn Any + Send)));
-                watches.node(node, outcome)
-            }
+            Some(watches) => watches.node(node, outcome.map(Some)),
         }
     }
 

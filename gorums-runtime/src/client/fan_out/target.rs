@@ -3,7 +3,6 @@
 use crate::client::configuration::Configuration;
 use crate::client::node::Node;
 use crate::client::options::DEFAULT_REPLY_LIMIT;
-use crate::rpc::NodeId;
 use crate::util::Tasks;
 use crate::wire::Capacity;
 
@@ -63,6 +62,3 @@ impl Recipients<'_> {
         })
     }
 }
-
-/// A function that returns the request for one node, or `None` to skip that node.
-pub(crate) type PerNode<Request> = Box<dyn FnMut(&Request, NodeId) -> Option<Request> + Send>;

@@ -4,36 +4,35 @@
 
 use std::io;
 
-use bytes::{BufMut, Bytes, BytesMut};
-use prost::Message;
+use bytes::Bytes;
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
 
 use crate::client::options::ManagerOptions;
-use crate::rpc::{MethodDescriptor, PREFIX_BYTES, encode_prefix};
+use crate::rpc::{Encode, MethodDescriptor, PREFIX_BYTES, encode_prefix};
 use crate::wire::Algorithm;
 
 /// Encodes a message with its prefix. Compresses it if `options` ask for that and it gets smaller.
 pub(super) fn frame(
     method: &MethodDescriptor,
-    message: &impl Message,
+    message: &dyn Encode,
     options: &ManagerOptions,
 ) -> Result<Bytes, Status> {
     let len = message.encoded_len();
     let limit = options.max_message_size.for_requests(method);
     limit.check("request", len)?;
-    let mut frame = BytesMut::with_capacity(PREFIX_BYTES + len);
-    frame.put_slice(&encode_prefix(false, len));
-    message.encode_raw(&mut frame);
+    let mut frame = Vec::with_capacity(PREFIX_BYTES + len);
+    frame.extend_from_slice(&encode_prefix(false, len));
+    message.append_to(&mut frame);
     if let Some(encoding) = options.send_compressed {
         let compressed = compress(encoding, &frame[PREFIX_BYTES..])?;
         if compressed.len() < len {
             frame.clear();
-            frame.put_slice(&encode_prefix(true, compressed.len()));
+            frame.extend_from_slice(&encode_prefix(true, compressed.len()));
             frame.extend_from_slice(&compressed);
         }
     }
-    Ok(frame.freeze())
+    Ok(frame.into())
 }
 
 fn compress(encoding: CompressionEncoding, message: &[u8]) -> Result<Vec<u8>, Status> {

@@ -19,7 +19,7 @@ use super::response;
 use crate::client::options::ManagerOptions;
 use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
-use crate::rpc::{Envelope, SendNotifier, ServerId, decode};
+use crate::rpc::{Encode, Envelope, SendNotifier, ServerId, decode_reply};
 use crate::wire::{CallId, GrpcFrame, Queue};
 
 /// An encoded request, to send to any number of nodes.
@@ -64,7 +64,7 @@ impl EncodedRequest {
     /// Encodes `message` in `envelope` once, for all nodes whose manager has these `options`.
     pub(crate) fn new(
         envelope: &Envelope,
-        message: &impl Message,
+        message: &dyn Encode,
         options: &Arc<ManagerOptions>,
     ) -> Self {
         let mut head = RequestHead::new(envelope, Arc::clone(options));
@@ -91,7 +91,8 @@ impl EncodedRequest {
         R: Message + Default + 'static,
     {
         let reply = self.exchange(channels, notifier).await;
-        decode(reply.map_err(|failure| failure.status)?.bytes)
+        let reply = reply.map_err(|failure| failure.status)?;
+        decode_reply(|| R::decode(reply.bytes))
     }
 
     /// Sends the request to one node, and returns its stream of encoded replies. Dropping the

@@ -238,7 +238,7 @@ mod tests {
     #[tokio::test]
     async fn endless_empty_frames_do_not_starve_other_tasks() {
         let options = Arc::new(ManagerOptions::new(1024));
-        let envelope = Envelope::new::<Call>(None, Deadline::none(), Instant::now());
+        let envelope = Envelope::new(&Call::DESCRIPTOR, None, Deadline::none(), Instant::now());
         let head = RequestHead::new(&envelope, options);
         for encoding in [None, Some("identity")] {
             let mut response = http::Response::new(Endless);

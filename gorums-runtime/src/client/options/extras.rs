@@ -14,8 +14,8 @@ use crate::rpc::{Deadline, NodeId};
 /// them.
 #[derive(Clone, Default)]
 pub(crate) struct Extras {
-    /// A [`Verifier`] of the call's reply type.
-    verifier: Option<Arc<dyn Any + Send + Sync>>,
+    /// The [`Verify`] functions, in the order in which they run.
+    verifiers: Vec<Arc<Verifier>>,
     pub(crate) grace: Option<GraceLength>,
     /// The deadline of the [`EachCall`](crate::calls::EachCall) that created the handle.
     pub(crate) deadline: Option<Deadline>,
@@ -24,35 +24,36 @@ pub(crate) struct Extras {
 /// A function from a call's duration so far to the length of its grace period.
 pub(crate) type GraceLength = Arc<dyn Fn(Duration) -> Duration + Send + Sync>;
 
-/// A type-erased [`Verify`] function, which passes on the replies that it accepts.
-pub(crate) struct Verifier<R>(pub(crate) Box<VerifyFn<R>>);
-
-type VerifyFn<R> = dyn Fn(NodeId, R) -> BoxFuture<'static, Result<R, Status>> + Send + Sync;
+/// A type-erased [`Verify`] function.
+type Verifier = dyn Fn(NodeId, &dyn Any) -> BoxFuture<'_, Result<(), Status>> + Send + Sync;
 
 impl Extras {
     /// Adds a check that runs after those that were added before.
-    pub(crate) fn add_verifier<R: Send + Sync + 'static>(
-        &mut self,
-        check: impl for<'a> Verify<'a, R>,
-    ) {
-        let earlier = self.verifier::<R>();
-        let verify = move |node, mut reply| {
-            let (earlier, check) = (earlier.clone(), check.clone());
-            let verified = async move {
-                if let Some(earlier) = earlier {
-                    reply = earlier.0(node, reply).await?;
-                }
-                run(check, node, &reply).await?;
-                Ok(reply)
-            };
-            verified.boxed()
-        };
-        self.verifier = Some(Arc::new(Verifier(Box::new(verify))));
+    pub(crate) fn add_verifier<R: 'static>(&mut self, check: impl for<'a> Verify<'a, R>) {
+        self.verifiers.push(Arc::new(move |node, reply| {
+            let reply = reply.downcast_ref();
+            run(
+                check.clone(),
+                node,
+                reply.expect("a call's setter fixes its reply type"),
+            )
+        }));
     }
 
-    pub(crate) fn verifier<R: 'static>(&self) -> Option<Arc<Verifier<R>>> {
-        let verifier = self.verifier.clone()?.downcast();
-        Some(verifier.expect("a call's setter fixes its reply type"))
+    pub(super) fn has_verifiers(&self) -> bool {
+        !self.verifiers.is_empty()
+    }
+
+    /// Runs the checks on a node's reply, until one fails.
+    pub(crate) async fn verify(
+        &self,
+        node: NodeId,
+        reply: &(dyn Any + Send + Sync),
+    ) -> Result<(), Status> {
+        for verifier in &self.verifiers {
+            verifier(node, reply).await?;
+        }
+        Ok(())
     }
 }
 

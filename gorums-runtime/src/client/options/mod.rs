@@ -11,7 +11,7 @@ mod stragglers;
 pub use call::CallOptions;
 pub(crate) use call::GROUP;
 pub use extras::Verify;
-pub(crate) use extras::{GraceLength, Verifier};
+pub(crate) use extras::{Extras, GraceLength};
 pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 pub(crate) use manager::{BufferedReplies, DEFAULT_REPLY_LIMIT, ManagerOptions};
 pub use retry::Retry;

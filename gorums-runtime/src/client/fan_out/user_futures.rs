@@ -14,19 +14,20 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::in_flight::Arrival;
+use super::slot::AnyReply;
 use super::target::Target;
 use crate::client::node::{Node, Steps};
-use crate::client::options::Verifier;
+use crate::client::options::Extras;
 use crate::rpc::Deadline;
 use crate::util::{Panicked, catch_panic_async};
 
 /// A user's future for one node.
-pub(crate) type UserFuture<R> = BoxFuture<'static, Result<R, Status>>;
+pub(crate) type UserFuture = BoxFuture<'static, Result<AnyReply, Status>>;
 
 /// The user's futures of one call. Each node has at most one at a time.
-pub(super) struct LocalFutures<R> {
-    verifier: Option<Arc<Verifier<R>>>,
-    running: FuturesUnordered<LocalFuture<R>>,
+pub(super) struct UserFutures {
+    verifier: Option<Arc<Extras>>,
+    running: FuturesUnordered<NodeFuture>,
     /// Indexed like the nodes of the call, or empty if it has no steps.
     pub(super) steps: Vec<Arc<Steps>>,
     /// Cancelled when the manager closes.
@@ -45,16 +46,16 @@ pub(super) enum Stage {
     VerifyReply(Arrival),
 }
 
-struct LocalFuture<R> {
+struct NodeFuture {
     index: usize,
     stage: Stage,
     /// `None` once it is cancelled.
-    future: Option<UserFuture<R>>,
+    future: Option<UserFuture>,
 }
 
-impl<R: Send + 'static> LocalFutures<R> {
+impl UserFutures {
     #[cold]
-    pub(super) fn new(verifier: Option<Arc<Verifier<R>>>, target: &Target) -> Box<Self> {
+    pub(super) fn new(verifier: Option<Arc<Extras>>, target: &Target) -> Box<Self> {
         let standby = target
             .nodes()
             .iter()
@@ -73,14 +74,22 @@ impl<R: Send + 'static> LocalFutures<R> {
     }
 
     /// Starts to verify the reply of the `node` at `index`.
-    pub(super) fn verify(&mut self, index: usize, node: &Node, stage: Stage, reply: R) {
-        let verifier = self.verifier.as_ref().expect("the caller has checked");
-        self.start(index, node, stage, verifier.0(node.id(), reply));
+    pub(super) fn verify(&mut self, index: usize, node: &Node, stage: Stage, reply: AnyReply) {
+        let verifier = self.verifier.clone().expect("the caller has checked");
+        let id = node.id();
+        let verified = async move { verifier.verify(id, &*reply).await.map(|()| reply) };
+        self.start(index, node, stage, verified);
     }
 
     /// Runs `future` until the manager closes. A shutdown counts it as a call to `node`. A panic
     /// fails only that node, because a lying node may have provoked it.
-    pub(super) fn start(&mut self, index: usize, node: &Node, stage: Stage, future: UserFuture<R>) {
+    pub(super) fn start(
+        &mut self,
+        index: usize,
+        node: &Node,
+        stage: Stage,
+        future: impl Future<Output = Result<AnyReply, Status>> + Send + 'static,
+    ) {
         let drain = self.standby[index]
             .as_ref()
             .map(|_| node.info().drain.track_call());
@@ -94,7 +103,7 @@ impl<R: Send + 'static> LocalFutures<R> {
                 () = closed.cancelled() => Err(Status::unavailable("the manager is closed")),
             }
         };
-        self.running.push(LocalFuture {
+        self.running.push(NodeFuture {
             index,
             stage,
             future: Some(future.boxed()),
@@ -105,7 +114,7 @@ impl<R: Send + 'static> LocalFutures<R> {
     pub(super) fn poll_next(
         &mut self,
         cx: &mut Context<'_>,
-    ) -> Poll<(usize, Stage, Result<R, Status>)> {
+    ) -> Poll<(usize, Stage, Result<AnyReply, Status>)> {
         loop {
             match ready!(self.running.poll_next_unpin(cx)) {
                 Some(Some(completed)) => return Poll::Ready(completed),
@@ -138,15 +147,15 @@ impl<R: Send + 'static> LocalFutures<R> {
     }
 
     /// Returns the unfinished futures, each with its node's index.
-    pub(super) fn into_unfinished(self) -> impl Iterator<Item = (usize, Stage, UserFuture<R>)> {
+    pub(super) fn into_unfinished(self) -> impl Iterator<Item = (usize, Stage, UserFuture)> {
         let running = self.running.into_iter();
         running.filter_map(|it| Some((it.index, it.stage, it.future?)))
     }
 }
 
 /// Lets a node's steps continue as a straggler.
-pub(super) fn detach<R: 'static>(
-    steps: UserFuture<R>,
+pub(super) fn detach(
+    steps: UserFuture,
     node: &Node,
     deadline: Deadline,
     decided_at: Option<Instant>,
@@ -157,9 +166,9 @@ pub(super) fn detach<R: 'static>(
         .push(steps.map(drop), deadline, decided_at, report);
 }
 
-impl<R> Future for LocalFuture<R> {
+impl Future for NodeFuture {
     /// `None` if the future was cancelled.
-    type Output = Option<(usize, Stage, Result<R, Status>)>;
+    type Output = Option<(usize, Stage, Result<AnyReply, Status>)>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Some(future) = &mut self.future else {

@@ -1,0 +1,81 @@
+//! The typed parts of a quorum call. Its state machine uses them as trait objects, so that it is
+//! compiled once instead of once per method and quorum function.
+
+use std::sync::Arc;
+
+use super::decide::Outstanding;
+use super::error::QuorumCallError;
+use super::outage::Outage;
+use super::replies::{Replies, ReplyLimitExceeded};
+use crate::client::fan_out::{AnySlot, Slot};
+use crate::rpc::{DynMessage, NodeId};
+use crate::wire::Capacity;
+
+/// The request, replies and quorum function of a call. [`Decide`](super::Decide) describes the last
+/// three methods.
+pub(super) trait Plan {
+    /// Returns the request, or `None` if the call runs a user's steps instead.
+    fn request(&mut self) -> Option<&mut dyn DynMessage>;
+
+    fn slot(&mut self) -> &mut dyn AnySlot;
+
+    fn inbox(&mut self) -> &mut dyn AnyInbox;
+
+    /// Runs the quorum function, and keeps its result. Returns whether it has decided.
+    fn decide(&mut self) -> bool;
+
+    fn is_complete(&mut self) -> Option<bool>;
+
+    fn reachable(&self, rest: &Outstanding<'_>) -> bool;
+
+    fn selects_replies(&self) -> bool;
+}
+
+/// The replies of a call, and the slot for the next one.
+pub(super) struct Inbox<R> {
+    pub(super) slot: Slot<R>,
+    pub(super) replies: Replies<R>,
+}
+
+/// An [`Inbox`] of any type. The methods are those of [`Replies`].
+pub(super) trait AnyInbox {
+    fn prepare(&mut self, outage: Option<Arc<Outage>>, observes_failures: bool);
+
+    fn allow_streams(&mut self, limit: Capacity);
+
+    fn skip(&mut self, nodes: usize);
+
+    /// Adds the reply in the slot.
+    fn push(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded>;
+
+    fn fail(&mut self, node: NodeId) -> bool;
+
+    /// Moves the replies to the call's error.
+    fn move_to(&mut self, error: &mut QuorumCallError);
+}
+
+impl<R: Send + Sync + 'static> AnyInbox for Inbox<R> {
+    fn prepare(&mut self, outage: Option<Arc<Outage>>, observes_failures: bool) {
+        self.replies.prepare(outage, observes_failures);
+    }
+
+    fn allow_streams(&mut self, limit: Capacity) {
+        self.replies.allow_streams(limit);
+    }
+
+    fn skip(&mut self, nodes: usize) {
+        self.replies.skip(nodes);
+    }
+
+    fn push(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded> {
+        self.replies.push(node, self.slot.take(), bytes)
+    }
+
+    fn fail(&mut self, node: NodeId) -> bool {
+        self.replies.fail(node)
+    }
+
+    fn move_to(&mut self, error: &mut QuorumCallError) {
+        error.set_replies(self.replies.arrived(), std::mem::take(&mut self.replies));
+    }
+}
