@@ -11,6 +11,7 @@ use futures::future::{BoxFuture, MaybeDone, maybe_done};
 use pin_project_lite::pin_project;
 use tonic::Status;
 use tracing::Span;
+use tracing::span::Entered;
 
 use super::thread_scope::ThreadScope;
 #[cfg(feature = "metrics")]
@@ -93,9 +94,8 @@ impl<F> Scoped<F> {
 
 #[cfg(feature = "metrics")]
 impl<F> Scoped<F> {
-    /// Returns the timer of the handler, if metrics are enabled.
-    pub(crate) fn timer(&self) -> Option<&HandlerTimer> {
-        self.parent.as_ref()?.timer()
+    pub(crate) fn parent(&self) -> Option<&dyn ParentCall> {
+        self.parent.as_deref()
     }
 }
 
@@ -106,12 +106,14 @@ impl<F: Future> Future for Scoped<F> {
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let this = self.project();
         let _scope = ThreadScope::enter(&CURRENT, this.parent);
-        if this.span.is_disabled() {
-            return this.future.poll(cx);
-        }
-        let _guard = PanicGuard(this.span);
-        this.span.in_scope(|| this.future.poll(cx))
+        let _span = enter(this.span);
+        this.future.poll(cx)
     }
+}
+
+#[inline]
+fn enter(span: &Span) -> Option<(Entered<'_>, PanicGuard<'_>)> {
+    (!span.is_disabled()).then(|| (span.enter(), PanicGuard(span)))
 }
 
 /// A guard that marks a span as failed if its handler panics.

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use futures::{FutureExt, TryFutureExt};
 use http::HeaderValue;
 use tonic::body::Body;
 use tonic::codec::EnabledCompressionEncodings;
@@ -24,19 +24,17 @@ use crate::observe::metrics::HandlerMeter;
 use crate::rpc::status::sendable;
 use crate::rpc::{AnyCodec, AnyMessage, MessageSize, MethodDescriptor};
 use crate::server::handler::{
-    Context, Interceptors, ReplySink, ReplyStream, ResponseSink, RunToCompletion, ServerShared,
+    AnySink, Context, HandlerFuture, Interceptors, ReplySink, ReplyStream, ResponseSink,
+    RunToCompletion, ServerShared,
 };
 use crate::server::peer::address;
 use crate::server::request::{Assembler, CallMemory, ReadAhead, RequestStream};
 use crate::wire::{FAILURES, RpcStatus};
 
-type HandlerFuture<T> = BoxFuture<'static, Result<T, Status>>;
-
 /// Handler of a method with one reply. `I` is the encoded request, or a request stream.
-pub(crate) type WithReply<I> =
-    Arc<dyn Fn(Context, I, Option<&Interceptors>) -> HandlerFuture<AnyMessage> + Send + Sync>;
+type WithReply<I> = Arc<dyn Fn(Context, I, Option<&Interceptors>) -> HandlerFuture + Send + Sync>;
 type WithReplies<I> =
-    Arc<dyn Fn(Context, I, Option<&Interceptors>, ResponseSink) -> HandlerFuture<()> + Send + Sync>;
+    Arc<dyn Fn(Context, I, Option<&Interceptors>, ResponseSink) -> HandlerFuture + Send + Sync>;
 
 /// Handler of a stream of one-way messages. It reports failed messages to the sink, if there is
 /// one.
@@ -46,7 +44,7 @@ type WithFailures = Arc<
             RequestStream,
             Option<&Interceptors>,
             Option<ReplySink<RpcStatus>>,
-        ) -> HandlerFuture<AnyMessage>
+        ) -> HandlerFuture
         + Send
         + Sync,
 >;
@@ -150,10 +148,8 @@ impl PlainHandler {
                             context,
                             requests,
                             interceptors,
-                            Some(sink.for_failures().into()),
+                            Some(AnySink::Response(sink.for_failures()).into()),
                         )
-                        .map_ok(drop)
-                        .boxed()
                     }));
                 let response = reporting.answer(method, request, options, shared);
                 Box::pin(response.map(|mut response| {
@@ -218,7 +214,7 @@ impl PlainCall {
     }
 
     /// Keeps the request charged until `handler` ends.
-    fn charged<T: 'static>(&self, handler: HandlerFuture<T>) -> HandlerFuture<T> {
+    fn charged(&self, handler: HandlerFuture) -> HandlerFuture {
         match self.memory.clone() {
             Some(memory) => handler.inspect(|_| drop(memory)).boxed(),
             None => handler,
@@ -246,7 +242,7 @@ impl PlainCall {
     fn reply(
         &self,
         context: Context,
-        handler: HandlerFuture<AnyMessage>,
+        handler: HandlerFuture,
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
         let max = self.shared.max_message_size.for_replies(self.method);
         let handler = self
@@ -263,7 +259,7 @@ impl PlainCall {
     fn replies(
         &self,
         context: Context,
-        start: impl FnOnce(ResponseSink) -> HandlerFuture<()>,
+        start: impl FnOnce(ResponseSink) -> HandlerFuture,
     ) -> Ready<Result<Response<ReplyStream>, Status>> {
         let start = |sink| self.charged(start(sink));
         let replies = ReplyStream::start(context, &self.shared, self.timeout, start);

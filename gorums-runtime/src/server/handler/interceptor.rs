@@ -1,10 +1,9 @@
 //! Server interceptors.
 
+use std::any::TypeId;
 use std::borrow::Cow;
-use std::future::ready;
 use std::sync::Arc;
 
-use bytes::Buf;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use prost::Message;
@@ -13,9 +12,10 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::context::Context;
-use super::per_identity::{HandlerQuota, acquire};
-use crate::rpc::{AnyMessage, Method, MethodDescriptor};
-use crate::server::request::{decode_catching_panic, panicked_before_handler};
+use super::per_identity::HandlerQuota;
+use super::run::{HandlerFuture, failed};
+use crate::rpc::{AnyMessage, MethodDescriptor};
+use crate::server::request::panicked_before_handler;
 use crate::util::{catch_panic, catch_panic_async, debug_fields};
 
 /// Middleware that wraps each call on a server. It can act before the handler, after it, or instead
@@ -122,12 +122,7 @@ impl<I: ServerInterceptor> DynInterceptor for I {
     }
 }
 
-type Handler = Box<dyn FnOnce(ServerCall) -> BoxFuture<'static, Result<AnyMessage, Status>> + Send>;
-
-/// The handler at the end of the chain, boxed so that the chain is compiled once per reply type.
-/// The request is `None` for client-streaming methods.
-type Innermost<R> =
-    Box<dyn FnOnce(Context, Option<AnyMessage>) -> BoxFuture<'static, Result<R, Status>> + Send>;
+type Handler = Box<dyn FnOnce(ServerCall) -> HandlerFuture + Send>;
 
 /// The rest of the interceptor chain, followed by the handler.
 pub struct Next<'a> {
@@ -180,7 +175,7 @@ impl Interceptors {
     }
 
     /// Returns the semaphore that limits the handlers of a call's identity, if there is one.
-    fn semaphore(&self, context: &Context) -> Option<Arc<Semaphore>> {
+    pub(super) fn semaphore(&self, context: &Context) -> Option<Arc<Semaphore>> {
         self.0.quota.as_ref()?(context)
     }
 
@@ -198,22 +193,21 @@ impl Interceptors {
         .unwrap_or_else(|it| Err(panicked_before_handler(context.method(), &it)))
     }
 
-    /// Runs `call` through the chain and then `handler`.
-    async fn around<R: Message + 'static>(
+    /// Runs `call` through the chain and then `handler`, whose request is `None` for a
+    /// client-streaming method. The chain must return a message of the type `output`.
+    pub(super) async fn around(
         self,
         call: ServerCall,
-        handler: Innermost<R>,
-    ) -> Result<R, Status> {
+        output: TypeId,
+        handler: impl FnOnce(Context, Option<AnyMessage>) -> HandlerFuture + Send + 'static,
+    ) -> Result<AnyMessage, Status> {
         let context = call.context().clone();
-        let handler = |call: ServerCall| {
-            async {
-                let (context, request) = call.into_parts()?;
-                Ok(AnyMessage::new(handler(context, request).await?))
-            }
-            .boxed()
+        let handler = |call: ServerCall| match call.into_parts() {
+            Ok((context, request)) => handler(context, request),
+            Err(status) => failed(status),
         };
         let reply = context.scope(self.run(call, Box::new(handler))).await?;
-        let reply = reply.downcast();
+        let reply = reply.check_type(output);
         reply.map_err(|_| wrong_type("reply", context.method()))
     }
 
@@ -248,113 +242,7 @@ impl Interceptors {
     }
 }
 
-/// Runs `handler` inside the interceptor chain, if there is one. `request` is decoded only once the
-/// chain has admitted the call, and its identity may run another handler.
-pub(crate) fn intercepted<M, R, F>(
-    interceptors: Option<&Interceptors>,
-    context: Context,
-    mut request: impl Buf,
-    handler: impl FnOnce(Context, M::Request) -> F + Send + 'static,
-) -> BoxFuture<'static, Result<R, Status>>
-where
-    M: Method,
-    R: Message + 'static,
-    F: Future<Output = Result<R, Status>> + Send + 'static,
-{
-    fn decode<M: Method>(request: impl Buf, context: &Context) -> Result<M::Request, Status> {
-        decode_catching_panic::<M>(request).inspect_err(|status| context.timer().refuse(status))
-    }
-    let admitted = Interceptors::admit(interceptors, &context);
-    let limited = interceptors.and_then(|it| Some((it.semaphore(&context)?, it.clone())));
-    let (Ok(()), Some((semaphore, interceptors))) = (&admitted, limited) else {
-        let request = admitted.and_then(|()| decode::<M>(request, &context));
-        return run_chain::<M, R, F>(interceptors, context, request, handler);
-    };
-    let request = request.copy_to_bytes(request.remaining());
-    Box::pin(async move {
-        let permit = acquire(semaphore, &context).await;
-        let request = permit
-            .as_ref()
-            .map_err(Status::clone)
-            .and_then(|_| decode::<M>(request, &context));
-        run_chain::<M, R, F>(Some(&interceptors), context, request, handler).await
-    })
-}
-
-/// Like [`intercepted`], for one request of a stream that was already admitted or refused.
-pub(crate) async fn intercepted_decoded<M, F>(
-    interceptors: Option<&Interceptors>,
-    context: Context,
-    request: Result<M::Request, Status>,
-    handler: impl FnOnce(Context, M::Request) -> F + Send + 'static,
-) -> Result<(), Status>
-where
-    M: Method,
-    F: Future<Output = Result<(), Status>> + Send + 'static,
-{
-    let _permit = match interceptors.and_then(|it| it.semaphore(&context)) {
-        Some(semaphore) if request.is_ok() => Some(acquire(semaphore, &context).await?),
-        _ => None,
-    };
-    run_chain::<M, (), F>(interceptors, context, request, handler).await
-}
-
-fn run_chain<M, R, F>(
-    interceptors: Option<&Interceptors>,
-    context: Context,
-    request: Result<M::Request, Status>,
-    handler: impl FnOnce(Context, M::Request) -> F + Send + 'static,
-) -> BoxFuture<'static, Result<R, Status>>
-where
-    M: Method,
-    R: Message + 'static,
-    F: Future<Output = Result<R, Status>> + Send + 'static,
-{
-    match (interceptors, request) {
-        (None, Ok(request)) => handler(context, request).boxed(),
-        (None, Err(status)) => ready(Err(status)).boxed(),
-        (Some(interceptors), request) => {
-            let request = request.map(|request| Some(AnyMessage::new(request)));
-            let handler =
-                |context, request: Option<AnyMessage>| match request.map(AnyMessage::downcast) {
-                    Some(Ok(request)) => handler(context, request).boxed(),
-                    _ => ready(Err(wrong_type("request", &M::DESCRIPTOR))).boxed(),
-                };
-            let call = ServerCall::new(context, request);
-            let interceptors = interceptors.clone();
-            interceptors.around(call, Box::new(handler)).boxed()
-        }
-    }
-}
-
-/// Like [`intercepted`], for a client-streaming call. `handler` owns the request stream.
-pub(crate) fn intercepted_streaming<R, F>(
-    interceptors: Option<&Interceptors>,
-    context: Context,
-    handler: impl FnOnce(Context) -> F + Send + 'static,
-) -> BoxFuture<'static, Result<R, Status>>
-where
-    R: Message + 'static,
-    F: Future<Output = Result<R, Status>> + Send + 'static,
-{
-    let Some(interceptors) = interceptors.cloned() else {
-        return handler(context).boxed();
-    };
-    let admitted = Interceptors::admit(Some(&interceptors), &context);
-    Box::pin(async move {
-        let permit = match (admitted, interceptors.semaphore(&context)) {
-            (Ok(()), Some(semaphore)) => acquire(semaphore, &context).await.map(Some),
-            (admitted, _) => admitted.map(|()| None),
-        };
-        let request = permit.as_ref().map(|_| None).map_err(Status::clone);
-        let handler = |context, _| handler(context).boxed();
-        interceptors
-            .around(ServerCall::new(context, request), Box::new(handler))
-            .await
-    })
-}
-
-fn wrong_type(what: &str, method: &MethodDescriptor) -> Status {
+pub(super) fn wrong_type(what: &str, method: &MethodDescriptor) -> Status {
     let method = method.full_name();
     Status::internal(format!(
         "an interceptor replaced the {what} of {method} with a message of another type"
@@ -375,7 +263,7 @@ pub struct ServerCall {
 }
 
 impl ServerCall {
-    fn new(context: Context, request: Result<Option<AnyMessage>, Status>) -> Self {
+    pub(super) fn new(context: Context, request: Result<Option<AnyMessage>, Status>) -> Self {
         let method = context.method();
         Self {
             context,

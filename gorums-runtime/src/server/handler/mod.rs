@@ -1,6 +1,7 @@
 //! Runs handlers and their interceptors, on both transports.
 
 mod context;
+mod erased;
 mod interceptor;
 mod per_identity;
 mod reply;
@@ -12,15 +13,15 @@ mod time_limit;
 mod timing;
 
 pub use context::Context;
-pub(crate) use interceptor::{
-    Interceptors, UNKNOWN, intercepted, intercepted_decoded, intercepted_streaming,
-};
+pub(crate) use erased::{AnyHandler, erase, run_streaming};
+pub(crate) use interceptor::{Interceptors, UNKNOWN};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
 pub use reply::ReplySink;
 pub(crate) use reply::{
-    ReplyEncoder, ReplyStream, ResponseSink, failure, reply, reply_budget_exceeded,
+    AnySink, ReplyEncoder, ReplyStream, ResponseSink, StreamSink, failure, reply,
+    reply_budget_exceeded,
 };
-pub(crate) use run::{RunToCompletion, guarded, panicked};
+pub(crate) use run::{HandlerFuture, RunToCompletion, failed, guarded, panicked};
 pub(crate) use shared::ServerShared;
 pub(crate) use slow_poll::{SlowPollDetector, timed_poll};
 pub(crate) use time_limit::HandlerTimeout;

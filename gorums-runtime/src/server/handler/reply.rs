@@ -5,18 +5,17 @@ use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use futures::{FutureExt, Stream};
 use prost::Message;
 use tokio::sync::{mpsc, oneshot};
 use tonic::Status;
 
 use super::context::Context;
-use super::run::{guarded, panicked};
+use super::run::{HandlerFuture, guarded, panicked};
 use super::shared::ServerShared;
 use super::time_limit::HandlerTimeout;
 use crate::rpc::status::{sendable, shortened};
-use crate::rpc::{AnyMessage, Deadline, MessageSize, MethodDescriptor};
+use crate::rpc::{AnyMessage, Deadline, Encode, MessageSize, MethodDescriptor};
 use crate::server::limits::QuotaGuard;
 use crate::util::{ByteBudget, Mutex, Reservation, catch_panic, debug_fields, delayable};
 use crate::wire::{CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus};
@@ -27,18 +26,22 @@ use crate::wire::{CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, Repl
 /// backpressure. Over plain gRPC, it buffers up to [`CAPACITY`](Self::CAPACITY) replies. On a node
 /// stream, all calls of a client share the
 /// [stream's reply queue](crate::server::StreamLimits::replies).
-pub struct ReplySink<T>(SinkTarget<T>);
+pub struct ReplySink<T>(AnySink, fn(T) -> AnyMessage);
 
-enum SinkTarget<T> {
-    Response(ResponseSink, fn(T) -> AnyMessage),
-    /// A node stream. Dropping `done` ends the reply stream, and sending a status on it fails the
-    /// call. Its receiver is dropped when the call ends.
-    Stream {
-        queue: Arc<Queue>,
-        encoder: ReplyEncoder,
-        context: Context,
-        done: Mutex<Option<oneshot::Sender<Status>>>,
-    },
+/// A [`ReplySink`] of any type.
+pub(crate) enum AnySink {
+    Response(ResponseSink),
+    Stream(StreamSink),
+}
+
+/// The sender for the replies of a call on a node stream.
+pub(crate) struct StreamSink {
+    queue: Arc<Queue>,
+    encoder: ReplyEncoder,
+    context: Context,
+    /// Dropping this ends the reply stream, and sending a status fails the call. The receiver is
+    /// dropped when the call ends.
+    done: Mutex<Option<oneshot::Sender<Status>>>,
 }
 
 /// The sender for the replies of a plain gRPC call.
@@ -48,35 +51,15 @@ pub(crate) struct ResponseSink {
     max: MessageSize,
 }
 
-impl<T: Message + 'static> From<ResponseSink> for ReplySink<T> {
-    fn from(response: ResponseSink) -> Self {
-        Self(SinkTarget::Response(response, AnyMessage::new))
+impl<T: Message + 'static> From<AnySink> for ReplySink<T> {
+    fn from(sink: AnySink) -> Self {
+        Self(sink, AnyMessage::new)
     }
 }
 
 impl<T> ReplySink<T> {
     /// The number of replies that a plain gRPC call buffers before [`send`](Self::send) waits.
     pub const CAPACITY: usize = 16;
-
-    /// Returns a sink on a node stream, and a future that ends when the sink is dropped or fails to
-    /// send a reply.
-    pub(crate) fn on_stream(
-        context: Context,
-        encoder: ReplyEncoder,
-        queue: Arc<Queue>,
-    ) -> (
-        Self,
-        impl Future<Output = Result<(), Status>> + Send + use<T>,
-    ) {
-        let (done, finished) = oneshot::channel();
-        let sink = Self(SinkTarget::Stream {
-            queue,
-            encoder,
-            context,
-            done: Mutex::new(Some(done)),
-        });
-        (sink, finished.map(|failed| failed.map_or(Ok(()), Err)))
-    }
 }
 
 impl<T: Message> ReplySink<T> {
@@ -95,38 +78,59 @@ impl<T: Message> ReplySink<T> {
     /// If the future is dropped before it completes, nothing is sent.
     pub async fn send(&self, reply: T) -> Result<(), Status> {
         match &self.0 {
-            SinkTarget::Response(response, any) => response.send(any(reply)).await,
-            SinkTarget::Stream {
-                queue,
-                encoder,
-                context,
-                done,
-            } => {
-                let has_ended = done.lock().as_ref().is_none_or(oneshot::Sender::is_closed);
-                if has_ended || context.is_cancelled() {
-                    return Err(cancelled());
-                }
-                // This may run in a spawned task, so a panic while encoding must be reported to the
-                // call explicitly.
-                let mut frame = GrpcFrame::default();
-                catch_panic(|| encoder.reply(&reply, &mut frame))
-                    .unwrap_or_else(|it| Err(panicked(encoder.method, &it)))
-                    .inspect_err(|status| {
-                        let mut done = done.lock();
-                        // Fails only if the call has ended.
-                        let _ = done.take().map(|done| done.send(status.clone()));
-                    })?;
-                tokio::select! {
-                    biased;
-                    () = queue.push_with_backpressure(frame, encoder.reply_to()) => Ok(()),
-                    () = context.cancelled() => Err(cancelled()),
-                }
-            }
+            AnySink::Response(sink) => sink.send(self.1(reply)).await,
+            AnySink::Stream(sink) => sink.send(&reply).await,
         }
     }
 }
 
 debug_fields!([T] ReplySink<T>, |_| {});
+
+impl StreamSink {
+    /// Returns a sink, and a future that ends when the sink is dropped or fails to send a reply.
+    pub(crate) fn new(
+        context: Context,
+        encoder: ReplyEncoder,
+        queue: Arc<Queue>,
+    ) -> (Self, impl Future<Output = Result<(), Status>> + Send) {
+        let (done, finished) = oneshot::channel();
+        let sink = Self {
+            queue,
+            encoder,
+            context,
+            done: Mutex::new(Some(done)),
+        };
+        (sink, finished.map(|failed| failed.map_or(Ok(()), Err)))
+    }
+
+    async fn send(&self, reply: &dyn Encode) -> Result<(), Status> {
+        let Self {
+            queue,
+            encoder,
+            context,
+            done,
+        } = self;
+        let has_ended = done.lock().as_ref().is_none_or(oneshot::Sender::is_closed);
+        if has_ended || context.is_cancelled() {
+            return Err(cancelled());
+        }
+        // This may run in a spawned task, so a panic while encoding must be reported to the
+        // call explicitly.
+        let mut frame = GrpcFrame::default();
+        catch_panic(|| encoder.reply(reply, &mut frame))
+            .unwrap_or_else(|it| Err(panicked(encoder.method, &it)))
+            .inspect_err(|status| {
+                let mut done = done.lock();
+                // Fails only if the call has ended.
+                let _ = done.take().map(|done| done.send(status.clone()));
+            })?;
+        tokio::select! {
+            biased;
+            () = queue.push_with_backpressure(frame, encoder.reply_to()) => Ok(()),
+            () = context.cancelled() => Err(cancelled()),
+        }
+    }
+}
 
 impl ResponseSink {
     /// Converts this into a sink for the failures of one-way messages. It has a small budget of its
@@ -179,7 +183,7 @@ impl ReplyStream {
         context: Context,
         shared: &Arc<ServerShared>,
         limit: Option<Duration>,
-        handle: impl FnOnce(ResponseSink) -> BoxFuture<'static, Result<(), Status>>,
+        handle: impl FnOnce(ResponseSink) -> HandlerFuture,
     ) -> Self {
         let (sender, replies) = mpsc::channel(ReplySink::<()>::CAPACITY);
         let quota = shared.quotas.quota(context.peer_address(), &shared.limits);
@@ -259,7 +263,7 @@ impl ReplyEncoder {
 
     /// Encodes `reply` into `frame` and checks its size.
     #[inline(always)]
-    pub(crate) fn reply(&self, reply: &impl Message, frame: &mut GrpcFrame) -> Result<(), Status> {
+    pub(crate) fn reply(&self, reply: &dyn Encode, frame: &mut GrpcFrame) -> Result<(), Status> {
         self.head().write(reply, frame)?;
         if frame.as_slice().len() > self.max_message_size.max_bytes() {
             self.max_message_size.check("reply", reply.encoded_len())?;

@@ -26,19 +26,25 @@ use crate::util::{self, Panicked, catch_panic, delayable};
 pub(crate) struct RunToCompletion {
     context: Context,
     /// `None` once the handler has finished.
-    handler: Option<Handler>,
+    handler: Option<HandlerFuture>,
     limit: Option<HandlerTimeout>,
     shared: Arc<ServerShared>,
     _tracked: TaskTrackerToken,
 }
 
-type Handler = BoxFuture<'static, Result<AnyMessage, Status>>;
+/// The future of any handler. Its message is `()` if the method has no reply, or streams them.
+pub(crate) type HandlerFuture = BoxFuture<'static, Result<AnyMessage, Status>>;
+
+/// Returns the future of a call that fails before its handler starts.
+pub(crate) fn failed(status: Status) -> HandlerFuture {
+    Box::pin(std::future::ready(Err(status)))
+}
 
 impl RunToCompletion {
     pub(crate) fn new(
         context: Context,
         limit: Option<Duration>,
-        handler: Handler,
+        handler: HandlerFuture,
         shared: &Arc<ServerShared>,
     ) -> Self {
         Self {

@@ -7,7 +7,7 @@ use pin_project_lite::pin_project;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use crate::client::nested::Scoped;
+use crate::client::nested::{ParentCall, Scoped};
 use crate::observe::metrics::Began;
 
 pin_project! {
@@ -21,15 +21,12 @@ pin_project! {
     impl<F> PinnedDrop for Timed<F> {
         fn drop(this: Pin<&mut Self>) {
             let this = this.project();
-            let (began, code) = match *this.state {
-                State::Idle(began) => (began, Code::Cancelled),
-                // The handler panicked.
-                State::Polling(began) => (began, Code::Internal),
-                State::Ended => return,
+            // The state is `Polling` only if the handler panicked.
+            let code = match this.state {
+                State::Polling(_) => Code::Internal,
+                _ => Code::Cancelled,
             };
-            if let (Some(began), Some(timer)) = (began, this.handler.timer()) {
-                timer.end(began, code);
-            }
+            this.state.end(this.handler.parent(), code);
         }
     }
 }
@@ -40,6 +37,27 @@ enum State {
     Idle(Option<Began>),
     Polling(Option<Began>),
     Ended,
+}
+
+impl State {
+    fn suspend(&mut self) {
+        *self = match *self {
+            // Only handlers that finish in their first poll may skip timing.
+            Self::Polling(Some(Began::Untimed)) => Self::Idle(Some(Began::At(Instant::now()))),
+            Self::Polling(began) => Self::Idle(began),
+            other => other,
+        };
+    }
+
+    #[inline]
+    fn end(&mut self, call: Option<&dyn ParentCall>, code: Code) {
+        if let Self::Idle(Some(began)) | Self::Polling(Some(began)) = *self
+            && let Some(timer) = call.and_then(ParentCall::timer)
+        {
+            timer.end(began, code);
+        }
+        *self = Self::Ended;
+    }
 }
 
 fn code<T>(outcome: &Result<T, Status>) -> Code {
@@ -62,26 +80,14 @@ impl<T, F: Future<Output = Result<T, Status>>> Future for Timed<F> {
     #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let mut this = self.project();
-        let State::Idle(began) = *this.state else {
-            return this.handler.poll(cx);
-        };
-        *this.state = State::Polling(began);
+        if let State::Idle(began) = *this.state {
+            *this.state = State::Polling(began);
+        }
         let polled = this.handler.as_mut().poll(cx);
-        *this.state = match &polled {
-            // Only handlers that finish in their first poll may skip timing.
-            Poll::Pending => State::Idle(began.map(|began| match began {
-                Began::Untimed => Began::At(Instant::now()),
-                timed => timed,
-            })),
-            Poll::Ready(outcome) => {
-                if let Some(began) = began
-                    && let Some(timer) = this.handler.timer()
-                {
-                    timer.end(began, code(outcome));
-                }
-                State::Ended
-            }
-        };
+        match &polled {
+            Poll::Pending => this.state.suspend(),
+            Poll::Ready(outcome) => this.state.end(this.handler.parent(), code(outcome)),
+        }
         polled
     }
 }

@@ -2,7 +2,6 @@
 
 use std::error::Error;
 use std::future::poll_fn;
-use std::marker::PhantomData;
 use std::mem;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -18,10 +17,10 @@ use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
 use super::assembler::{Assembler, encoding_of};
-use super::decode::RequestDecoder;
+use super::decode::{Decode, RequestDecoder};
 use super::memory::CallMemory;
 use crate::rpc::status::is_transport_error;
-use crate::rpc::{Deadline, DeadlineTimer, MessageSize, Method};
+use crate::rpc::{Deadline, DeadlineTimer, MessageSize, MethodDescriptor};
 use crate::server::limits::{QuotaGuard, StreamLimits};
 use crate::util::{ByteBudget, Mutex, Reservation, debug_fields};
 
@@ -80,15 +79,24 @@ impl RequestStream {
         }
     }
 
-    /// Returns the stream of decoded requests for the handler of `M`.
-    pub(crate) fn decode<M: Method>(&self) -> Streaming<M::Request> {
+    /// Returns the stream of decoded requests for the handler of `method`.
+    pub(crate) fn decode<T: 'static>(
+        &self,
+        method: &'static MethodDescriptor,
+        decode: Decode<T>,
+    ) -> Streaming<T> {
         let memory = match &*self.body.lock() {
             RequestBody::Open { assembler, .. } => assembler.as_deref().map(Assembler::memory),
             _ => None,
         };
         // Decoded as a response, because tonic 0.14 swallows `Cancelled` errors in request streams.
         Streaming::new_response(
-            RequestDecoder::<M>(memory, self.max_message_size, PhantomData),
+            RequestDecoder {
+                method,
+                decode,
+                memory,
+                limit: self.max_message_size,
+            },
             self.clone(),
             StatusCode::OK,
             self.encoding,

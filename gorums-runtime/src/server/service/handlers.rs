@@ -1,37 +1,25 @@
 //! The handlers of a service's methods.
 
-use std::collections::HashMap;
+use std::any::TypeId;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use futures::{FutureExt, TryFutureExt};
 use prost::Message;
 use tonic::{Status, Streaming};
 
 use super::groups::{Groups, Replicas};
+use super::table::HandlerTable;
 use crate::observe::telemetry::handler_failed;
-use crate::rpc::{AnyMessage, Method, MethodDescriptor};
-use crate::server::grpc::{PlainHandler, WithReply};
-use crate::server::handler::{
-    Context, Interceptors, ReplySink, guarded, intercepted, intercepted_decoded,
-    intercepted_streaming,
-};
-use crate::server::stream::{MakeHandler, one_way_factory, streaming_factory, two_way_factory};
+use crate::rpc::{AnyMessage, Method};
+use crate::server::grpc::PlainHandler;
+use crate::server::handler::{AnyHandler, AnySink, Context, ReplySink, erase, run_streaming};
+use crate::server::stream::UnaryHandler;
 use crate::util::debug_fields;
-use crate::wire::RpcStatus;
-
-/// The handlers of plain gRPC calls, by path.
-pub(crate) type PlainHandlers = HashMap<&'static str, (&'static MethodDescriptor, PlainHandler)>;
-
-/// The handlers of calls on node streams.
-pub(crate) type StreamHandlers = Vec<(&'static MethodDescriptor, Arc<MakeHandler>)>;
 
 /// The table that maps a service's methods to functions of the replica `T`. Generated code fills
 /// it.
 pub struct Handlers<T> {
     replicas: Replicas<T>,
-    plain: PlainHandlers,
-    on_stream: StreamHandlers,
+    pub(super) table: HandlerTable,
 }
 
 impl<T: Send + Sync + 'static> Handlers<T> {
@@ -48,8 +36,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     fn of(replicas: Replicas<T>) -> Self {
         Self {
             replicas,
-            plain: HashMap::new(),
-            on_stream: Vec::new(),
+            table: HandlerTable::default(),
         }
     }
 
@@ -59,15 +46,9 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         M: Method,
         F: for<'a> Function<'a, T, (M::Request,), Output = Result<M::Reply, Status>>,
     {
-        let replicas = self.replicas.clone();
-        let handler = move |context, request| {
-            handle(replicas.clone(), context, function, (request,), log_failure)
-        };
-        self.streamed::<M>(two_way_factory::<M, _>(handler.clone()))
-            .plain::<M>(PlainHandler::Unary(one_request::<M, M::Reply, _>(
-                handler,
-                |reply| reply,
-            )))
+        let handler = self.unary_handler(function, log_failure);
+        self.table.unary(&M::DESCRIPTOR, handler);
+        self
     }
 
     /// Handles a one-way method with one request.
@@ -76,13 +57,10 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         M: Method,
         F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
     {
-        let replicas = self.replicas.clone();
-        let handler =
-            move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
-        // gRPC requires a reply: an empty message.
-        let plain = one_request::<M, (), _>(handler.clone(), |()| M::Reply::default());
-        self.streamed::<M>(one_way_factory::<M, _>(handler))
-            .plain::<M>(PlainHandler::OneWay(plain))
+        let handler = self.unary_handler(function, Ok);
+        let reply = || AnyMessage::new(M::Reply::default());
+        self.table.one_way(&M::DESCRIPTOR, handler, reply);
+        self
     }
 
     /// Handles a client-streaming one-way method. Each request is a separate call, and the calls
@@ -92,43 +70,10 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         M: Method,
         F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
     {
-        let replicas = self.replicas.clone();
-        let handler =
-            move |context, request| handle(replicas.clone(), context, function, (request,), Ok);
-        let make_handler = one_way_factory::<M, _>(handler.clone());
-        let upload =
-            PlainHandler::OneWayStream(Arc::new(move |context, input, interceptors, failures| {
-                let (handler, interceptors) = (handler.clone(), interceptors.cloned());
-                async move {
-                    if let Err(refusal) = Interceptors::admit(interceptors.as_ref(), &context) {
-                        // The interceptors see the refusal as one call.
-                        let (chain, request) = (interceptors.as_ref(), Err(refusal.clone()));
-                        let refused = intercepted_decoded::<M, _>(chain, context, request, handler);
-                        return Err(refused.await.err().unwrap_or(refusal));
-                    }
-                    let mut requests = input.decode::<M>();
-                    while let Some(request) = requests.message().await? {
-                        let (interceptors, context) = (interceptors.as_ref(), context.clone());
-                        let future = intercepted_decoded::<M, _>(
-                            interceptors,
-                            context,
-                            Ok(request),
-                            handler.clone(),
-                        );
-                        // A panic or rejection must not lose the following requests.
-                        let result = guarded(&M::DESCRIPTOR, future).await;
-                        if let Err(report) = result.map_err(|it| RpcStatus::from_status(&it))
-                            && let Some(failures) = &failures
-                        {
-                            // This fails only if the stream has ended, which the client reports.
-                            let _ = failures.send(report).await;
-                        }
-                    }
-                    Ok(AnyMessage::new(M::Reply::default()))
-                }
-                .boxed()
-            }));
-        self.streamed::<M>(make_handler).plain::<M>(upload)
+        let handler = self.unary_handler(function, Ok);
+        let reply = || AnyMessage::new(M::Reply::default());
+        self.table.one_way_stream(&M::DESCRIPTOR, handler, reply);
+        self
     }
 
     /// Handles a method with one request and a stream of replies.
@@ -138,23 +83,12 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         F: for<'a> Function<'a, T, (M::Request, ReplySink<M::Reply>), Output = Result<(), Status>>,
     {
         let replicas = self.replicas.clone();
-        let handler = move |context, request, replies| {
-            handle(
-                replicas.clone(),
-                context,
-                function,
-                (request, replies),
-                log_failure,
-            )
-        };
-        let make_handler = streaming_factory::<M, _>(handler.clone());
-        let plain =
-            PlainHandler::ServerStreaming(Arc::new(move |context, input, interceptors, sink| {
-                let handler = handler.clone();
-                let handler = move |context, request| handler(context, request, sink.into());
-                intercepted::<M, (), _>(interceptors, context, input, handler)
-            }));
-        self.streamed::<M>(make_handler).plain::<M>(plain)
+        let handler = AnyHandler::new(move |context, request, sink: AnySink| {
+            let arguments = (request, sink.into());
+            handle(replicas.clone(), context, function, arguments, log_failure)
+        });
+        self.table.server_streaming(&M::DESCRIPTOR, handler);
+        self
     }
 
     /// Handles a method with a stream of requests and one reply.
@@ -164,15 +98,14 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         F: for<'a> Function<'a, T, (Streaming<M::Request>,), Output = Result<M::Reply, Status>>,
     {
         let replicas = self.replicas.clone();
-        self.plain::<M>(PlainHandler::ClientStreaming(Arc::new(
-            move |context, input, interceptors| {
-                let (replicas, requests) = (replicas.clone(), input.decode::<M>());
-                let handler =
-                    move |context| handle(replicas, context, function, (requests,), log_failure);
-                let future = intercepted_streaming(interceptors, context, handler);
-                future.map_ok(AnyMessage::new).boxed()
-            },
-        )))
+        let handler = PlainHandler::ClientStreaming(Arc::new(move |context, input, chain| {
+            let requests = input.decode(&M::DESCRIPTOR, |it| M::Request::decode(it));
+            let (replicas, arguments) = (replicas.clone(), (requests,));
+            let handler = move |it| erase(handle(replicas, it, function, arguments, log_failure));
+            run_streaming(chain, context, TypeId::of::<M::Reply>(), Box::new(handler))
+        }));
+        self.table.add_plain(&M::DESCRIPTOR, handler);
+        self
     }
 
     /// Handles a method with streams of requests and replies.
@@ -187,48 +120,27 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             >,
     {
         let replicas = self.replicas.clone();
-        self.plain::<M>(PlainHandler::Bidirectional(Arc::new(
-            move |context, input, interceptors, sink| {
-                let (replicas, arguments) = (replicas.clone(), (input.decode::<M>(), sink.into()));
-                let handler =
-                    move |context| handle(replicas, context, function, arguments, log_failure);
-                intercepted_streaming(interceptors, context, handler)
-            },
-        )))
-    }
-
-    /// Returns the handlers, for both transports.
-    pub(crate) fn into_parts(self) -> (PlainHandlers, StreamHandlers) {
-        (self.plain, self.on_stream)
-    }
-
-    fn streamed<M: Method>(&mut self, make_handler: Arc<MakeHandler>) -> &mut Self {
-        self.on_stream.push((&M::DESCRIPTOR, make_handler));
+        let handler = PlainHandler::Bidirectional(Arc::new(move |context, input, chain, sink| {
+            let requests = input.decode(&M::DESCRIPTOR, |it| M::Request::decode(it));
+            let (replicas, arguments) =
+                (replicas.clone(), (requests, AnySink::Response(sink).into()));
+            let handler = move |it| erase(handle(replicas, it, function, arguments, log_failure));
+            run_streaming(chain, context, TypeId::of::<()>(), Box::new(handler))
+        }));
+        self.table.add_plain(&M::DESCRIPTOR, handler);
         self
     }
 
-    fn plain<M: Method>(&mut self, handler: PlainHandler) -> &mut Self {
-        self.plain
-            .insert(M::DESCRIPTOR.path(), (&M::DESCRIPTOR, handler));
-        self
+    fn unary_handler<Request: Message + Default + 'static, O: 'static, R: Message + 'static>(
+        &self,
+        function: impl for<'a> Function<'a, T, (Request,), Output = O>,
+        outcome: impl FnOnce(O) -> Result<R, Status> + Copy + Send + Sync + 'static,
+    ) -> UnaryHandler {
+        let replicas = self.replicas.clone();
+        UnaryHandler::new(move |context, request, ()| {
+            handle(replicas.clone(), context, function, (request,), outcome)
+        })
     }
-}
-
-/// Returns the plain gRPC handler of a method with one request. `reply` converts the handler's
-/// output to the reply.
-fn one_request<M, R, Fut>(
-    handler: impl Fn(Context, M::Request) -> Fut + Clone + Send + Sync + 'static,
-    reply: fn(R) -> M::Reply,
-) -> WithReply<Bytes>
-where
-    M: Method,
-    R: Message + 'static,
-    Fut: Future<Output = Result<R, Status>> + Send + 'static,
-{
-    Arc::new(move |context, input, interceptors| {
-        let future = intercepted::<M, R, _>(interceptors, context, input, handler.clone());
-        future.map_ok(move |it| AnyMessage::new(reply(it))).boxed()
-    })
 }
 
 /// Calls `function` on the call's replica. `outcome` converts its output to the call's result.
@@ -263,7 +175,7 @@ fn log_failure<R>(outcome: Result<R, Status>) -> Result<R, Status> {
     outcome
 }
 
-debug_fields!([T] Handlers<T>, |it| (it.plain.keys()));
+debug_fields!([T] Handlers<T>, |it| (it.table.plain.keys()));
 
 /// An async method of a replica trait. It takes the context and `Arguments`, which is `(request,)`
 /// or `(request, sink)`.

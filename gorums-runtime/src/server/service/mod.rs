@@ -7,6 +7,7 @@ mod health;
 mod replica;
 mod router;
 mod shutdown;
+mod table;
 
 pub use groups::Groups;
 pub use handlers::Handlers;

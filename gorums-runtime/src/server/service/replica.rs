@@ -14,13 +14,14 @@ use tonic::server::NamedService;
 use tonic::{Code, Status};
 
 use super::groups::Groups;
-use super::handlers::{Handlers, PlainHandlers};
+use super::handlers::Handlers;
+use super::table::{HandlerTable, PlainHandlers};
 use crate::observe::metrics::HandlerMeter;
 use crate::rpc::{MessageSize, MethodDescriptor, status};
 use crate::server::grpc::{PlainHandler, ServiceOptions, limit_response};
 use crate::server::handler::{Context, Interceptors, ServerShared, UNKNOWN};
 use crate::server::peer::address;
-use crate::server::stream::MakeHandler;
+use crate::server::stream::StreamHandler;
 use crate::util::debug_fields;
 
 /// A marker type for a service. Generated code implements it.
@@ -62,7 +63,7 @@ pub struct ReplicaServer<S> {
 #[derive(Clone)]
 pub(crate) struct Replica {
     plain: Arc<PlainHandlers>,
-    pub(super) on_stream: Arc<[(&'static MethodDescriptor, Arc<MakeHandler>)]>,
+    pub(super) on_stream: Arc<[(&'static MethodDescriptor, StreamHandler)]>,
     pub(crate) options: ServiceOptions,
     /// The router's state, or the defaults if there is no router.
     pub(crate) shared: Arc<ServerShared>,
@@ -102,7 +103,7 @@ impl<S> ReplicaServer<S> {
         T: Send + Sync + 'static,
     {
         S::add_handlers(&mut handlers);
-        let (plain, on_stream) = handlers.into_parts();
+        let HandlerTable { plain, on_stream } = handlers.table;
         let inner = Replica {
             plain: Arc::new(plain),
             on_stream: on_stream.into(),

@@ -66,9 +66,9 @@ impl Router {
     }
 
     fn add(mut self, name: &'static str, replica: Replica) -> Self {
-        for (method, make_handler) in &*replica.on_stream {
-            let (make_handler, timeout) = (Arc::clone(make_handler), replica.options.timeout);
-            self.streams.add(method, make_handler, timeout);
+        for (method, handler) in &*replica.on_stream {
+            self.streams
+                .add(method, handler.clone(), replica.options.timeout);
         }
         let (streams, options) = (&mut self.streams, &replica.options);
         streams

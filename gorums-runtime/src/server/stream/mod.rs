@@ -17,7 +17,8 @@ mod run_budget;
 mod scheduler;
 mod service;
 mod session;
+mod slot;
 mod state;
 
-pub(crate) use dispatch::{MakeHandler, one_way_factory, streaming_factory, two_way_factory};
 pub(crate) use service::NodeStreams;
+pub(crate) use slot::{StreamHandler, UnaryHandler};

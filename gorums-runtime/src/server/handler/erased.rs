@@ -1,0 +1,177 @@
+//! Handlers without their message types, so that admission, decoding errors and the interceptor
+//! chain are compiled once instead of once per method.
+
+use std::any::TypeId;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{self, Poll, ready};
+
+use futures::FutureExt;
+use pin_project_lite::pin_project;
+use prost::Message;
+use tonic::{Status, Streaming};
+
+use super::context::Context;
+use super::interceptor::{Interceptors, ServerCall, wrong_type};
+use super::per_identity::acquire;
+use super::run::{HandlerFuture, failed};
+use crate::rpc::{AnyMessage, MethodDescriptor};
+use crate::server::request::{Decode, RequestStream, decode_request};
+use crate::wire::Payload;
+
+/// The handler of a method that handles one request per call. `S` is its reply sink, if it has one.
+pub(crate) struct AnyHandler<S = ()> {
+    decode: Decode<AnyMessage>,
+    /// The type that the handler returns: the reply, or `()`.
+    output: TypeId,
+    call: Box<dyn Fn(Context, AnyMessage, S) -> HandlerFuture + Send + Sync>,
+}
+
+impl<S: Send + 'static> AnyHandler<S> {
+    pub(crate) fn new<Request, Output, F>(
+        handler: impl Fn(Context, Request, S) -> F + Send + Sync + 'static,
+    ) -> Arc<Self>
+    where
+        Request: Message + Default + 'static,
+        Output: Message + 'static,
+        F: Future<Output = Result<Output, Status>> + Send + 'static,
+    {
+        Arc::new(Self {
+            decode: |request| Ok(AnyMessage::new(Request::decode(request)?)),
+            output: TypeId::of::<Output>(),
+            call: Box::new(move |context, request, sink| match request.downcast() {
+                Ok(request) => erase(handler(context, request, sink)),
+                Err(_) => wrong_request(&context),
+            }),
+        })
+    }
+
+    /// Runs the handler inside the interceptor chain, if there is one. `request` is decoded only
+    /// once the chain has admitted the call, and its identity may run another handler.
+    pub(crate) fn run(
+        self: &Arc<Self>,
+        interceptors: Option<&Interceptors>,
+        context: Context,
+        request: Payload<'_>,
+        sink: S,
+    ) -> HandlerFuture {
+        let admitted = Interceptors::admit(interceptors, &context);
+        let limited = interceptors.and_then(|it| Some((it.semaphore(&context)?, it.clone())));
+        let (Ok(()), Some((semaphore, interceptors))) = (&admitted, limited) else {
+            let request = admitted.and_then(|()| self.decode(request, &context));
+            return self.run_chain(interceptors, context, request, sink);
+        };
+        let (this, bytes) = (Arc::clone(self), request.share());
+        Box::pin(async move {
+            let permit = acquire(semaphore, &context).await;
+            let request = match &permit {
+                Ok(_) => this.decode(Payload::whole(&bytes), &context),
+                Err(status) => Err(status.clone()),
+            };
+            drop(bytes);
+            this.run_chain(Some(&interceptors), context, request, sink)
+                .await
+        })
+    }
+
+    fn decode(&self, request: Payload<'_>, context: &Context) -> Result<AnyMessage, Status> {
+        decode_request(context.method(), self.decode, request)
+            .inspect_err(|status| context.timer().refuse(status))
+    }
+
+    fn run_chain(
+        self: &Arc<Self>,
+        interceptors: Option<&Interceptors>,
+        context: Context,
+        request: Result<AnyMessage, Status>,
+        sink: S,
+    ) -> HandlerFuture {
+        let Some(interceptors) = interceptors.cloned() else {
+            return request.map_or_else(failed, |request| (self.call)(context, request, sink));
+        };
+        let this = Arc::clone(self);
+        let handler = move |context, request| match request {
+            Some(request) => (this.call)(context, request, sink),
+            None => wrong_request(&context),
+        };
+        let call = ServerCall::new(context, request.map(Some));
+        interceptors.around(call, self.output, handler).boxed()
+    }
+}
+
+impl AnyHandler {
+    /// Decodes a stream whose requests are separate calls.
+    pub(crate) fn decode_all(
+        &self,
+        method: &'static MethodDescriptor,
+        requests: &RequestStream,
+    ) -> Streaming<AnyMessage> {
+        requests.decode(method, self.decode)
+    }
+
+    /// Like [`run`](Self::run), for one request of a stream that was already admitted or refused.
+    pub(crate) async fn run_decoded(
+        self: &Arc<Self>,
+        interceptors: Option<&Interceptors>,
+        context: Context,
+        request: Result<AnyMessage, Status>,
+    ) -> Result<AnyMessage, Status> {
+        let _permit = match interceptors.and_then(|it| it.semaphore(&context)) {
+            Some(semaphore) if request.is_ok() => Some(acquire(semaphore, &context).await?),
+            _ => None,
+        };
+        self.run_chain(interceptors, context, request, ()).await
+    }
+}
+
+fn wrong_request(context: &Context) -> HandlerFuture {
+    failed(wrong_type("request", context.method()))
+}
+
+/// Like [`AnyHandler::run`], for a client-streaming call. `handler` owns the request stream, and
+/// returns a message of the type `output`.
+pub(crate) fn run_streaming(
+    interceptors: Option<&Interceptors>,
+    context: Context,
+    output: TypeId,
+    handler: Box<dyn FnOnce(Context) -> HandlerFuture + Send>,
+) -> HandlerFuture {
+    let Some(interceptors) = interceptors.cloned() else {
+        return handler(context);
+    };
+    let admitted = Interceptors::admit(Some(&interceptors), &context);
+    Box::pin(async move {
+        let permit = match (admitted, interceptors.semaphore(&context)) {
+            (Ok(()), Some(semaphore)) => acquire(semaphore, &context).await.map(Some),
+            (admitted, _) => admitted.map(|()| None),
+        };
+        let request = permit.as_ref().map(|_| None).map_err(Status::clone);
+        let call = ServerCall::new(context, request);
+        interceptors
+            .around(call, output, |context, _| handler(context))
+            .await
+    })
+}
+
+/// Boxes a handler's future and its output.
+pub(crate) fn erase<T: Message + 'static>(
+    future: impl Future<Output = Result<T, Status>> + Send + 'static,
+) -> HandlerFuture {
+    Box::pin(Erased { future })
+}
+
+pin_project! {
+    // An async block would store the future twice, and `map_ok` takes much longer to compile.
+    struct Erased<F> {
+        #[pin]
+        future: F,
+    }
+}
+
+impl<T: Message + 'static, F: Future<Output = Result<T, Status>>> Future for Erased<F> {
+    type Output = Result<AnyMessage, Status>;
+
+    fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
+        Poll::Ready(Ok(AnyMessage::new(ready!(self.project().future.poll(cx))?)))
+    }
+}

@@ -1,0 +1,121 @@
+//! Registers a method's type-erased handler on both transports.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use futures::{FutureExt, TryFutureExt};
+use tonic::Status;
+
+use crate::rpc::{AnyMessage, MethodDescriptor};
+use crate::server::grpc::PlainHandler;
+use crate::server::handler::{AnyHandler, AnySink, Context, Interceptors, ReplySink, guarded};
+use crate::server::request::RequestStream;
+use crate::server::stream::{StreamHandler, UnaryHandler};
+use crate::wire::{Payload, RpcStatus};
+
+/// The handlers of plain gRPC calls, by path.
+pub(super) type PlainHandlers = HashMap<&'static str, (&'static MethodDescriptor, PlainHandler)>;
+
+/// The handlers of a service.
+#[derive(Default)]
+pub(super) struct HandlerTable {
+    pub(super) plain: PlainHandlers,
+    pub(super) on_stream: Vec<(&'static MethodDescriptor, StreamHandler)>,
+}
+
+/// Factory for the reply that gRPC requires of a one-way method.
+type EmptyReply = fn() -> AnyMessage;
+
+impl HandlerTable {
+    pub(super) fn unary(&mut self, method: &'static MethodDescriptor, handler: UnaryHandler) {
+        let any = Arc::clone(&handler.any);
+        let plain = PlainHandler::Unary(Arc::new(move |context, request, interceptors| {
+            any.run(interceptors, context, Payload::whole(&request), ())
+        }));
+        self.add(method, plain, StreamHandler::TwoWay(handler.into()));
+    }
+
+    pub(super) fn one_way(
+        &mut self,
+        method: &'static MethodDescriptor,
+        handler: UnaryHandler,
+        reply: EmptyReply,
+    ) {
+        let any = Arc::clone(&handler.any);
+        let plain = PlainHandler::OneWay(Arc::new(move |context, request, interceptors| {
+            let handled = any.run(interceptors, context, Payload::whole(&request), ());
+            handled.map_ok(move |_| reply()).boxed()
+        }));
+        self.add(method, plain, StreamHandler::OneWay(handler.into()));
+    }
+
+    pub(super) fn one_way_stream(
+        &mut self,
+        method: &'static MethodDescriptor,
+        handler: UnaryHandler,
+        reply: EmptyReply,
+    ) {
+        let any = Arc::clone(&handler.any);
+        let plain = PlainHandler::OneWayStream(Arc::new(move |context, input, chain, failures| {
+            let handled = handle_all(Arc::clone(&any), context, input, chain.cloned(), failures);
+            handled.map_ok(move |()| reply()).boxed()
+        }));
+        self.add(method, plain, StreamHandler::OneWay(handler.into()));
+    }
+
+    pub(super) fn server_streaming(
+        &mut self,
+        method: &'static MethodDescriptor,
+        handler: Arc<AnyHandler<AnySink>>,
+    ) {
+        let any = Arc::clone(&handler);
+        let plain = PlainHandler::ServerStreaming(Arc::new(move |context, input, chain, sink| {
+            let sink = AnySink::Response(sink);
+            any.run(chain, context, Payload::whole(&input), sink)
+        }));
+        self.add(method, plain, StreamHandler::Streaming(handler));
+    }
+
+    fn add(
+        &mut self,
+        method: &'static MethodDescriptor,
+        plain: PlainHandler,
+        on_stream: StreamHandler,
+    ) {
+        self.on_stream.push((method, on_stream));
+        self.add_plain(method, plain);
+    }
+
+    pub(super) fn add_plain(&mut self, method: &'static MethodDescriptor, handler: PlainHandler) {
+        self.plain.insert(method.path(), (method, handler));
+    }
+}
+
+/// Handles a stream of one-way messages in order, each as a separate call.
+async fn handle_all(
+    handler: Arc<AnyHandler>,
+    context: Context,
+    input: RequestStream,
+    interceptors: Option<Interceptors>,
+    failures: Option<ReplySink<RpcStatus>>,
+) -> Result<(), Status> {
+    let (method, interceptors) = (context.method(), interceptors.as_ref());
+    if let Err(refusal) = Interceptors::admit(interceptors, &context) {
+        // The interceptors see the refusal as one call.
+        let refused = handler.run_decoded(interceptors, context, Err(refusal.clone()));
+        return Err(refused.await.err().unwrap_or(refusal));
+    }
+    let mut requests = handler.decode_all(method, &input);
+    while let Some(request) = requests.message().await? {
+        let handled = handler.run_decoded(interceptors, context.clone(), Ok(request));
+        // A panic or rejection must not lose the following requests.
+        let result = guarded(method, handled).await;
+        if let Err(report) = result.map_err(|it| RpcStatus::from_status(&it))
+            && let Some(failures) = &failures
+        {
+            // This fails only if the stream has ended, which the client reports.
+            let _ = failures.send(report).await;
+        }
+    }
+    Ok(())
+}
