@@ -6,7 +6,7 @@ pub use hook::{Gate, delayable, set_gates};
 
 /// Marks a task that the simulation may delay.
 #[cfg(not(feature = "_simulation"))]
-#[inline(always)]
+#[inline]
 pub(crate) fn delayable<F>(task: F) -> F {
     task
 }

@@ -185,6 +185,7 @@ impl ResponsesCall {
 
     /// Runs the interceptors and admission control. Returns an error for every node if they reject
     /// the call.
+    #[inline(never)]
     fn open(&mut self, mut call: Box<CallArgs<dyn DynMessage>>) -> Result<(), Vec<NodeError>> {
         call.setup.prepare(self.method);
         let kind = CallKind::Responses(&call.setup.configuration);
@@ -203,6 +204,7 @@ impl ResponsesCall {
     }
 
     /// Sends the requests of an admitted call.
+    #[inline(never)]
     fn start(&mut self) -> Result<(), Vec<NodeError>> {
         let state = std::mem::replace(&mut self.state, ResponsesState::Ready(None));
         if let ResponsesState::Opened(mut call, scope) = state {
@@ -251,12 +253,12 @@ impl RunningResponses {
     }
 
     /// Polls for the next response. Responses that are ready when the deadline passes still count.
+    #[inline(always)]
     pub(super) fn poll_next(&mut self, slot: &mut dyn AnySlot, cx: &mut Context<'_>) -> Poll<Next> {
         let _span = self.fan_out.scope.enter();
-        let deadline = self.fan_out.scope.deadline;
         if self.budget.is_exhausted() {
             // On a busy runtime the timer may fire late.
-            if deadline.has_passed() {
+            if self.fan_out.scope.deadline.has_passed() {
                 return Poll::Ready(Err(self.end_late()));
             }
             cx.waker().wake_by_ref();
@@ -281,7 +283,8 @@ impl RunningResponses {
             }
             // Servers enforce the deadline too, so their errors may arrive before the timer fires.
             let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
-            self.late |= outcome.as_ref().is_err_and(late) && deadline.has_passed();
+            self.late |=
+                outcome.as_ref().is_err_and(late) && self.fan_out.scope.deadline.has_passed();
             return Poll::Ready(Ok(Some((node, outcome))));
         }
         self.budget = PollBudget::default();
@@ -327,8 +330,11 @@ impl<M: Method> Stream for Responses<M> {
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let Self { call, slot } = &mut *self;
-        let next = ready!(call.poll_next(slot, cx));
-        Poll::Ready(next.map(|(node, response)| (node, response.map(|()| slot.take()))))
+        Poll::Ready(match ready!(call.poll_next(slot, cx)) {
+            Some((node, Ok(()))) => Some((node, Ok(slot.take()))),
+            Some((node, Err(error))) => Some((node, Err(error))),
+            None => None,
+        })
     }
 }
 

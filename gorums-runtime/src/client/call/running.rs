@@ -51,7 +51,7 @@ type End = Result<(), Undecided>;
 impl RunningCall {
     /// Creates a call that has sent nothing. It is large, so move it to its place before you
     /// [`start`](Self::start) it.
-    #[inline(always)]
+    #[inline]
     pub(super) fn new(
         configuration: Configuration,
         per_node: Option<PerNode>,
@@ -247,7 +247,7 @@ impl RunningCall {
     }
 
     /// Processes one response. Returns `Some` if it ends the call.
-    #[inline(always)]
+    #[inline]
     fn process(
         &mut self,
         plan: &mut dyn Plan,

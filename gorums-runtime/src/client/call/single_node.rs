@@ -37,9 +37,15 @@ use crate::util::{Mutex, Panicked, debug_fields};
 /// Dropping an unfinished call cancels it. The server may already have handled the request.
 #[must_use = "a call does nothing until it is awaited"]
 pub struct NodeCall<M: Method> {
-    node: Node,
+    setup: NodeSetup,
     request: M::Request,
-    /// Replaces `request` for a client-streaming method. The mutex only makes the call `Sync`.
+}
+
+/// The arguments that do not depend on the method's types.
+struct NodeSetup {
+    method: &'static MethodDescriptor,
+    node: Node,
+    /// Replaces the request for a client-streaming method. The mutex only makes the call `Sync`.
     stream: Option<RequestStream>,
     options: CallOptions,
 }
@@ -50,12 +56,8 @@ impl<M: Method> NodeCall<M> {
     /// Creates a call to the node of `caller`. Used by generated code.
     #[doc(hidden)]
     pub fn new(caller: &NodeCaller, request: M::Request) -> Self {
-        Self {
-            node: caller.as_node().clone(),
-            request,
-            stream: None,
-            options: caller.options().clone(),
-        }
+        let setup = NodeSetup::new(&M::DESCRIPTOR, caller);
+        Self { setup, request }
     }
 
     /// Creates a client-streaming call. Used by generated code.
@@ -67,13 +69,12 @@ impl<M: Method> NodeCall<M> {
         caller: &NodeCaller,
         requests: impl Stream<Item = M::Request> + Send + 'static,
     ) -> Self {
-        Self {
-            stream: Some(Mutex::new(requests.map(AnyMessage::new).boxed())),
-            ..Self::new(caller, M::Request::default())
-        }
+        let mut call = Self::new(caller, M::Request::default());
+        call.setup.stream = Some(Mutex::new(requests.map(AnyMessage::new).boxed()));
+        call
     }
 
-    option_methods!(method options);
+    option_methods!(method setup.options);
 
     /// Starts the call in a background task and returns a handle to its reply.
     ///
@@ -97,7 +98,7 @@ impl<M: Method> NodeCall<M> {
     /// # }
     /// ```
     pub fn start(self) -> NodeCallHandle<M> {
-        let node = self.node.clone();
+        let node = self.setup.node.clone();
         let task = CallTask::start(self.run(), node.tasks().runtime());
         NodeCallHandle { node, task }
     }
@@ -123,7 +124,7 @@ impl<M: Method> NodeCall<M> {
     /// # }
     /// ```
     pub fn send(self) -> NodeCallFuture<M> {
-        let runtime = self.node.tasks().runtime().clone();
+        let runtime = self.setup.node.tasks().runtime().clone();
         let _runtime = runtime.enter();
         let mut call = self.into_future();
         match (&mut call).now_or_never() {
@@ -132,75 +133,120 @@ impl<M: Method> NodeCall<M> {
         }
     }
 
-    async fn run(self) -> Outcome<M> {
-        let mut fan_out = {
-            let mut request = self.request;
-            begin(
-                &M::DESCRIPTOR,
-                self.node,
-                self.options,
-                &mut request,
-                self.stream,
-            )
-            .await?
+    fn run(self) -> impl Future<Output = Outcome<M>> {
+        let (mut stage, mut request) = (Stage::Ready(Some(self.setup)), Some(self.request));
+        poll_fn(move |cx| {
+            if let Some(unsent) = &mut request {
+                ready!(stage.poll_start(unsent, cx));
+                request = None;
+            }
+            let mut slot = Slot::for_messages();
+            ready!(stage.poll_reply(&mut slot, cx))?;
+            Poll::Ready(Ok(slot.take()))
+        })
+    }
+}
+
+impl NodeSetup {
+    fn new(method: &'static MethodDescriptor, caller: &NodeCaller) -> Self {
+        Self {
+            method,
+            node: caller.as_node().clone(),
+            stream: None,
+            options: caller.options().clone(),
+        }
+    }
+}
+
+#[expect(
+    clippy::large_enum_variant,
+    reason = "boxing the running state would add an allocation to every call"
+)]
+enum Stage {
+    /// Holds `None` while the call is starting and after it has ended.
+    Ready(Option<NodeSetup>),
+    /// Admission control has queued the call.
+    Waiting(Box<(NodeSetup, CallScope)>),
+    Running(FanOut),
+    Failing(BoxFuture<'static, NodeError>),
+}
+
+impl Stage {
+    /// Runs the interceptors, waits for admission, and sends the request.
+    fn poll_start(&mut self, request: &mut dyn DynMessage, cx: &mut Context<'_>) -> Poll<()> {
+        if let Self::Ready(setup) = self
+            && let Some(mut setup) = setup.take()
+        {
+            setup.node = setup.node.prepare_call(setup.method, &mut setup.options);
+            let kind = CallKind::Node(&setup.node);
+            let mut scope = CallScope::new(setup.method, kind, &setup.options);
+            let _span = scope.enter();
+            match scope.admit(setup.method, kind, request, &mut setup.options) {
+                Ok(()) if scope.is_waiting() => *self = Self::Waiting(Box::new((setup, scope))),
+                Ok(()) => self.send(setup, scope, request),
+                Err(rejection) => *self = Self::fail(&setup.node, rejection.error(&setup.node)),
+            }
+        }
+        if let Self::Waiting(waiting) = self {
+            let (NodeSetup { node, .. }, scope) = &mut **waiting;
+            if let Err(rejection) = ready!(scope.poll_admitted(CallKind::Node(node), cx)) {
+                *self = Self::fail(node, rejection.error(node));
+            } else if let Self::Waiting(waiting) = std::mem::replace(self, Self::Ready(None)) {
+                let (setup, scope) = *waiting;
+                let _span = scope.enter();
+                self.send(setup, scope, request);
+            }
+        }
+        Poll::Ready(())
+    }
+
+    fn send(&mut self, mut setup: NodeSetup, scope: CallScope, request: &dyn DynMessage) {
+        setup.options.thrifty = None;
+        let target = Target::Node(setup.node);
+        let mut fan_out = FanOut::new(setup.method, target, &setup.options, scope);
+        match setup.stream {
+            Some(requests) => fan_out.upload(requests.into_inner()),
+            None => drop(fan_out.contact(request, None, Recipients::All)),
+        }
+        *self = Self::Running(fan_out);
+    }
+
+    #[cold]
+    fn fail(node: &Node, error: NodeError) -> Self {
+        let is_step = node.steps().is_some();
+        Self::Failing(Box::pin(async move {
+            // A call can fail at once, so a step of `each` that retries it would otherwise block
+            // its own deadline.
+            if is_step {
+                tokio::task::yield_now().await;
+            }
+            error
+        }))
+    }
+
+    /// Polls a started call until its reply is in `slot`.
+    fn poll_reply(
+        &mut self,
+        slot: &mut dyn AnySlot,
+        cx: &mut Context<'_>,
+    ) -> Poll<Result<(), NodeError>> {
+        if let Self::Running(fan_out) = self {
+            let outcome = ready!(poll_outcome(fan_out, slot, cx));
+            let node = &fan_out.nodes()[0];
+            if let Some(steps) = node.steps() {
+                fan_out.servers().for_each(|it| steps.record_answer(it));
+            }
+            let Err(error) = outcome else {
+                *self = Self::Ready(None);
+                return Poll::Ready(Ok(()));
+            };
+            *self = Self::fail(node, error);
+        }
+        let Self::Failing(error) = self else {
+            panic!("a call was polled after it ended");
         };
-        let mut slot = Slot::for_messages();
-        finish(&mut fan_out, &mut slot).await?;
-        Ok(slot.take())
+        error.poll_unpin(cx).map(Err)
     }
-}
-
-/// Admits a call and sends its request.
-async fn begin(
-    method: &'static MethodDescriptor,
-    node: Node,
-    mut options: CallOptions,
-    request: &mut dyn DynMessage,
-    stream: Option<RequestStream>,
-) -> Result<FanOut, NodeError> {
-    let node = node.prepare_call(method, &mut options);
-    let kind = CallKind::Node(&node);
-    let mut scope = CallScope::new(method, kind, &options);
-    let mut admitted = {
-        let _span = scope.enter();
-        scope.admit(method, kind, request, &mut options)
-    };
-    if scope.is_waiting() {
-        admitted = poll_fn(|cx| scope.poll_admitted(kind, cx)).await;
-    }
-    if let Err(rejection) = admitted {
-        return Err(fail(&node, rejection.error(&node)).await);
-    }
-    let _span = scope.enter();
-    options.thrifty = None;
-    let mut fan_out = FanOut::new(method, Target::Node(node), &options, scope);
-    match stream {
-        Some(requests) => fan_out.upload(requests.into_inner()),
-        None => drop(fan_out.contact(request, None, Recipients::All)),
-    }
-    Ok(fan_out)
-}
-
-/// Waits until the reply is in `slot`.
-async fn finish(fan_out: &mut FanOut, slot: &mut dyn AnySlot) -> Result<(), NodeError> {
-    let outcome = poll_fn(|cx| poll_outcome(fan_out, slot, cx)).await;
-    let node = &fan_out.nodes()[0];
-    if let Some(steps) = node.steps() {
-        fan_out.servers().for_each(|it| steps.record_answer(it));
-    }
-    match outcome {
-        Ok(()) => Ok(()),
-        Err(error) => Err(fail(node, error).await),
-    }
-}
-
-/// Returns `error`. A step of `each` yields first: a call can fail at once, so a step that retries
-/// it would otherwise block its own deadline.
-async fn fail(node: &Node, error: NodeError) -> NodeError {
-    if node.steps().is_some() {
-        tokio::task::yield_now().await;
-    }
-    error
 }
 
 /// Polls for the only node's response, and ends the call with it.
@@ -247,8 +293,8 @@ not_a_future!(NodeCall<M>, M: Method);
 
 debug_fields!([M: Method] NodeCall<M>, |it| {
     method: M::DESCRIPTOR.full_name(),
-    node: it.node.id(),
-    options: it.options,
+    node: it.setup.node.id(),
+    options: it.setup.options,
 });
 
 /// The future of a [`NodeCall`]'s reply.

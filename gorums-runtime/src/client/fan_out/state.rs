@@ -184,7 +184,7 @@ impl CallState {
     }
 
     /// Starts an attempt. An ordinary call ignores `now`.
-    #[inline(always)]
+    #[inline]
     pub(super) fn send(&mut self, index: usize, nodes: &[Node], now: Instant) {
         let state = match &mut self.policy {
             None => NodeState::InFlight,
@@ -339,7 +339,7 @@ impl CallState {
         self.policy.as_mut()?.selection.as_mut()
     }
 
-    #[inline(always)]
+    #[inline]
     fn set(&mut self, index: usize, state: NodeState) {
         let before = std::mem::replace(&mut self.nodes[index], state);
         self.pending += usize::from(state.is_pending());

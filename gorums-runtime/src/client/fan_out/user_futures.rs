@@ -115,13 +115,12 @@ impl UserFutures {
         &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<(usize, Stage, Result<AnyReply, Status>)> {
-        loop {
-            match ready!(self.running.poll_next_unpin(cx)) {
-                Some(Some(completed)) => return Poll::Ready(completed),
-                Some(None) => {}
-                None => return Poll::Pending,
+        while !self.running.is_empty() {
+            if let Some(Some(completed)) = ready!(self.running.poll_next_unpin(cx)) {
+                return Poll::Ready(completed);
             }
         }
+        Poll::Pending
     }
 
     /// Lets a shutdown proceed without the node at `index`.

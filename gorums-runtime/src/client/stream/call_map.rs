@@ -34,7 +34,7 @@ impl<T> CallMap<T> {
     }
 
     /// Adds a value. The map must not contain `call_id`.
-    #[inline(always)]
+    #[inline]
     pub(super) fn insert(&mut self, call_id: CallId, value: T) {
         debug_assert!(!self.contains(call_id), "call ids are never reused");
         let index = self.index(call_id);
@@ -82,7 +82,7 @@ impl<T> CallMap<T> {
         self.get(call_id).is_some()
     }
 
-    #[inline(always)]
+    #[inline]
     pub(super) fn remove(&mut self, call_id: CallId) -> Option<T> {
         let index = self.index(call_id);
         let slot = self.slots.get_mut(index)?;

@@ -2,19 +2,16 @@
 //! chain are compiled once instead of once per method.
 
 use std::any::TypeId;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{self, Poll, ready};
 
 use futures::FutureExt;
-use pin_project_lite::pin_project;
 use prost::Message;
 use tonic::{Status, Streaming};
 
 use super::context::Context;
+use super::future::{HandlerFuture, erase, failed};
 use super::interceptor::{Interceptors, ServerCall, wrong_type};
 use super::per_identity::acquire;
-use super::run::{HandlerFuture, failed};
 use crate::rpc::{AnyMessage, MethodDescriptor};
 use crate::server::request::{Decode, RequestStream, decode_request};
 use crate::wire::Payload;
@@ -151,27 +148,4 @@ pub(crate) fn run_streaming(
             .around(call, output, |context, _| handler(context))
             .await
     })
-}
-
-/// Boxes a handler's future and its output.
-pub(crate) fn erase<T: Message + 'static>(
-    future: impl Future<Output = Result<T, Status>> + Send + 'static,
-) -> HandlerFuture {
-    Box::pin(Erased { future })
-}
-
-pin_project! {
-    // An async block would store the future twice, and `map_ok` takes much longer to compile.
-    struct Erased<F> {
-        #[pin]
-        future: F,
-    }
-}
-
-impl<T: Message + 'static, F: Future<Output = Result<T, Status>>> Future for Erased<F> {
-    type Output = Result<AnyMessage, Status>;
-
-    fn poll(self: Pin<&mut Self>, cx: &mut task::Context<'_>) -> Poll<Self::Output> {
-        Poll::Ready(Ok(AnyMessage::new(ready!(self.project().future.poll(cx))?)))
-    }
 }

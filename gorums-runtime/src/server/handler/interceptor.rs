@@ -12,8 +12,8 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::context::Context;
+use super::future::{HandlerFuture, failed};
 use super::per_identity::HandlerQuota;
-use super::run::{HandlerFuture, failed};
 use crate::rpc::{AnyMessage, MethodDescriptor};
 use crate::server::request::panicked_before_handler;
 use crate::util::{catch_panic, catch_panic_async, debug_fields};

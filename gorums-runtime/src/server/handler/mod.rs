@@ -2,6 +2,7 @@
 
 mod context;
 mod erased;
+mod future;
 mod interceptor;
 mod per_identity;
 mod reply;
@@ -13,7 +14,8 @@ mod time_limit;
 mod timing;
 
 pub use context::Context;
-pub(crate) use erased::{AnyHandler, erase, run_streaming};
+pub(crate) use erased::{AnyHandler, run_streaming};
+pub(crate) use future::{HandlerFuture, erase, failed};
 pub(crate) use interceptor::{Interceptors, UNKNOWN};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
 pub use reply::ReplySink;
@@ -21,7 +23,7 @@ pub(crate) use reply::{
     AnySink, ReplyEncoder, ReplyStream, ResponseSink, StreamSink, failure, reply,
     reply_budget_exceeded,
 };
-pub(crate) use run::{HandlerFuture, RunToCompletion, failed, guarded, panicked};
+pub(crate) use run::{RunToCompletion, guarded, panicked};
 pub(crate) use shared::ServerShared;
 pub(crate) use slow_poll::{SlowPollDetector, timed_poll};
 pub(crate) use time_limit::HandlerTimeout;

@@ -11,7 +11,8 @@ use tokio::sync::{mpsc, oneshot};
 use tonic::Status;
 
 use super::context::Context;
-use super::run::{HandlerFuture, guarded, panicked};
+use super::future::HandlerFuture;
+use super::run::{guarded, panicked};
 use super::shared::ServerShared;
 use super::time_limit::HandlerTimeout;
 use crate::rpc::status::{sendable, shortened};
@@ -116,7 +117,7 @@ impl StreamSink {
         }
         // This may run in a spawned task, so a panic while encoding must be reported to the
         // call explicitly.
-        let mut frame = GrpcFrame::default();
+        let mut frame = GrpcFrame::spare();
         catch_panic(|| encoder.reply(reply, &mut frame))
             .unwrap_or_else(|it| Err(panicked(encoder.method, &it)))
             .inspect_err(|status| {

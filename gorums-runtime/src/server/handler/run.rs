@@ -6,12 +6,12 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::context::Context;
+use super::future::HandlerFuture;
 use super::shared::ServerShared;
 use super::slow_poll::timed_poll;
 use super::time_limit::HandlerTimeout;
@@ -30,14 +30,6 @@ pub(crate) struct RunToCompletion {
     limit: Option<HandlerTimeout>,
     shared: Arc<ServerShared>,
     _tracked: TaskTrackerToken,
-}
-
-/// The future of any handler. Its message is `()` if the method has no reply, or streams them.
-pub(crate) type HandlerFuture = BoxFuture<'static, Result<AnyMessage, Status>>;
-
-/// Returns the future of a call that fails before its handler starts.
-pub(crate) fn failed(status: Status) -> HandlerFuture {
-    Box::pin(std::future::ready(Err(status)))
 }
 
 impl RunToCompletion {

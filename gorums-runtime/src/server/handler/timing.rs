@@ -65,7 +65,7 @@ fn code<T>(outcome: &Result<T, Status>) -> Code {
 }
 
 impl<F> Timed<F> {
-    #[inline(always)]
+    #[inline]
     pub(super) fn new(handler: Scoped<F>, began: Option<Began>) -> Self {
         Self {
             handler,
@@ -77,7 +77,7 @@ impl<F> Timed<F> {
 impl<T, F: Future<Output = Result<T, Status>>> Future for Timed<F> {
     type Output = F::Output;
 
-    #[inline(always)]
+    #[inline]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let mut this = self.project();
         if let State::Idle(began) = *this.state {

@@ -144,7 +144,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
 }
 
 /// Calls `function` on the call's replica. `outcome` converts its output to the call's result.
-#[inline(always)]
+#[inline]
 fn handle<T, A, O, R>(
     replicas: Replicas<T>,
     context: Context,
