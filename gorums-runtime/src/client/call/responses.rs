@@ -32,7 +32,8 @@ use crate::util::{catch_panic, debug_fields};
 ///
 /// ```no_run
 /// # use gorums_runtime::{AggregateCall, Method, NodeId};
-/// # /// # async fn example<M: Method>(call: AggregateCall<M>, suspected: NodeId) {
+/// # use prost::Message;
+/// # async fn example<M: Method>(call: AggregateCall<M>, suspected: NodeId) {
 /// use std::future::ready;
 ///
 /// use futures::StreamExt;
