@@ -51,6 +51,7 @@ fn decide(states: Vec<(gorums_runtime::NodeId, State)>) -> Option<State> {
 #[library_benchmark]
 #[benches::nodes(args = [3, 9], setup = Cluster::start)]
 #[benches::deadlines(args = [3], setup = Cluster::with_deadlines)]
+#[bench::grpc(Cluster::over(3, gorums_runtime::Transport::Grpc))]
 fn hundred_quorum_calls(cluster: Cluster) -> Cluster {
     cluster.call(CALLS);
     cluster

@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use futures::channel::mpsc;
-use gorums_runtime::{CallOptions, Context, Correction, Manager, Replies, Server};
+use gorums_runtime::{CallOptions, Context, Correction, Manager, Replies, Server, Transport};
 use tokio::runtime::{Builder, Runtime};
 use tonic::Status;
 
@@ -81,7 +81,7 @@ impl BenchQuorumSpec for All {
 
 /// Starts `n` replicas behind in-memory pipes. `testing::replicas` would add its simulated links to
 /// the measurement.
-async fn connect_to_replicas(n: u32) -> Manager {
+async fn connect_to_replicas(n: u32, transport: Transport) -> Manager {
     let mut listeners = Vec::new();
     for _ in 0..n {
         let (listener, incoming) = mpsc::unbounded();
@@ -90,6 +90,7 @@ async fn connect_to_replicas(n: u32) -> Manager {
         listeners.push(listener);
     }
     let builder = Manager::builder()
+        .transport(transport)
         .addresses((1..=n).map(|port| format!("127.0.0.1:{port}")))
         .connector(move |address| {
             let (client, server) = tokio::io::duplex(PIPE_BYTES);
@@ -109,9 +110,14 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts `n` replicas and connects to them over node streams.
     pub(crate) fn start(n: u32) -> Self {
+        Self::over(n, Transport::NodeStream)
+    }
+
+    /// Like [`start`](Self::start), over any transport.
+    pub(crate) fn over(n: u32, transport: Transport) -> Self {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.expect("there is a runtime");
-        let manager = runtime.block_on(connect_to_replicas(n));
+        let manager = runtime.block_on(connect_to_replicas(n, transport));
         let bench = BenchConfiguration::new(manager.configuration()).with_spec(All(n as usize));
         let cluster = Self { runtime, bench };
         cluster.call(WARMUP);

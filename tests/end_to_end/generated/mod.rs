@@ -1,6 +1,7 @@
 //! Generated code, most of it from `golden/`, compiled and run.
 
 mod calls;
+mod code_size;
 mod compiler_messages;
 mod deprecated;
 mod editions;
@@ -12,6 +13,7 @@ mod names;
 mod packages;
 mod register_2017;
 mod rolling_upgrade;
+mod rustc;
 mod shared_messages;
 mod storage;
 mod streaming;
