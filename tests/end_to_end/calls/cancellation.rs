@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::poll;
-use gorums_runtime::server::StreamLimits;
 use tests::network::Network;
+use tests::register::ReadRequest;
 use tests::register::register_gorums::RegisterConfiguration;
-use tests::register::{ReadRequest, State};
 use tests::replica::{Behaviour, Cluster, Gate, arrived, cancelled, handled};
 use tests::spec::{Count, state};
 use tests::{on_both, settle, soon};
@@ -189,43 +188,6 @@ async fn straggler_limit_of_zero_cancels_immediately() {
         .await;
         call.await.expect("a quorum");
         cluster.wait_for(&[2], cancelled).await;
-    })
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn ten_thousand_cancellations_keep_the_connections_open() {
-    on_both(async |transport| {
-        const CALLS: usize = 10_000;
-        let gate = Gate::closed();
-        let mut cluster = Cluster::start(transport, []);
-        for number in 1..=3 {
-            let services = cluster.services(number, Behaviour::AnswerAfter(gate.clone()));
-            let limits = StreamLimits::new().handlers(CALLS);
-            cluster
-                .network
-                .serve(number, services.stream_limits(limits));
-        }
-        let register = cluster.register(3, Count(2)).await;
-        let mut calls: Vec<_> = (0..CALLS)
-            .map(|_| register.read(ReadRequest {}).into_future())
-            .collect();
-        for call in &mut calls {
-            assert!(poll!(call).is_pending());
-        }
-        let all = tokio::spawn(join_all(calls));
-        for _ in 0..3 * CALLS {
-            while arrived(&cluster.event().await).is_none() {}
-        }
-        all.abort();
-        for _ in 0..3 * CALLS {
-            while cancelled(&cluster.event().await).is_none() {}
-        }
-        // A call on a closed connection would fail, and the next one would reconnect.
-        gate.open();
-        let read = register.read(ReadRequest {}).await.expect("a quorum");
-        assert_eq!(read, State::default());
-        assert_eq!(cluster.network.connections(), 3);
     })
     .await;
 }

@@ -2,7 +2,6 @@
 
 mod aggregate;
 mod aliases;
-mod at_most_once;
 mod cancellation;
 mod correctable;
 mod correctable_stream;

@@ -1,7 +1,6 @@
 //! Connections and node streams: their options, failures and recovery.
 
 mod backoff;
-mod burst;
 mod extreme_options;
 mod fixture;
 mod goaway;

@@ -9,13 +9,13 @@ use futures::future::try_join_all;
 use gorums_runtime::errors::{NodeError, QuorumCallErrorKind};
 use gorums_runtime::metrics::Metrics;
 use gorums_runtime::{Each, Transport};
+use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::each_::DiskHandle;
 use tests::{MS, SECOND, on_both};
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
-use crate::policies::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use crate::policies::endings::senders;
 
 /// Makes two calls with a pause between them.
@@ -176,8 +176,9 @@ async fn retry_loop_ends_with_the_call() {
     on_both(async |transport| {
         for is_one_way in [false, true] {
             let cluster = Cluster::start(transport, [2, 4]);
+            let disk = cluster.client().await;
             cluster.replica(1).delay = FOREVER;
-            let call = cluster.client().await.each(async move |node| {
+            let call = disk.each(async move |node| {
                 for _ in 0..1000 {
                     match node.write(EMPTY).with_timeout(100 * MS).await {
                         Ok(job) => return Ok::<_, NodeError>(job),

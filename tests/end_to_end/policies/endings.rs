@@ -9,13 +9,12 @@ use futures::StreamExt;
 use gorums_runtime::errors::{NodeError, QuorumCallErrorKind};
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{NodeId, Replies, Thrifty, Transport};
+use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT, ids};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
-
-use crate::policies::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT, ids};
 
 pub(crate) fn senders<T>(replies: &Replies<T>) -> Vec<u32> {
     replies.node_ids().map(NodeId::get).collect()

@@ -9,12 +9,11 @@ use gorums_runtime::interceptors::{
 };
 use gorums_runtime::metrics::{Metrics, Value};
 use gorums_runtime::{CallOptions, Transport};
+use tests::disk_replica::{Cluster, EMPTY, IDS};
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{self, request};
 use tests::{MS, on_both};
 use tonic::{Code, Status};
-
-use crate::policies::cluster::{Cluster, EMPTY, IDS};
 
 /// An interceptor that reports the end of each call, and rejects the replies of node 3.
 #[derive(Clone)]

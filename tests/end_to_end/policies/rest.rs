@@ -8,13 +8,12 @@ use futures::{FutureExt, StreamExt};
 use gorums_runtime::errors::QuorumCallError;
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{Context, Retry, System, Thrifty, Transport, testing};
+use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
 use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
-
-use crate::policies::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 
 #[tokio::test(start_paused = true)]
 async fn rest_yields_earlier_errors_then_late_replies_or_timeouts() {

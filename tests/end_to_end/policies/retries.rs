@@ -3,6 +3,7 @@
 use futures::StreamExt;
 use gorums_runtime::codegen::Caller;
 use gorums_runtime::{AggregateCall, Backoff, CallOptions, Retry};
+use tests::disk_replica::{Cluster, EMPTY, IDS, TIMEOUT};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Read;
@@ -10,8 +11,6 @@ use tests::network::Network;
 use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
-
-use crate::policies::cluster::{Cluster, EMPTY, IDS, TIMEOUT};
 
 fn retry(attempts: u32) -> Retry {
     Retry::attempts(attempts).with_backoff(Backoff::new(40 * MS, SECOND))

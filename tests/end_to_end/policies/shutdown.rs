@@ -6,14 +6,12 @@ use std::net::SocketAddr;
 
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{CallOptions, Manager, Retry, Thrifty, Transport};
+use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, read};
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::{MS, SECOND, on_both};
 use tokio::io::DuplexStream;
 use tokio::time::{sleep, timeout};
 use tonic::Code;
-
-use crate::policies::cluster::{Cluster, EMPTY, FOREVER, IDS};
-use crate::policies::hedging::read;
 
 #[tokio::test(start_paused = true)]
 async fn shutdown_waits_for_retries_in_back_off() {

@@ -46,7 +46,7 @@ use scenario::Mode;
 
 #[test]
 fn guarantees_hold_on_simulated_links() {
-    runner::run_seeds(Mode::Simulated, 60);
+    runner::run_seeds(Mode::Simulated, 300);
 }
 
 #[test]

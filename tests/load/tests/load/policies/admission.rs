@@ -6,6 +6,7 @@ use futures::StreamExt;
 use gorums_runtime::codegen::Caller;
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::{AggregateCall, CallOptions, NodeId, Thrifty, Transport};
+use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Read;
@@ -13,7 +14,6 @@ use tests::{MS, SECOND};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
-use crate::policies::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use crate::policies::healthy::client;
 use crate::policies::load::{
     CAPACITY, JOB, PEAKS, assert_peak_goodput, concurrent, offer, ordered, results, single_node,

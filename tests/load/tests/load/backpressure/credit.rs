@@ -18,9 +18,9 @@ fn small_backlog(courier: &Courier) -> gorums_runtime::server::Router {
 
 #[tokio::test(start_paused = true)]
 async fn handlers_can_call_back_a_client_that_floods_them() {
-    for (messages, bytes) in [(200, MIB), (100_000, 0)] {
+    for (messages, bytes) in [(40, MIB), (20_000, 0)] {
         let courier = Courier::default();
-        let host = Host::start(Server::new(courier.router()).clients(Clients::new()));
+        let host = Host::start(Server::new(small_backlog(&courier)).clients(Clients::new()));
         let (_manager, node) = host
             .client(|it| it.serve(Courier::default().router()))
             .await;

@@ -5,11 +5,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use gorums_runtime::quorum::{Quorums, Share};
 use gorums_runtime::{Backoff, Retry, Thrifty};
+use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT, ids};
 use tests::{MS, on_both};
 use tokio::time::sleep;
 use tonic::Code;
-
-use crate::policies::cluster::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT, ids};
 
 #[tokio::test(start_paused = true)]
 async fn budget_bounds_hedges_of_calls_with_timeouts() {

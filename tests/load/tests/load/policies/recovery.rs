@@ -5,12 +5,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use gorums_runtime::Transport;
+use tests::disk_replica::{Cluster, EMPTY};
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::{MS, SECOND};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-use crate::policies::cluster::{Cluster, EMPTY};
 use crate::policies::healthy::{client, failures, pause, waiting};
 use crate::policies::load::{Call, offer, results, spawn};
 

@@ -2,13 +2,13 @@
 //! miss their deadline.
 
 use gorums_runtime::{CallOptions, Transport};
+use tests::disk_replica::{Cluster, EMPTY};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::{MS, SECOND};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::policies::cluster::{Cluster, EMPTY};
 use crate::policies::healthy::{client, closed_loop, failures, pause, waiting};
 use crate::policies::load::{Call, concurrent, offer, ordered, results, spawn};
 

@@ -6,13 +6,13 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use gorums_runtime::{CallOptions, Transport};
+use tests::disk_replica::{Cluster, EMPTY, IDS};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::{MS, SECOND};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::policies::cluster::{Cluster, EMPTY, IDS};
 use crate::policies::load::{Call, concurrent, offer, ordered, results, single_node, spawn};
 
 fn protected(round_trips_ms: [u32; 3]) -> Cluster {

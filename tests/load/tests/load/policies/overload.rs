@@ -3,13 +3,13 @@
 
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::{CallOptions, Transport};
+use tests::disk_replica::{Cluster, EMPTY, IDS, TIMEOUT};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::{MS, SECOND};
 use tokio::time::sleep;
 use tonic::{Code, Status};
 
-use crate::policies::cluster::{Cluster, EMPTY, IDS, TIMEOUT};
 use crate::policies::load::{
     CAPACITY, JOB, PEAKS, assert_peak_goodput, assert_survives_peak, concurrent, offer, ordered,
     results, single_node, spawn,

@@ -5,13 +5,13 @@ use std::time::Duration;
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::{CallOptions, Manager, Transport};
+use tests::disk_replica::{Cluster, EMPTY, IDS};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-use crate::policies::cluster::{Cluster, EMPTY, IDS};
 use crate::policies::healthy::{client, closed_loop, failures};
 use crate::policies::load::{Call, ordered, results, single_node, spawn};
 

@@ -7,55 +7,61 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use futures::future::Either;
+use futures::future::{Either, join_all};
 use gorums_runtime::server::Semaphore;
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, Transport};
-use tests::MS;
-use tests::generated::disk::Job;
-use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
+use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, Thrifty, Transport};
 use tokio::time::{Instant, sleep, sleep_until};
 use tonic::{Code, Status};
 
-pub(crate) const TIMEOUT: Duration = Duration::from_millis(500);
-pub(crate) const FOREVER: Duration = Duration::from_secs(86_400);
-pub(crate) const EMPTY: Job = Job {
+use crate::MS;
+use crate::generated::disk::Job;
+use crate::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
+
+/// The timeout of a client's calls.
+pub const TIMEOUT: Duration = Duration::from_millis(500);
+/// A delay that outlasts any test.
+pub const FOREVER: Duration = Duration::from_secs(86_400);
+/// A job that takes no time.
+pub const EMPTY: Job = Job {
     disk_ms: 0,
     wait_ms: 0,
 };
-pub(crate) const IDS: [NodeId; 3] = [NodeId::new(1), NodeId::new(2), NodeId::new(3)];
+/// The ids of a cluster of three.
+pub const IDS: [NodeId; 3] = [NodeId::new(1), NodeId::new(2), NodeId::new(3)];
 
 /// Returns the ids of a cluster's nodes.
-pub(crate) fn ids<const N: usize>() -> [NodeId; N] {
+pub fn ids<const N: usize>() -> [NodeId; N] {
     from_fn(|index| NodeId::new(index as u32 + 1))
 }
 
 /// The faults and the history of one replica.
-#[derive(Default)]
-pub(crate) struct State {
+#[derive(Debug, Default)]
+pub struct State {
     /// An extra delay for each request.
-    pub(crate) delay: Duration,
+    pub delay: Duration,
     /// An extra delay for each request, during which the next one may start.
-    pub(crate) release_for: Duration,
+    pub release_for: Duration,
     /// The job of each request.
-    pub(crate) jobs: Vec<Job>,
+    pub jobs: Vec<Job>,
     /// The codes with which the next requests fail.
-    pub(crate) failures: Vec<Code>,
+    pub failures: Vec<Code>,
     /// The arrival time and remaining timeout of each request.
-    pub(crate) requests: Vec<(Instant, Option<Duration>)>,
-    pub(crate) cancelled: usize,
+    pub requests: Vec<(Instant, Option<Duration>)>,
+    /// The number of requests that were cancelled before their handler returned.
+    pub cancelled: usize,
     /// The number of one-way messages that were handled without an error.
-    pub(crate) notes: usize,
+    pub notes: usize,
     /// Replaces the plain mutex in front of the disk.
-    pub(crate) semaphore: Option<Semaphore>,
+    pub semaphore: Option<Semaphore>,
     /// Whether a handler replies as soon as it has the semaphore, and leaves the disk work to a
     /// task.
-    pub(crate) writes_behind: bool,
+    pub writes_behind: bool,
     /// The time before which no handler starts its work.
-    pub(crate) stalled_until: Option<Instant>,
+    pub stalled_until: Option<Instant>,
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default)]
 struct Replica {
     state: Arc<Mutex<State>>,
     disk: Arc<tokio::sync::Mutex<()>>,
@@ -131,7 +137,9 @@ impl DiskReplica for Replica {
     }
 }
 
-pub(crate) struct Cluster<const N: usize = 3> {
+/// `N` replicas, and the options of their clients.
+#[derive(Debug)]
+pub struct Cluster<const N: usize = 3> {
     replicas: [Replica; N],
     links: [Link; N],
     dials: Arc<[AtomicUsize; N]>,
@@ -140,11 +148,13 @@ pub(crate) struct Cluster<const N: usize = 3> {
 }
 
 impl<const N: usize> Cluster<N> {
-    pub(crate) fn start(transport: Transport, round_trips_ms: [u32; N]) -> Self {
+    /// Starts a replica for each round trip.
+    pub fn start(transport: Transport, round_trips_ms: [u32; N]) -> Self {
         Self::start_with(transport, round_trips_ms, None)
     }
 
-    pub(crate) fn start_with(
+    /// Like [`start`](Self::start), with a handler timeout.
+    pub fn start_with(
         transport: Transport,
         round_trips_ms: [u32; N],
         handler_timeout: Option<Duration>,
@@ -178,62 +188,80 @@ impl<const N: usize> Cluster<N> {
         }
     }
 
-    pub(crate) fn with_admission_control(self) -> Self {
+    /// Enables admission control for later clients.
+    pub fn with_admission_control(self) -> Self {
         self.configured(ManagerBuilder::admission_control)
     }
 
-    pub(crate) fn with_semaphores(self) -> Self {
+    /// Puts a [`Semaphore`] in front of each disk.
+    pub fn with_semaphores(self) -> Self {
         (0..N).for_each(|index| self.replica(index).semaphore = Some(Semaphore::new(1)));
         self
     }
 
     /// Changes the options of later clients.
-    pub(crate) fn configured(
-        mut self,
-        change: impl FnOnce(ManagerBuilder) -> ManagerBuilder,
-    ) -> Self {
+    pub fn configured(mut self, change: impl FnOnce(ManagerBuilder) -> ManagerBuilder) -> Self {
         self.builder = change(self.builder);
         self
     }
 
     /// Connects a new client that has made no call yet.
-    pub(crate) async fn connect(&self) -> (Manager, DiskConfiguration) {
+    pub async fn connect(&self) -> (Manager, DiskConfiguration) {
         let manager = self.builder.clone().connect().await.expect("all are up");
         let disk = DiskConfiguration::new(manager.configuration());
         (manager, disk)
     }
 
     /// Connects a new client whose calls have [`TIMEOUT`], and clears the replicas' histories.
-    pub(crate) async fn client(&self) -> DiskConfiguration {
+    pub async fn client(&self) -> DiskConfiguration {
         let (_, disk) = self.connect().await;
         disk.poll(EMPTY).all().await.expect("all are up");
         self.take_request_counts();
         disk.with_options(CallOptions::new().with_timeout(TIMEOUT))
     }
 
-    pub(crate) fn replica(&self, index: usize) -> MutexGuard<'_, State> {
+    /// Locks the state of a replica.
+    pub fn replica(&self, index: usize) -> MutexGuard<'_, State> {
         self.replicas[index].state()
     }
 
-    pub(crate) fn kill(&self, index: usize) {
+    /// Stops a replica abruptly.
+    pub fn kill(&self, index: usize) {
         self.servers.kill(ids::<N>()[index]);
     }
 
     /// Drops all traffic to and from a replica, or stops doing so.
-    pub(crate) fn set_powered_off(&self, index: usize, is_off: bool) {
+    pub fn set_powered_off(&self, index: usize, is_off: bool) {
         self.links[index].set_paused(is_off);
         self.links[index].reversed().set_paused(is_off);
     }
 
-    pub(crate) fn reset(&self, index: usize) {
+    /// Resets the connections to a replica.
+    pub fn reset(&self, index: usize) {
         self.links[index].reset();
     }
 
-    pub(crate) fn dials(&self, index: usize) -> usize {
+    /// Returns the number of attempts to connect to a replica.
+    pub fn dials(&self, index: usize) -> usize {
         self.dials[index].load(Ordering::Relaxed)
     }
 
-    pub(crate) fn take_request_counts(&self) -> [usize; N] {
+    /// Returns each replica's number of requests, and clears them.
+    pub fn take_request_counts(&self) -> [usize; N] {
         from_fn(|index| std::mem::take(&mut self.replica(index).requests).len())
     }
+}
+
+/// Starts a read every 10 ms, expects all to succeed, and returns their sorted latencies.
+pub async fn read(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32) -> Vec<Duration> {
+    let calls = (0..calls).map(async |number| {
+        sleep(number * 10 * MS).await;
+        let start = Instant::now();
+        let call = disk.read(EMPTY).with_thrifty(thrifty).majority();
+        call.await.expect("a majority is healthy");
+        start.elapsed()
+    });
+    let mut latencies = join_all(calls).await;
+    latencies.sort_unstable();
+    latencies
 }

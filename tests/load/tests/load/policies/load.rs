@@ -2,13 +2,12 @@
 
 use futures::future::{join_all, try_join_all};
 use tests::SECOND;
+use tests::disk_replica::{Cluster, EMPTY, IDS};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until};
 use tonic::{Code, Status};
-
-use crate::policies::cluster::{Cluster, EMPTY, IDS};
 
 pub(crate) const JOB: Job = Job {
     disk_ms: 5,

@@ -7,13 +7,13 @@ use futures::{FutureExt, StreamExt};
 use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{CallOptions, Thrifty, Transport};
+use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, ids, read};
 use tests::generated::disk::Job;
 use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
-use crate::policies::cluster::{Cluster, EMPTY, FOREVER, IDS, ids};
-use crate::policies::hedging::{read, read_in_turn};
+use crate::policies::hedging::read_in_turn;
 
 #[tokio::test(start_paused = true)]
 async fn calls_avoid_a_powered_off_host_until_it_is_back() {

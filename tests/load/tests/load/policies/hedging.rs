@@ -5,27 +5,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{CallOptions, Retry, Thrifty, Transport};
+use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, ids, read};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
-
-use crate::policies::cluster::{Cluster, EMPTY, FOREVER, IDS, ids};
-
-/// Starts a read every 10 ms, expects all to succeed, and returns their sorted latencies.
-pub(crate) async fn read(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32) -> Vec<Duration> {
-    let calls = (0..calls).map(async |number| {
-        sleep(number * 10 * MS).await;
-        let start = Instant::now();
-        let call = disk.read(EMPTY).with_thrifty(thrifty).majority();
-        call.await.expect("a majority is healthy");
-        start.elapsed()
-    });
-    let mut latencies = join_all(calls).await;
-    latencies.sort_unstable();
-    latencies
-}
 
 /// Starts each read when the previous one has succeeded.
 pub(crate) async fn read_in_turn(disk: &DiskConfiguration, thrifty: &Thrifty, calls: u32) {

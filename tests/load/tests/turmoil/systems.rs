@@ -21,7 +21,7 @@ use turmoil::net::{TcpListener, TcpStream};
 use super::{GRACE, PORT, runs};
 
 /// The number of runs without `SEEDS`.
-const SEEDS: u64 = 20;
+const SEEDS: u64 = 200;
 const MEMBERS: u32 = 3;
 
 /// The duration of network faults.

@@ -2,7 +2,7 @@
 //! TCP at a steady rate to two replicas and one such node, and reports latency and process memory.
 //!
 //! ```sh
-//! cargo run --release -p tests --example black_hole -- [CALLS PER SECOND] [SECONDS]
+//! cargo run --release -p load --example black_hole -- [CALLS PER SECOND] [SECONDS]
 //! ```
 
 use std::error::Error;

@@ -3,7 +3,7 @@
 //! those of the first.
 //!
 //! ```sh
-//! cargo run --release -p tests --example soak -- --seconds 1200
+//! cargo run --release -p load --example soak -- --seconds 1200
 //! ```
 
 mod calls;

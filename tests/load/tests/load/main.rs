@@ -1,0 +1,6 @@
+//! End-to-end tests that need thousands of calls, or hundreds of megabytes.
+
+mod at_most_once;
+mod backpressure;
+mod burst;
+mod policies;
