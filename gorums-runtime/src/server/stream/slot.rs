@@ -238,10 +238,12 @@ impl Answer {
     }
 
     #[cold]
-    fn failure(&self, status: &Status, encoder: &ReplyEncoder) -> GrpcFrame {
+    fn failure(&mut self, status: &Status, encoder: &ReplyEncoder) -> GrpcFrame {
         let frame = match self {
             Self::Unknown(name) => {
-                failure(encoder.call_id, MethodName::Received(name), status).ok()
+                // The name may be large, and the slot outlives the call.
+                let name = std::mem::take(name);
+                failure(encoder.call_id, MethodName::Received(&name), status).ok()
             }
             _ => encoder.failure(status),
         };
