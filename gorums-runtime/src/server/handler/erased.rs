@@ -5,20 +5,21 @@ use std::any::TypeId;
 use std::sync::Arc;
 
 use futures::FutureExt;
-use prost::Message;
-use tonic::{Status, Streaming};
+use prost::{DecodeError, Message};
+use tonic::Status;
 
 use super::context::Context;
 use super::future::{HandlerFuture, erase, failed};
 use super::interceptor::{Interceptors, ServerCall, wrong_type};
 use super::per_identity::acquire;
-use crate::rpc::{AnyMessage, MethodDescriptor};
-use crate::server::request::{Decode, RequestStream, decode_request};
+use crate::rpc::AnyMessage;
+use crate::server::request::decode_request;
 use crate::wire::Payload;
 
 /// The handler of a method that handles one request per call. `S` is its reply sink, if it has one.
 pub(crate) struct AnyHandler<S = ()> {
-    decode: Decode<AnyMessage>,
+    /// Both transports pass a `Payload`, because prost compiles a decoder for each type of buffer.
+    decode: fn(Payload<'_>) -> Result<AnyMessage, DecodeError>,
     /// The type that the handler returns: the reply, or `()`.
     output: TypeId,
     call: Box<dyn Fn(Context, AnyMessage, S) -> HandlerFuture + Send + Sync>,
@@ -72,7 +73,7 @@ impl<S: Send + 'static> AnyHandler<S> {
     }
 
     fn decode(&self, request: Payload<'_>, context: &Context) -> Result<AnyMessage, Status> {
-        decode_request(context.method(), self.decode, request)
+        decode_request(context.method(), || (self.decode)(request))
             .inspect_err(|status| context.timer().refuse(status))
     }
 
@@ -97,15 +98,6 @@ impl<S: Send + 'static> AnyHandler<S> {
 }
 
 impl AnyHandler {
-    /// Decodes a stream whose requests are separate calls.
-    pub(crate) fn decode_all(
-        &self,
-        method: &'static MethodDescriptor,
-        requests: &RequestStream,
-    ) -> Streaming<AnyMessage> {
-        requests.decode(method, self.decode)
-    }
-
     /// Like [`run`](Self::run), for one request of a stream that was already admitted or refused.
     pub(crate) async fn run_decoded(
         self: &Arc<Self>,

@@ -6,6 +6,6 @@ mod memory;
 mod streaming;
 
 pub(crate) use assembler::Assembler;
-pub(crate) use decode::{Decode, decode_request, panicked_before_handler, undecodable};
+pub(crate) use decode::{decode_request, panicked_before_handler, undecodable};
 pub(crate) use memory::{CallMemory, MemoryQueues};
 pub(crate) use streaming::{ReadAhead, RequestStream};

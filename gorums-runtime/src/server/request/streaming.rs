@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::future::poll_fn;
+use std::marker::PhantomData;
 use std::mem;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -17,10 +18,10 @@ use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
 use super::assembler::{Assembler, encoding_of};
-use super::decode::{Decode, RequestDecoder};
+use super::decode::RequestDecoder;
 use super::memory::CallMemory;
 use crate::rpc::status::is_transport_error;
-use crate::rpc::{Deadline, DeadlineTimer, MessageSize, MethodDescriptor};
+use crate::rpc::{Deadline, DeadlineTimer, MessageSize, Method};
 use crate::server::limits::{QuotaGuard, StreamLimits};
 use crate::util::{ByteBudget, Mutex, Reservation, debug_fields};
 
@@ -79,24 +80,15 @@ impl RequestStream {
         }
     }
 
-    /// Returns the stream of decoded requests for the handler of `method`.
-    pub(crate) fn decode<T: 'static>(
-        &self,
-        method: &'static MethodDescriptor,
-        decode: Decode<T>,
-    ) -> Streaming<T> {
+    /// Returns the stream of decoded requests for the handler of `M`.
+    pub(crate) fn decode<M: Method>(&self) -> Streaming<M::Request> {
         let memory = match &*self.body.lock() {
             RequestBody::Open { assembler, .. } => assembler.as_deref().map(Assembler::memory),
             _ => None,
         };
         // Decoded as a response, because tonic 0.14 swallows `Cancelled` errors in request streams.
         Streaming::new_response(
-            RequestDecoder {
-                method,
-                decode,
-                memory,
-                limit: self.max_message_size,
-            },
+            RequestDecoder::<M>(memory, self.max_message_size, PhantomData),
             self.clone(),
             StatusCode::OK,
             self.encoding,

@@ -3,6 +3,7 @@
 use std::any::TypeId;
 use std::sync::Arc;
 
+use futures::{StreamExt, TryStreamExt};
 use prost::Message;
 use tonic::{Status, Streaming};
 
@@ -12,6 +13,7 @@ use crate::observe::telemetry::handler_failed;
 use crate::rpc::{AnyMessage, Method};
 use crate::server::grpc::PlainHandler;
 use crate::server::handler::{AnyHandler, AnySink, Context, ReplySink, erase, run_streaming};
+use crate::server::request::RequestStream;
 use crate::server::stream::UnaryHandler;
 use crate::util::debug_fields;
 
@@ -72,7 +74,9 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     {
         let handler = self.unary_handler(function, Ok);
         let reply = || AnyMessage::new(M::Reply::default());
-        self.table.one_way_stream(&M::DESCRIPTOR, handler, reply);
+        let decode = |it: RequestStream| it.decode::<M>().map_ok(AnyMessage::new).boxed();
+        self.table
+            .one_way_stream(&M::DESCRIPTOR, handler, decode, reply);
         self
     }
 
@@ -99,7 +103,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     {
         let replicas = self.replicas.clone();
         let handler = PlainHandler::ClientStreaming(Arc::new(move |context, input, chain| {
-            let requests = input.decode(&M::DESCRIPTOR, |it| M::Request::decode(it));
+            let requests = input.decode::<M>();
             let (replicas, arguments) = (replicas.clone(), (requests,));
             let handler = move |it| erase(handle(replicas, it, function, arguments, log_failure));
             run_streaming(chain, context, TypeId::of::<M::Reply>(), Box::new(handler))
@@ -121,7 +125,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     {
         let replicas = self.replicas.clone();
         let handler = PlainHandler::Bidirectional(Arc::new(move |context, input, chain, sink| {
-            let requests = input.decode(&M::DESCRIPTOR, |it| M::Request::decode(it));
+            let requests = input.decode::<M>();
             let (replicas, arguments) =
                 (replicas.clone(), (requests, AnySink::Response(sink).into()));
             let handler = move |it| erase(handle(replicas, it, function, arguments, log_failure));

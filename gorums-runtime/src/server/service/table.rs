@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use futures::{FutureExt, TryFutureExt};
+use futures::stream::BoxStream;
+use futures::{FutureExt, TryFutureExt, TryStreamExt};
 use tonic::Status;
 
 use crate::rpc::{AnyMessage, MethodDescriptor};
@@ -25,6 +26,8 @@ pub(super) struct HandlerTable {
 
 /// Factory for the reply that gRPC requires of a one-way method.
 type EmptyReply = fn() -> AnyMessage;
+
+type Requests = BoxStream<'static, Result<AnyMessage, Status>>;
 
 impl HandlerTable {
     pub(super) fn unary(&mut self, method: &'static MethodDescriptor, handler: UnaryHandler) {
@@ -53,11 +56,13 @@ impl HandlerTable {
         &mut self,
         method: &'static MethodDescriptor,
         handler: UnaryHandler,
+        decode: fn(RequestStream) -> Requests,
         reply: EmptyReply,
     ) {
         let any = Arc::clone(&handler.any);
         let plain = PlainHandler::OneWayStream(Arc::new(move |context, input, chain, failures| {
-            let handled = handle_all(Arc::clone(&any), context, input, chain.cloned(), failures);
+            let (handler, requests) = (Arc::clone(&any), decode(input));
+            let handled = handle_all(handler, context, requests, chain.cloned(), failures);
             handled.map_ok(move |()| reply()).boxed()
         }));
         self.add(method, plain, StreamHandler::OneWay(handler.into()));
@@ -95,7 +100,7 @@ impl HandlerTable {
 async fn handle_all(
     handler: Arc<AnyHandler>,
     context: Context,
-    input: RequestStream,
+    mut requests: Requests,
     interceptors: Option<Interceptors>,
     failures: Option<ReplySink<RpcStatus>>,
 ) -> Result<(), Status> {
@@ -105,8 +110,7 @@ async fn handle_all(
         let refused = handler.run_decoded(interceptors, context, Err(refusal.clone()));
         return Err(refused.await.err().unwrap_or(refusal));
     }
-    let mut requests = handler.decode_all(method, &input);
-    while let Some(request) = requests.message().await? {
+    while let Some(request) = requests.try_next().await? {
         let handled = handler.run_decoded(interceptors, context.clone(), Ok(request));
         // A panic or rejection must not lose the following requests.
         let result = guarded(method, handled).await;
