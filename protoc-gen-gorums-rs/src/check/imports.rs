@@ -40,24 +40,28 @@ pub(crate) fn missing_packages(sources: &Sources, parameters: &Parameters) -> Mi
     let mut reported = HashSet::new();
     for (file, name) in packages.iter().flat_map(|it| used_types(it, parameters)) {
         let name = name.trim_start_matches('.');
-        let import = file_of_type.get(name);
-        let Some(import) = import.filter(|it| reported.insert(it.package())) else {
+        let Some(import) = file_of_type.get(name) else {
             continue;
         };
+        let index_of = |import: &Source| {
+            let mut imports = file.proto.dependency.iter().zip(0..);
+            imports.find_map(|(name, index)| (name == import.name()).then_some(index))
+        };
+        let is_error = absent.clone().find_map(index_of).is_some();
+        if !reported.insert((import.package(), is_error)) {
+            continue;
+        }
         let text = format!(
             "package `{}` is imported but not generated, so `{name}` would be missing from the include file; \
              pass its files to the same protoc run (for buf, set `strategy: all`), or set `extern_path`",
             import.package()
         );
-        let index_of = |import: &Source| {
-            let mut imports = file.proto.dependency.iter().zip(0..);
-            imports.find_map(|(name, index)| (name == import.name()).then_some(index))
-        };
         let line = index_of(import).and_then(|index| file.line(&[DEPENDENCY, index]));
         let problem = Problem::in_file(file.name(), text).at(line);
-        match absent.clone().find_map(index_of) {
-            Some(_) => missing.errors.push(problem),
-            None => missing.warnings.push(problem),
+        if is_error {
+            missing.errors.push(problem);
+        } else {
+            missing.warnings.push(problem);
         }
     }
     missing

@@ -133,7 +133,8 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
 
 fn client(service: &ServiceCode<'_>, parameters: &Parameters) -> TokenStream {
     let attributes = StubAttributes::client(service.package, service.service, parameters);
-    let conditions = attributes.conditions();
+    // The attributes do not apply to another generator's client.
+    let conditions = (!parameters.extern_client).then(|| attributes.conditions());
     let module = format_ident!("{}_client", service.service.module_stem());
     let client = format_ident!("{}Client", service.type_name);
     quote! {

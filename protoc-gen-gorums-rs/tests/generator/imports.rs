@@ -19,8 +19,8 @@ const IMPORTS: [(&str, &str); 4] = [
     ),
 ];
 
-/// Generates only a package with this import and body. Returns the warnings, or the errors.
-fn run(import: &str, body: &str, parameters: &str) -> Result<String, String> {
+/// Writes the imports, and `p.proto` with this import and body.
+fn with_protos(import: &str, body: &str) -> tempfile::TempDir {
     let directory = tempfile::tempdir().expect("a temporary directory");
     let body = format!("import 'gorums.proto'; import '{import}.proto'; message E {{}} {body}");
     for (name, body) in IMPORTS.into_iter().chain([("p", &*body)]) {
@@ -28,6 +28,12 @@ fn run(import: &str, body: &str, parameters: &str) -> Result<String, String> {
         let path = directory.path().join(format!("{name}.proto"));
         fs::write(path, proto).expect("a writable directory");
     }
+    directory
+}
+
+/// Generates only a package with this import and body. Returns the warnings, or the errors.
+fn run(import: &str, body: &str, parameters: &str) -> Result<String, String> {
+    let directory = with_protos(import, body);
     let (files, warnings) = generate_with_warnings(directory.path(), &["p.proto"], parameters)?;
     let needs_rules = files.values().any(|code| code.contains("rules"));
     assert_eq!(needs_rules, warnings.contains("`rules`"), "{body}");
@@ -79,4 +85,13 @@ fn missing_package_is_reported_once_if_code_uses_it() {
             );
         }
     }
+}
+
+#[test]
+fn warning_does_not_hide_the_error_of_another_file() {
+    let directory = with_protos("forward", FIELD);
+    let protos = ["p.proto", "user.proto"];
+    let generated = generate_with_warnings(directory.path(), &protos, "include_file=mod.rs");
+    let error = generated.expect_err("`user` imports the package directly");
+    assert!(error.contains("user.proto"), "{error}");
 }

@@ -124,7 +124,7 @@ fn client_function_has_only_the_conditions_of_its_own_client() {
     for (parameter, is_conditional) in [
         ("client_mod_attribute=register=#[cfg(a)]", true),
         ("client_attribute=Register=#[cfg(a)]", true),
-        ("extern_client,client_mod_attribute=.=#[cfg(a)]", true),
+        ("extern_client,client_mod_attribute=.=#[cfg(a)]", false),
         ("client_mod_attribute=.imports=#[cfg(a)]", false),
         ("client_attribute=.imports=#[cfg(a)]", false),
         ("client_mod_attribute=.=#[doc(cfg(a))]", false),
