@@ -81,7 +81,7 @@ impl<'a> StreamMessage<'a> {
     }
 
     /// Decodes the common layout: call id, method name, metadata and payload, in that order.
-    #[inline]
+    #[inline(always)]
     pub(super) fn decode_fast(bytes: &'a [u8], source: &'a Bytes) -> Option<Self> {
         let [key::NUMBER, rest @ ..] = bytes else {
             return None;

@@ -28,8 +28,7 @@ use crate::client::options::CallOptions;
 use crate::rpc::{CallOutcome, NodeId, Transport};
 use crate::util::catch_panic;
 
-/// A started call. Its methods must all get the same [`Plan`], which holds the replies and the
-/// result.
+/// A started call. Its [`Plan`] holds the replies, and receives the result in the last poll.
 pub(super) struct RunningCall {
     fan_out: FanOut,
     per_node: Option<PerNode>,
@@ -82,10 +81,13 @@ impl RunningCall {
         plan: &mut dyn Plan,
         options: &CallOptions,
     ) -> Result<(), QuorumCallError> {
-        let inbox = plan.inbox();
-        inbox.prepare(self.outage.clone(), options.observes_failures);
+        if self.outage.is_some() || options.observes_failures {
+            plan.inbox()
+                .prepare(self.outage.clone(), options.observes_failures);
+        }
         if self.fan_out.method().streams_replies() {
-            inbox.allow_streams(reply_limit(self.fan_out.nodes()));
+            plan.inbox()
+                .allow_streams(reply_limit(self.fan_out.nodes()));
         }
         if options.thrifty.is_none()
             && let Err(cause) = self
@@ -284,7 +286,7 @@ impl RunningCall {
     }
 
     /// Runs the quorum function. Returns `Some` if it decides or panics.
-    #[inline]
+    #[inline(always)]
     fn decide(&mut self, plan: &mut dyn Plan) -> Option<End> {
         if self.grace.is_some() {
             match self.postpone_decision(plan) {

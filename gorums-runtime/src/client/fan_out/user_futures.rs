@@ -1,7 +1,8 @@
 //! The user's futures that a call runs for its nodes: the steps of `each`, and the verification of
 //! replies.
 
-use std::pin::Pin;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
@@ -19,7 +20,7 @@ use super::target::Target;
 use crate::client::node::{Node, Steps};
 use crate::client::options::Extras;
 use crate::rpc::Deadline;
-use crate::util::{Panicked, catch_panic_async};
+use crate::util::catch_panic;
 
 /// A user's future for one node.
 pub(crate) type UserFuture = BoxFuture<'static, Result<AnyReply, Status>>;
@@ -69,6 +70,11 @@ impl UserFutures {
         })
     }
 
+    #[inline]
+    pub(super) fn is_running(&self) -> bool {
+        !self.running.is_empty()
+    }
+
     pub(super) fn verifies(&self) -> bool {
         self.verifier.is_some()
     }
@@ -96,10 +102,14 @@ impl UserFutures {
         let closed = self.closed.clone();
         let future = async move {
             let _drain = drain;
-            let panicked = |it: Panicked| Err(Status::internal(it.to_string()));
+            let mut future = pin!(future);
+            let guarded = poll_fn(|cx| {
+                catch_panic(|| future.as_mut().poll(cx))
+                    .unwrap_or_else(|it| Poll::Ready(Err(Status::internal(it.to_string()))))
+            });
             tokio::select! {
                 biased;
-                result = catch_panic_async(future) => result.unwrap_or_else(panicked),
+                result = guarded => result,
                 () = closed.cancelled() => Err(Status::unavailable("the manager is closed")),
             }
         };
@@ -115,7 +125,7 @@ impl UserFutures {
         &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<(usize, Stage, Result<AnyReply, Status>)> {
-        while !self.running.is_empty() {
+        while self.is_running() {
             if let Some(Some(completed)) = ready!(self.running.poll_next_unpin(cx)) {
                 return Poll::Ready(completed);
             }

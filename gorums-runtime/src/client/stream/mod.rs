@@ -147,7 +147,7 @@ impl NodeStream {
     /// # Errors
     ///
     /// Fails if the queue is full, or during the back-off after a failure to open the stream.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn send(&self, frame: &GrpcFrame, origin: Origin) -> Result<(), Status> {
         match &self.0.fallback {
             None => send(&self.0, frame, origin),

@@ -77,7 +77,7 @@ impl<F> Timed<F> {
 impl<T, F: Future<Output = Result<T, Status>>> Future for Timed<F> {
     type Output = F::Output;
 
-    #[inline]
+    #[inline(always)]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let mut this = self.project();
         if let State::Idle(began) = *this.state {

@@ -167,7 +167,7 @@ impl HandlerSlot {
     }
 
     /// Polls the handler. On completion, encodes the call's final message, if any, into `frame`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn poll(
         &mut self,
         cx: &mut task::Context<'_>,
