@@ -103,6 +103,7 @@ impl UserFutures {
         let future = async move {
             let _drain = drain;
             let mut future = pin!(future);
+            // `catch_panic_async` would nest another state machine for each reply.
             let guarded = poll_fn(|cx| {
                 catch_panic(|| future.as_mut().poll(cx))
                     .unwrap_or_else(|it| Poll::Ready(Err(Status::internal(it.to_string()))))
