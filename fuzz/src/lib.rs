@@ -3,6 +3,7 @@
 mod body;
 pub mod client;
 mod envelope;
+pub mod frames;
 pub mod generator;
 mod hostile;
 mod input;
@@ -24,7 +25,12 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 4] = [
+pub const TARGETS: [Target; 5] = [
+    Target {
+        name: "frames",
+        run: frames::run,
+        mutate: mutate::bytes,
+    },
     Target {
         name: "messages",
         run: messages::run,

@@ -11,6 +11,21 @@ use fuzz::{TARGETS, Target};
 const DEFAULT_SECONDS: u64 = 3;
 
 #[test]
+fn frames_hold_on_mutations_of_the_corpus() {
+    try_target("frames");
+}
+
+#[test]
+fn frames_hold_on_random_inputs() {
+    let target = TARGETS.iter().find(|target| target.name == "frames");
+    for seed in 0..1000 {
+        let mut random = Rng::with_seed(seed);
+        let input = Vec::from_iter((0..random.usize(..1000)).map(|_| random.u8(..)));
+        run(target.expect("a target"), &format!("seed {seed}"), &input);
+    }
+}
+
+#[test]
 fn messages_hold_on_mutations_of_the_corpus() {
     try_target("messages");
 }

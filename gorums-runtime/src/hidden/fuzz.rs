@@ -1,9 +1,31 @@
-//! The node stream decoder, for this repository's fuzz targets. Not a stable API.
+//! The network parsers, for this repository's fuzz targets. Not a stable API.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tonic::{Code, Status};
 
+use crate::net::flow::{Announced, Filter, Http2Io, InboundStreams};
+use crate::net::io::Connection;
+use crate::util::MemoryBudget;
 use crate::wire::{Deframer, MessageHeader, MethodName, Received, RpcStatus, StreamMessage};
+
+/// Wraps `socket` in the layer beneath h2. A server has the smallest memory budget.
+pub fn beneath_h2(socket: impl Connection, is_server: bool) -> impl Connection {
+    if is_server {
+        let memory = Arc::new(MemoryBudget::new(0));
+        let announced = Announced {
+            window: 1 << 20,
+            max_streams: None,
+        };
+        let filter = Filter::server(&memory, InboundStreams::new(&memory), Some(announced));
+        return Http2Io::new(Box::pin(socket), filter, None);
+    }
+    let mut io = Http2Io::new(Box::pin(socket), Filter::client(), None);
+    io.detect_silence(Duration::from_secs(2), Arc::default());
+    io
+}
 
 /// Splits bytes into messages as both ends of a node stream do.
 #[derive(Debug)]

@@ -10,6 +10,7 @@ use tonic::body::Body;
 use tonic::client::{Grpc, GrpcService};
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Status};
+use tower::ServiceExt;
 
 use crate::client::options::{GROUP, ManagerOptions};
 use crate::net::channel::{Channels, send};

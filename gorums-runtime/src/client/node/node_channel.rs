@@ -12,10 +12,11 @@ use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
 use tonic::Status;
 use tonic::body::Body;
+use tonic::transport::Channel;
 use tower::Service;
 
 use super::Node;
-use crate::net::channel::{Channel, sanitize_response, send};
+use crate::net::channel::{sanitize_response, send};
 use crate::rpc::status::{check_headers, normalise};
 use crate::rpc::{Deadline, copy_identity};
 use crate::util::debug_fields;

@@ -5,7 +5,6 @@
 
 use std::error::Error;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -13,8 +12,9 @@ use http_body::Frame;
 use tokio::sync::oneshot;
 use tonic::Status;
 use tonic::body::Body;
+use tonic::transport::Channel;
+use tower::{Service, ServiceExt};
 
-use super::Channel;
 use crate::rpc::status::{self, Delivery};
 
 /// The limit on request bytes buffered for a retry. The first chunk may exceed it.
@@ -36,16 +36,13 @@ pub(crate) async fn send(
     let mut retry = TransparentRetry::default();
     loop {
         let (return_to, returned) = oneshot::channel();
-        let queued = Arc::new(());
-        let is_queued = Arc::downgrade(&queued);
         let body = AttemptBody {
-            queued: Some(queued),
             replay,
             next: 0,
             return_to: Some(return_to),
         };
         let request = http::Request::from_parts(head.clone(), Body::new(body));
-        let error = match channel.call(request, is_queued).await {
+        let error = match channel.call(request).await {
             Ok(response) => return Ok(response),
             Err(error) => error,
         };
@@ -99,8 +96,6 @@ struct ReplayBuffer {
 
 /// The body of one attempt: the buffered chunks, followed by the rest.
 struct AttemptBody {
-    /// Dropped when hyper starts to send the request.
-    queued: Option<Arc<()>>,
     replay: ReplayBuffer,
     /// The index of the next chunk to replay.
     next: usize,
@@ -117,12 +112,10 @@ impl http_body::Body for AttemptBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let Self {
-            queued,
             replay,
             next,
             return_to,
         } = &mut *self;
-        *queued = None;
         if let Some(data) = replay.chunks.get(*next) {
             *next += 1;
             return Poll::Ready(Some(Ok(Frame::data(data.clone()))));

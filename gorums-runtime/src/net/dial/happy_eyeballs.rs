@@ -14,14 +14,14 @@ use super::connector::Connector;
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
 use super::resolver::Resolver;
-use crate::net::flow::FlowControl;
-use crate::net::io::{Http2Io, KeepAlive};
+use crate::net::flow::{Filter, Http2Io};
+use crate::net::io::KeepAlive;
 use crate::net::tls::TlsError;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{ClientTls, Verify};
 #[cfg(unix)]
 use crate::rpc::Address;
-use crate::rpc::{NodeAddress, ProvedIdentity, Side};
+use crate::rpc::{NodeAddress, ProvedIdentity};
 use crate::util::{Flag, Mutex};
 
 /// The delay before the next IP address is tried in parallel, as RFC 8305 recommends.
@@ -231,8 +231,7 @@ impl Dial {
             None => (connection, proved),
         };
         stage.reach(Stage::HTTP2);
-        let connection = Box::pin(FlowControl::client(connection));
-        let connection = Http2Io::new(connection, Side::Client, self.keep_alive);
+        let connection = Http2Io::new(connection, Filter::client(), self.keep_alive);
         Ok(Established {
             connection: PrefacedIo::handshake(connection, opening).await?,
             address,

@@ -10,9 +10,9 @@ use futures::FutureExt;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
-use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::net::io::{BulkTransfer, DIRECT_MARKER, Http2Io, frame_len};
+use crate::net::flow::Http2Io;
+use crate::net::io::{BulkTransfer, DIRECT_MARKER, frame_len};
 use crate::net::tls::TlsError;
 use crate::util::Flag;
 
@@ -40,8 +40,6 @@ pub(crate) struct PrefacedIo {
     bulk: Option<BulkTransfer>,
     /// Notified of the first GOAWAY, and `None` afterwards.
     on_goaway: Option<watch::Sender<()>>,
-    /// Dropped at the first GOAWAY, or with the connection.
-    retired: Option<DropGuard>,
 }
 
 impl PrefacedIo {
@@ -86,7 +84,6 @@ impl PrefacedIo {
             abort: Arc::default(),
             bulk: None,
             on_goaway: None,
-            retired: None,
         })
     }
 
@@ -123,12 +120,6 @@ impl PrefacedIo {
         self
     }
 
-    /// Cancels `retired` when the node sends GOAWAY, or the connection closes.
-    pub(crate) fn notify_retired(mut self, retired: CancellationToken) -> Self {
-        self.retired = Some(retired.drop_guard());
-        self
-    }
-
     /// Returns the signal that aborts the connection.
     pub(crate) fn abort_signal(&self) -> &Arc<Flag> {
         &self.abort
@@ -158,11 +149,9 @@ impl AsyncRead for PrefacedIo {
             return Poll::Ready(Ok(()));
         }
         let read = Pin::new(&mut self.connection).poll_read(cx, buffer);
-        if self.connection.has_received_goaway() {
-            self.retired = None;
-            if let Some(on_goaway) = self.on_goaway.take() {
-                on_goaway.send_replace(());
-            }
+        let has_goaway = self.connection.has_received_goaway();
+        if let Some(on_goaway) = self.on_goaway.take_if(|_| has_goaway) {
+            on_goaway.send_replace(());
         }
         if read.is_pending() && self.abort.poll_set(cx).is_ready() {
             return Poll::Ready(Err(aborted()));

@@ -16,7 +16,7 @@ use tonic::body::Body;
 
 use super::LinkInfo;
 use super::streams::Streams;
-use crate::util::{ByteBudget, MemoryBudget, Mutex};
+use crate::util::{ByteBudget, Flag, MemoryBudget, Mutex};
 
 const TAG_NAME: &str = "gorums-h2-stream";
 const TAG_VALUE_BYTES: usize = 16;
@@ -31,6 +31,8 @@ pub(crate) const TAG_HEADER_BYTES: u32 = (32 + TAG_NAME.len() + TAG_VALUE_BYTES)
 #[derive(Clone, Debug)]
 pub(crate) struct InboundStreams {
     pub(super) streams: Arc<Mutex<Streams>>,
+    /// Set if the peer is a gorums-rs client, and not an HTTP/2 proxy.
+    pub(crate) is_direct: Arc<Flag>,
     /// Masks the ids in tags, so that a client cannot forge one.
     secret: u64,
 }
@@ -39,6 +41,7 @@ impl InboundStreams {
     pub(crate) fn new(memory: &Arc<MemoryBudget>) -> Self {
         Self {
             streams: Arc::new(Mutex::new(Streams::new(memory))),
+            is_direct: Arc::default(),
             secret: getrandom::u64().unwrap_or(0),
         }
     }
@@ -63,7 +66,7 @@ impl InboundStreams {
         let streams = self.streams.lock();
         LinkInfo {
             window: streams.window as usize,
-            is_long: streams.is_long.unwrap_or(true),
+            round_trip: streams.round_trip.filter(|_| self.is_direct.is_set()),
         }
     }
 

@@ -1,18 +1,17 @@
-//! The filter between h2 and the socket.
+//! Follows the frames between h2 and the socket, and adds, drops or changes some. Does no I/O.
 
 use std::io::{self, IoSlice};
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::Waker;
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::ReadBuf;
 
 use super::Announced;
 use super::body::{InboundStreams, TAG_BYTES};
 use super::pacer::Pacer;
 use super::streams::{MAX_OVERRUN_BYTES, overrun};
 use crate::net::io::{
-    BoxedConnection, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, Setting, push_window_update,
+    DIRECT_MARKER, FrameHeader, FrameKind, HEADER_BYTES, Inserted, PREFACE, Setting,
 };
 use crate::util::MemoryBudget;
 
@@ -22,10 +21,12 @@ const MIN_MAX_FRAME_BYTES: usize = 16 * 1024;
 /// The capacity that the buffer for changed input keeps.
 const MAX_RETAINED_BYTES: usize = 16 * 1024;
 
-/// A connection whose WINDOW_UPDATE frames are replaced. All other bytes pass through, and most are
-/// not copied.
-pub(crate) struct FlowControl {
-    connection: BoxedConnection,
+/// The size of a client's first bytes, up to the end of a [`DIRECT_MARKER`].
+const OPENING_BYTES: usize = PREFACE.len() + HEADER_BYTES + DIRECT_MARKER.len();
+
+/// The frames of one connection. Most bytes pass through without a copy.
+#[derive(Default)]
+pub(crate) struct Filter {
     pacer: Pacer,
     /// Set at a server.
     inbound: Option<InboundStreams>,
@@ -34,19 +35,24 @@ pub(crate) struct FlowControl {
     is_foreign: bool,
     input: Input,
     output: Output,
+    pub(super) inserted: Inserted,
+    pub(super) unanswered_pings: u64,
+    pub(super) has_received_goaway: bool,
+    pub(super) has_sent_goaway: bool,
 }
 
 #[derive(Default)]
 struct Input {
-    /// The part of the client's preface that is still expected.
-    preface: &'static [u8],
+    /// A client's first bytes. `None` once there are [`OPENING_BYTES`], and at a client.
+    opening: Option<Vec<u8>>,
     /// The bytes before the next frame header.
     remaining: usize,
     /// The start of a frame header. h2 gets it once it is complete, because it may have to be
     /// changed.
     header: Vec<u8>,
+    has_settings: bool,
     /// The new stream whose header block is being received.
-    opening: Option<u32>,
+    new_stream: Option<u32>,
     /// The header of the current DATA frame, if its next byte is the length of its padding.
     padded: Option<FrameHeader>,
     /// The bytes to insert after the current frame.
@@ -63,55 +69,54 @@ struct Output {
     /// Whether any frame may come next. The first must be SETTINGS, and a header block must be
     /// contiguous.
     allows_any_frame: bool,
-    /// The frames that precede h2's next output.
-    inserted: Vec<u8>,
 }
 
-impl FlowControl {
-    pub(crate) fn client(connection: BoxedConnection) -> Self {
-        Self {
-            connection,
-            pacer: Pacer::new(None),
-            inbound: None,
-            announced: None,
-            is_foreign: false,
-            input: Input::default(),
-            output: Output {
-                remaining: PREFACE.len(),
-                ..Output::default()
-            },
-        }
+/// The next step with h2's output.
+pub(super) enum Write {
+    /// Write all of it.
+    All,
+    /// Write at most this many bytes, because an intercepted frame follows them.
+    Prefix(usize),
+    /// Report this many bytes as written. The filter has taken them.
+    Taken(usize),
+}
+
+impl Filter {
+    pub(crate) fn client() -> Self {
+        let mut filter = Self::default();
+        filter.output.remaining = PREFACE.len();
+        filter
     }
 
     pub(crate) fn server(
-        connection: BoxedConnection,
         memory: &Arc<MemoryBudget>,
         inbound: InboundStreams,
         announced: Option<Announced>,
     ) -> Self {
         Self {
-            connection,
             pacer: Pacer::new(Some(Arc::clone(memory))),
             inbound: Some(inbound),
             announced,
-            is_foreign: false,
             input: Input {
-                preface: PREFACE,
+                opening: Some(Vec::new()),
+                remaining: PREFACE.len(),
                 ..Input::default()
             },
-            output: Output::default(),
+            ..Self::default()
         }
     }
 
-    /// Follows the frames in `bytes`, and returns how many bytes h2 may read from there. The rest
-    /// has moved to `input.changed`.
-    fn filter_input(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        let mut at = self.input.preface.len().min(bytes.len());
-        self.is_foreign |= self.input.preface.split_off(..at) != Some(&bytes[..at]);
+    /// Follows the frames in `bytes`, and returns how many bytes h2 may read from there. It gets
+    /// the rest from [`read_changed`](Self::read_changed).
+    #[inline]
+    pub(super) fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
+        if self.input.opening.is_some() {
+            self.read_opening(bytes);
+        }
         if self.is_foreign {
             return Ok(bytes.len());
         }
-        let mut kept = (!self.input.header.is_empty()).then_some(0);
+        let (mut at, mut kept) = (0, (!self.input.header.is_empty()).then_some(0));
         while at < bytes.len() {
             let (start, input) = (at, &mut self.input);
             if input.remaining > 0 {
@@ -127,8 +132,10 @@ impl FlowControl {
                 }
             } else {
                 at = bytes.len().min(at + HEADER_BYTES - input.header.len());
-                input.header.extend_from_slice(&bytes[start..at]);
-                let Some(mut header) = FrameHeader::parse(&input.header) else {
+                let Some(mut header) = FrameHeader::parse(&bytes[start..at]).or_else(|| {
+                    input.header.extend_from_slice(&bytes[start..at]);
+                    FrameHeader::parse(&input.header)
+                }) else {
                     return Ok(kept.unwrap_or(start));
                 };
                 input.header.clear();
@@ -147,38 +154,71 @@ impl FlowControl {
         Ok(kept.unwrap_or(at))
     }
 
+    /// Checks a client's preface, and looks for the marker of a gorums-rs client.
+    #[cold]
+    fn read_opening(&mut self, bytes: &[u8]) {
+        let Some((opening, inbound)) = self.input.opening.as_mut().zip(self.inbound.as_ref())
+        else {
+            return;
+        };
+        opening.extend(bytes.iter().take(OPENING_BYTES - opening.len()));
+        self.is_foreign = opening.iter().zip(PREFACE).any(|(a, b)| a != b);
+        let whole = self.input.opening.take_if(|it| it.len() == OPENING_BYTES);
+        if whole.is_some_and(|it| it.ends_with(DIRECT_MARKER)) {
+            inbound.is_direct.set();
+        }
+    }
+
+    /// Moves changed input to `buffer`.
+    #[inline]
+    pub(super) fn read_changed(&mut self, buffer: &mut ReadBuf<'_>) {
+        let input = &mut self.input;
+        if !input.changed.is_empty() {
+            let end = (input.changed.len()).min(input.delivered + buffer.remaining());
+            buffer.put_slice(&input.changed[input.delivered..end]);
+            input.delivered = end % input.changed.len();
+            if end == input.changed.len() {
+                input.changed.clear();
+                input.changed.shrink_to(MAX_RETAINED_BYTES);
+            }
+        }
+    }
+
+    /// Records the end of the input. Returns whether h2 has yet to read a partial frame header.
+    pub(super) fn end_input(&mut self) -> bool {
+        self.input.changed.append(&mut self.input.header);
+        !self.input.changed.is_empty()
+    }
+
     /// Records a frame from the peer, and changes its `header` if necessary.
     #[inline]
     fn receive(&mut self, header: &mut FrameHeader) -> io::Result<()> {
-        let is_ack = header.kind == FrameKind::SETTINGS && header.is_ack();
-        let is_long = is_ack.then(|| self.pacer.record_ack()).flatten();
-        if header.kind == FrameKind::DATA {
-            self.pacer.record_data(header.len);
-        }
-        let Some(inbound) = &self.inbound else {
-            return Ok(());
-        };
-        let (id, mut streams) = (header.stream, inbound.streams.lock());
-        match header.kind {
-            FrameKind::DATA if self.pacer.overrun() > MAX_OVERRUN_BYTES => return Err(overrun()),
-            FrameKind::DATA => {
-                self.input.padded = Some(*header).filter(|it| it.is_padded() && it.len > 0);
-                streams.receive_data(id, header.len, header.ends_stream())?;
-            }
-            FrameKind::HEADERS => {
-                let is_new = streams.receive_headers(id, header.ends_stream());
-                self.input.opening = is_new.then_some(id);
-            }
-            FrameKind::RST_STREAM => streams.close(id, true),
-            FrameKind::SETTINGS if is_ack => {
-                streams.is_long = streams.is_long.or(is_long);
-                if streams.receive_ack() {
-                    header.kind = FrameKind::UNASSIGNED;
+        let (id, is_end) = (header.stream, header.ends_stream());
+        match (header.kind, &self.inbound) {
+            (FrameKind::DATA, None) => self.pacer.record_data(header.len),
+            (FrameKind::DATA, Some(inbound)) => {
+                self.pacer.record_data(header.len);
+                if self.pacer.overrun() > MAX_OVERRUN_BYTES {
+                    return Err(overrun());
                 }
+                self.input.padded = Some(*header).filter(|it| it.is_padded() && it.len > 0);
+                (inbound.streams.lock()).receive_data(id, header.len, is_end)?;
             }
+            (FrameKind::HEADERS, Some(inbound)) => {
+                let is_new = inbound.streams.lock().receive_headers(id, is_end);
+                self.input.new_stream = is_new.then_some(id);
+            }
+            (FrameKind::RST_STREAM, Some(inbound)) => inbound.streams.lock().close(id, true),
+            (FrameKind::SETTINGS, _) if id == 0 => self.receive_settings(header),
+            (FrameKind::PING, _) if header.is_ack() => {
+                self.unanswered_pings = self.unanswered_pings.saturating_sub(1);
+            }
+            (FrameKind::GOAWAY, _) => self.has_received_goaway = true,
             _ => {}
         }
-        if let Some(id) = self.input.opening.take_if(|_| header.ends_header_block()) {
+        if let Some(id) = (self.input.new_stream).take_if(|_| header.ends_header_block())
+            && let Some(inbound) = &self.inbound
+        {
             // A separate frame is the second choice, because h2 0.4 then takes a malformed request
             // for a connection error.
             if header.is_padded() || header.len + TAG_BYTES > MIN_MAX_FRAME_BYTES {
@@ -192,13 +232,49 @@ impl FlowControl {
         Ok(())
     }
 
-    /// Returns whether a frame of h2's must go through [`intercept`](Self::intercept).
-    fn is_intercepted(&self, header: FrameHeader) -> bool {
-        match header.kind {
-            FrameKind::WINDOW_UPDATE => header.stream == 0 || self.inbound.is_some(),
-            FrameKind::SETTINGS => self.inbound.is_some() && !header.is_ack(),
-            FrameKind::GOAWAY => self.inbound.is_some(),
+    /// Records a SETTINGS frame, and hides it from h2 if the filter deals with it.
+    #[cold]
+    fn receive_settings(&mut self, header: &mut FrameHeader) {
+        let is_hidden = if header.is_ack() {
+            let (is_inserted, round_trip) = self.inserted.receive_ack();
+            round_trip.inspect(|it| self.pacer.record_round_trip(*it));
+            if let Some(inbound) = &self.inbound {
+                inbound.streams.lock().receive_ack(self.pacer.round_trip());
+            }
+            // h2 0.4 treats an acknowledgement that it does not expect as a protocol error.
+            is_inserted
+        } else {
+            // h2 0.4 stops reading until it can write an acknowledgement. If both ends sent a probe
+            // over full sockets, neither would read again.
+            let is_first = !std::mem::replace(&mut self.input.has_settings, true);
+            !is_first && header.len == 0 && !std::mem::replace(&mut self.inserted.owes_ack, true)
+        };
+        if is_hidden {
+            header.kind = FrameKind::UNASSIGNED;
+        }
+    }
+
+    /// Looks for the frames in h2's output that must be dropped or changed.
+    #[inline]
+    pub(super) fn write(&mut self, slices: &[IoSlice<'_>]) -> io::Result<Write> {
+        let is_server = self.inbound.is_some();
+        let intercepted = frames(slices, self.output.remaining).find(|(_, it)| match it.kind {
+            FrameKind::WINDOW_UPDATE => it.stream == 0 || is_server,
+            FrameKind::SETTINGS => is_server && !it.is_ack(),
+            FrameKind::GOAWAY => is_server,
             _ => false,
+        });
+        match intercepted.filter(|_| !self.is_foreign) {
+            None => Ok(Write::All),
+            Some((0, header)) => {
+                let first = slices.iter().find(|it| !it.is_empty());
+                let frame = first.and_then(|it| it.get(..HEADER_BYTES + header.len));
+                let frame =
+                    frame.ok_or_else(|| io::Error::other("h2 has split a control frame"))?;
+                self.intercept(header, frame);
+                Ok(Write::Taken(frame.len()))
+            }
+            Some((start, _)) => Ok(Write::Prefix(start)),
         }
     }
 
@@ -206,86 +282,94 @@ impl FlowControl {
     fn intercept(&mut self, header: FrameHeader, frame: &[u8]) {
         let first_word = frame[HEADER_BYTES..].first_chunk().copied();
         let first_word = u32::from_be_bytes(first_word.unwrap_or_default());
-        if header.kind == FrameKind::WINDOW_UPDATE {
-            if header.stream == 0 {
-                self.pacer.raise_ceiling(first_word);
+        match (header.kind, &self.inbound) {
+            (FrameKind::WINDOW_UPDATE, _) if header.stream == 0 => {
+                return self.pacer.raise_ceiling(first_word);
             }
-            return;
-        }
-        let Some(mut streams) = self.inbound.as_ref().map(|it| it.streams.lock()) else {
-            return;
-        };
-        let mut frame = frame.to_vec();
-        if header.kind == FrameKind::GOAWAY {
-            streams.go_away(first_word);
-        } else if let Some(Announced {
-            window,
-            max_streams,
-        }) = self.announced
-        {
-            streams.start(window);
-            Setting::InitialWindow.replace(&mut frame, window);
-            if let Some(limit) = max_streams {
-                Setting::MaxConcurrentStreams.replace(&mut frame, limit);
+            (FrameKind::GOAWAY, Some(inbound)) => inbound.streams.lock().go_away(first_word),
+            (FrameKind::SETTINGS, Some(inbound)) => {
+                let mut frame = frame.to_vec();
+                if let Some(announced) = self.announced {
+                    inbound.streams.lock().start(announced.window);
+                    Setting::InitialWindow.replace(&mut frame, announced.window);
+                    if let Some(limit) = announced.max_streams {
+                        Setting::MaxConcurrentStreams.replace(&mut frame, limit);
+                    }
+                }
+                self.inserted.bytes.append(&mut frame);
+                return self.record_frame(header);
             }
+            _ => return,
         }
-        self.output.inserted.append(&mut frame);
-        self.output.allows_any_frame = true;
+        self.inserted.bytes.extend_from_slice(frame);
+        self.record_frame(header);
     }
 
     /// Records that `written` bytes of `slices` were sent.
-    fn advance_output(&mut self, slices: &[IoSlice<'_>], written: usize) {
+    #[inline]
+    pub(super) fn record_written(&mut self, slices: &[IoSlice<'_>], written: usize) {
         let mut end = self.output.remaining;
         for (start, header) in frames(slices, end).take_while(|(start, _)| *start < written) {
             end = start + HEADER_BYTES + header.len;
-            self.output.allows_any_frame = header.allows_any_frame();
-            let is_reset = header.kind == FrameKind::RST_STREAM;
-            if let Some(inbound) = self
-                .inbound
-                .as_ref()
-                .filter(|_| is_reset || header.ends_stream())
-            {
-                inbound.streams.lock().close(header.stream, is_reset);
-            }
+            self.record_frame(header);
         }
         self.output.remaining = end.saturating_sub(written);
     }
 
-    /// Queues the frames that are due.
+    /// Records a frame of h2's that goes to the peer.
     #[inline]
-    fn insert_frames(&mut self, cx: &Context<'_>) {
-        let Self { pacer, output, .. } = self;
+    fn record_frame(&mut self, header: FrameHeader) {
+        self.output.allows_any_frame = header.allows_any_frame();
+        match header.kind {
+            _ if self.is_foreign => {}
+            FrameKind::PING if !header.is_ack() => self.unanswered_pings += 1,
+            FrameKind::SETTINGS if !header.is_ack() => self.inserted.record_settings_of_h2(),
+            FrameKind::GOAWAY => self.has_sent_goaway = true,
+            kind if kind == FrameKind::RST_STREAM || header.ends_stream() => {
+                if let Some(inbound) = &self.inbound {
+                    let is_reset = kind == FrameKind::RST_STREAM;
+                    inbound.streams.lock().close(header.stream, is_reset);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether a frame can be inserted at the current position.
+    #[inline]
+    pub(super) fn can_insert(&self) -> bool {
+        self.output.remaining == 0 && self.output.allows_any_frame && !self.is_foreign
+    }
+
+    /// Queues the frames that are due. `writer` is woken when a stream's reader makes more due.
+    #[inline]
+    pub(super) fn insert_frames(&mut self, writer: &Waker) {
+        let Self {
+            pacer, inserted, ..
+        } = self;
+        inserted.push_owed_ack();
         if let Some(inbound) = &self.inbound {
             let mut streams = inbound.streams.lock();
-            streams.write_frames(&mut output.inserted, cx.waker(), pacer);
+            streams.write_frames(inserted, writer, pacer);
             if streams.is_throttling() {
                 return;
             }
         }
         if let Some(increment) = pacer.update() {
-            push_window_update(&mut output.inserted, 0, increment);
-        }
-    }
-
-    #[inline]
-    fn poll_inserted(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.output.inserted.is_empty() {
-            match ready!(
-                self.connection
-                    .as_mut()
-                    .poll_write(cx, &self.output.inserted)
-            )? {
-                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                written => drop(self.output.inserted.drain(..written)),
+            inserted.push_window_update(0, increment);
+            // nginx fails a call after 1000 SETTINGS frames from its server. A proxy is usually
+            // near.
+            let may_probe = |it: &InboundStreams| it.is_direct.is_set() || pacer.is_long();
+            if pacer.needs_round_trip() && self.inbound.as_ref().is_none_or(may_probe) {
+                inserted.push_probe();
             }
-            self.pacer.record_write();
         }
-        Poll::Ready(Ok(()))
     }
 }
 
 /// Returns the offset and header of each frame that starts in `slices`, from the offset `first` on.
 /// h2 never splits a header between slices.
+#[inline]
 fn frames<'a>(
     slices: &'a [IoSlice<'_>],
     first: usize,
@@ -299,109 +383,4 @@ fn frames<'a>(
         next += HEADER_BYTES + header.len;
         Some((start, header))
     })
-}
-
-impl AsyncRead for FlowControl {
-    #[inline]
-    fn poll_read(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let (this, before) = (self.get_mut(), buffer.filled().len());
-        loop {
-            let Input {
-                changed, delivered, ..
-            } = &mut this.input;
-            if !changed.is_empty() {
-                let end = changed.len().min(*delivered + buffer.remaining());
-                buffer.put_slice(&changed[*delivered..end]);
-                *delivered = end % changed.len();
-                if end == changed.len() {
-                    changed.clear();
-                    changed.shrink_to(MAX_RETAINED_BYTES);
-                }
-            }
-            if buffer.filled().len() > before || buffer.remaining() == 0 {
-                return Poll::Ready(Ok(()));
-            }
-            ready!(this.connection.as_mut().poll_read(cx, buffer))?;
-            if buffer.filled().len() > before {
-                let kept = this.filter_input(&mut buffer.filled_mut()[before..]);
-                buffer.set_filled(before + *kept.as_ref().unwrap_or(&0));
-                kept?;
-            } else if this.input.header.is_empty() {
-                return Poll::Ready(Ok(()));
-            } else {
-                // The connection has ended within a frame header.
-                this.input.changed.append(&mut this.input.header);
-            }
-        }
-    }
-}
-
-impl AsyncWrite for FlowControl {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        self.poll_write_vectored(cx, &[IoSlice::new(bytes)])
-    }
-
-    #[inline]
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        ready!(self.poll_inserted(cx))?;
-        if self.is_foreign {
-            return self.connection.as_mut().poll_write_vectored(cx, slices);
-        }
-        let first = slices
-            .iter()
-            .find(|it| !it.is_empty())
-            .map_or(&[][..], |it| it);
-        let intercepted =
-            frames(slices, self.output.remaining).find(|(_, it)| self.is_intercepted(*it));
-        let written = match intercepted {
-            None => self.connection.as_mut().poll_write_vectored(cx, slices),
-            Some((0, header)) => {
-                let frame = first.get(..HEADER_BYTES + header.len);
-                let frame =
-                    frame.ok_or_else(|| io::Error::other("h2 has split a control frame"))?;
-                self.intercept(header, frame);
-                return Poll::Ready(Ok(frame.len()));
-            }
-            Some((start, _)) => self
-                .connection
-                .as_mut()
-                .poll_write(cx, &first[..start.min(first.len())]),
-        };
-        let written = ready!(written)?;
-        self.advance_output(slices, written);
-        self.pacer.record_write();
-        Poll::Ready(Ok(written))
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.connection.is_write_vectored()
-    }
-
-    #[inline]
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.poll_inserted(cx))?;
-        // h2 0.4 flushes after every round of reads, even if it has written nothing.
-        if self.output.remaining == 0 && self.output.allows_any_frame && !self.is_foreign {
-            self.insert_frames(cx);
-            ready!(self.poll_inserted(cx))?;
-        }
-        self.connection.as_mut().poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.poll_inserted(cx))?;
-        self.connection.as_mut().poll_shutdown(cx)
-    }
 }

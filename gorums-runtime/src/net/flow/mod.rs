@@ -1,24 +1,40 @@
-//! HTTP/2 flow control that adapts to the link and to a server's free memory.
+//! The layer between h2 and the socket: flow control that adapts to the link and to a server's free
+//! memory, and keepalive timeouts.
 //!
-//! hyper 1 and tonic 0.14 offer only fixed windows. h2 therefore keeps those as upper bounds, and a
-//! filter beneath it replaces its WINDOW_UPDATE frames with smaller ones:
+//! hyper 1 and tonic 0.14 offer only fixed windows, so h2 gets large ones that the peer never learns
+//! of. [`Http2Io`] passes all bytes through a [`Filter`], which works in three steps:
 //!
-//! * The connection's window starts small and grows with the bandwidth-delay product; see
-//!   [`pacer`].
-//! * A server also sets the windows of its streams, and closes the unread ones when it is short of
-//!   memory; see [`streams`].
+//! 1. On a read, it counts DATA against the connection's window in the [`pacer`]. A server also
+//!    counts it against the request's window in [`streams`], until the [`body`] reports it as read.
+//! 2. On a write, it drops h2's WINDOW_UPDATE frames for those windows.
+//! 3. On a flush, it inserts its own WINDOW_UPDATE frames, and any SETTINGS frame that throttles the
+//!    streams or measures the round trip. h2 does not see the acknowledgement.
+//!
+//! For example, a client uploads over a link of 100 MB/s with a round trip of 100 ms. The server
+//! grants 1 MiB and receives it within one round trip, so it grants 3 MiB, then 9, then 27. The link
+//! is now the limit, and the window stays at three times its 10 MB per round trip. If the handler
+//! stops reading, the request's window of 20 MiB closes. If enough such requests use up the
+//! connection's share of the memory, the server throttles it: streams start with 1 KiB, and get more
+//! only while they are read.
 
 mod body;
+mod connection;
 mod filter;
 mod pacer;
 mod sizer;
 mod streams;
 
 pub(crate) use body::{InboundStreams, StreamWindow, TAG_HEADER_BYTES};
-pub(crate) use filter::FlowControl;
+pub(crate) use connection::Http2Io;
+pub(crate) use filter::Filter;
 pub(crate) use sizer::WindowSizer;
 
+use std::time::Duration;
+
 use super::io::Window;
+
+/// The round trip from which a link may be too long for the smallest window.
+const LONG_ROUND_TRIP: Duration = Duration::from_millis(5);
 
 /// The memory that h2 0.4 uses for each unread DATA frame, apart from its data. That is about 270
 /// bytes in a slab whose capacity doubles.
@@ -38,15 +54,21 @@ pub(crate) struct Announced {
 pub(crate) struct LinkInfo {
     /// The largest window of a stream.
     pub(crate) window: usize,
-    /// Whether the round trip may be too long for the smallest window.
-    pub(crate) is_long: bool,
+    /// The round trip to the client. It is unknown behind a proxy.
+    pub(crate) round_trip: Option<Duration>,
+}
+
+impl LinkInfo {
+    pub(crate) fn is_long(self) -> bool {
+        self.round_trip.is_none_or(|it| it >= LONG_ROUND_TRIP)
+    }
 }
 
 impl Default for LinkInfo {
     fn default() -> Self {
         Self {
             window: Window::NODE_STREAM.stream() as usize,
-            is_long: true,
+            round_trip: None,
         }
     }
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::FRAME_BYTES;
 use super::sizer::WindowSizer;
+use super::{FRAME_BYTES, LONG_ROUND_TRIP};
 use crate::net::io::DEFAULT_WINDOW_BYTES;
 use crate::util::{MemoryBudget, Purpose, Reservation};
 
@@ -28,8 +28,12 @@ const MAX_PERIOD: Duration = Duration::from_secs(1);
 /// the throttle limits its use.
 const IDLE_TIME: Duration = Duration::from_secs(2);
 
-/// The round trip from which a link counts as long.
-const LONG_ROUND_TRIP: Duration = Duration::from_millis(5);
+/// The time between two measurements of the round trip, while data keeps arriving.
+const MEASUREMENT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The longest period that those measurements set. They include the queue in front of the link,
+/// which a larger window lengthens.
+const MAX_REMEASURED_PERIOD: Duration = Duration::from_millis(250);
 
 /// The connection's window, as the peer and h2 see it.
 #[derive(Debug)]
@@ -44,14 +48,18 @@ pub(super) struct Pacer {
     frames: usize,
     /// The ratio of memory use to size, for the frames before those.
     amplification: usize,
-    /// The time of the first write, which carries the SETTINGS frame.
-    opened_at: Option<Instant>,
-    /// The time until that frame was acknowledged.
-    round_trip: Option<Duration>,
+    /// The round trip of the handshake, and the time of the latest measurement.
+    round_trip: Option<(Duration, Instant)>,
     /// A server's budget.
     memory: Option<Arc<MemoryBudget>>,
     /// Charges the growth of the window, once the round trip is known.
     reservation: Option<Reservation>,
+}
+
+impl Default for Pacer {
+    fn default() -> Self {
+        Self::new(None)
+    }
 }
 
 impl Pacer {
@@ -66,7 +74,6 @@ impl Pacer {
             received: 0,
             frames: 0,
             amplification: 1,
-            opened_at: None,
             round_trip: None,
             memory,
             reservation: None,
@@ -101,24 +108,29 @@ impl Pacer {
         -self.window
     }
 
-    #[inline]
-    pub(super) fn record_write(&mut self) {
-        self.opened_at.get_or_insert_with(Instant::now);
+    pub(super) fn round_trip(&self) -> Option<Duration> {
+        self.round_trip.map(|(round_trip, _)| round_trip)
     }
 
-    /// Records an acknowledgement of SETTINGS. Returns whether the link is long, if it is the first
-    /// one.
-    pub(super) fn record_ack(&mut self) -> Option<bool> {
-        let opened_at = self.opened_at.filter(|_| self.round_trip.is_none())?;
-        let round_trip = *self.round_trip.insert(opened_at.elapsed());
-        self.sizer.period = round_trip.clamp(MIN_PERIOD, MAX_PERIOD);
-        let is_long = round_trip >= LONG_ROUND_TRIP;
-        let account = self
-            .memory
-            .as_ref()
-            .map(|it| it.account(Purpose::Window { is_long }));
-        self.reservation = account.map(|account| Reservation::new(&account, 0));
-        Some(is_long)
+    pub(super) fn is_long(&self) -> bool {
+        self.round_trip().is_some_and(|it| it >= LONG_ROUND_TRIP)
+    }
+
+    pub(super) fn needs_round_trip(&self) -> bool {
+        (self.round_trip).is_some_and(|(_, at)| at.elapsed() >= MEASUREMENT_INTERVAL)
+    }
+
+    pub(super) fn record_round_trip(&mut self, measured: Duration) {
+        let first = self.round_trip().unwrap_or(measured);
+        self.round_trip = Some((first, Instant::now()));
+        // With half of the round trip, the window still fills the link.
+        let remeasured = (measured / 2).min(MAX_REMEASURED_PERIOD);
+        self.sizer.period = first.max(remeasured).clamp(MIN_PERIOD, MAX_PERIOD);
+        if let (Some(memory), None) = (&self.memory, &self.reservation) {
+            let is_long = self.is_long();
+            let account = memory.account(Purpose::Window { is_long });
+            self.reservation = Some(Reservation::new(&account, 0));
+        }
     }
 
     #[inline]
@@ -150,7 +162,7 @@ impl Pacer {
             }
             return None;
         }
-        let size = (self.size() as i64).min(self.ceiling);
+        let size = (self.size() as i64).min(self.ceiling).max(0);
         // A client gives each increment to one request, so large ones would make a small call wait
         // long for its turn. Small ones would interleave a server's replies so evenly that they all
         // end late.

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use super::FRAME_BYTES;
 use super::pacer::Pacer;
 use super::sizer::WindowSizer;
-use crate::net::io::{DEFAULT_WINDOW_BYTES, push_initial_window, push_window_update};
+use crate::net::io::{DEFAULT_WINDOW_BYTES, Inserted};
 use crate::observe::telemetry;
 use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
 
@@ -97,7 +97,7 @@ pub(super) struct Streams {
     /// handlers are done with them.
     pub(super) messages: Arc<ByteBudget>,
     memory: Arc<MemoryBudget>,
-    pub(super) is_long: Option<bool>,
+    pub(super) round_trip: Option<Duration>,
 }
 
 /// A request body. All positions count the bytes from its start.
@@ -152,7 +152,7 @@ impl Streams {
             reservation: Reservation::new(&memory.account(Purpose::Unread), 0),
             messages: memory.account(Purpose::Requests),
             memory: Arc::clone(memory),
-            is_long: None,
+            round_trip: None,
         }
     }
 
@@ -256,14 +256,12 @@ impl Streams {
         (self.window, self.initial) = (window.into(), window.into());
     }
 
-    /// Records an acknowledgement of SETTINGS. Returns whether it is for an inserted frame, so that
-    /// h2 must not see it.
-    pub(super) fn receive_ack(&mut self) -> bool {
-        let was_awaited = std::mem::take(&mut self.awaits_ack);
-        if was_awaited {
+    /// Records an acknowledgement of SETTINGS.
+    pub(super) fn receive_ack(&mut self, round_trip: Option<Duration>) {
+        self.round_trip = round_trip;
+        if std::mem::take(&mut self.awaits_ack) {
             self.overrun = 0;
         }
-        was_awaited && self.changed_at.is_some()
     }
 
     /// Returns whether the peer has yet to apply the throttle. The connection's window must not be
@@ -274,7 +272,7 @@ impl Streams {
 
     /// Appends the frames that are due.
     #[inline]
-    pub(super) fn write_frames(&mut self, output: &mut Vec<u8>, writer: &Waker, pacer: &Pacer) {
+    pub(super) fn write_frames(&mut self, output: &mut Inserted, writer: &Waker, pacer: &Pacer) {
         let is_full = self.is_full(pacer.uncharged());
         if self.is_throttled || is_full {
             self.link = (pacer.size() as i64, pacer.period());
@@ -285,7 +283,7 @@ impl Streams {
         }
         for id in self.due.drain(..) {
             if let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_ended) {
-                push_window_update(output, id, std::mem::take(&mut stream.unsent) as u32);
+                output.push_window_update(id, std::mem::take(&mut stream.unsent) as u32);
             }
         }
     }
@@ -302,7 +300,7 @@ impl Streams {
 
     /// Starts or ends the throttle, and announces the initial window that goes with that.
     #[cold]
-    fn adapt(&mut self, output: &mut Vec<u8>, is_full: bool) {
+    fn adapt(&mut self, output: &mut Inserted, is_full: bool) {
         let has_room = |account: &ByteBudget| account.bytes() < account.max_bytes() / 2;
         let is_settled = self
             .changed_at
@@ -318,8 +316,7 @@ impl Streams {
                 telemetry::memory_budget_reached(&self.messages);
             }
         }
-        // A peer may answer two frames with one acknowledgement.
-        if self.awaits_ack {
+        if output.awaits_ack() {
             return;
         }
         let initial = if self.is_throttled && self.initial > THROTTLED_WINDOW_BYTES {
@@ -333,7 +330,7 @@ impl Streams {
         self.changed_at = Some(Instant::now());
         if std::mem::replace(&mut self.initial, initial) != initial {
             self.awaits_ack = true;
-            push_initial_window(output, initial as u32);
+            output.push_initial_window(initial as u32);
         }
         self.open.values_mut().for_each(|it| it.sizer = None);
         // These readers do not poll again until data arrives.

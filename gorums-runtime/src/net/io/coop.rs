@@ -58,14 +58,14 @@ impl IoBudget {
 /// h2 0.4 reads until the socket returns `Pending`, and only then writes. If reads could exhaust
 /// the budget, no reply would leave while requests keep arriving.
 #[derive(Debug, Default)]
-pub(super) struct ReadShare {
+pub(crate) struct ReadShare {
     used_units: usize,
 }
 
 impl ReadShare {
     /// Yields once if the share is used up.
     #[inline]
-    pub(super) fn poll_proceed(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_proceed(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if self.used_units < MAX_READ_UNITS {
             return Poll::Ready(());
         }
@@ -75,7 +75,7 @@ impl ReadShare {
 
     /// Charges a read that [`poll_proceed`](Self::poll_proceed) has allowed.
     #[inline]
-    pub(super) fn charge(&mut self, budget: &IoBudget, cx: &mut Context<'_>, bytes: usize) {
+    pub(crate) fn charge(&mut self, budget: &IoBudget, cx: &mut Context<'_>, bytes: usize) {
         let units = budget.units(bytes).min(MAX_READ_UNITS - self.used_units);
         consume(cx, units);
         // tokio has charged one unit for the read itself.
@@ -84,7 +84,7 @@ impl ReadShare {
 
     /// Restores the full share, once reading has paused.
     #[inline]
-    pub(super) fn reset(&mut self) {
+    pub(crate) fn reset(&mut self) {
         self.used_units = 0;
     }
 }

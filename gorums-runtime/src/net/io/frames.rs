@@ -7,8 +7,6 @@ pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// must ignore it (RFC 9113, section 6.5.2), and an HTTP/2 proxy does not forward it.
 pub(crate) const DIRECT_MARKER: &[u8] = &[0xf0, 0x2a, 0, 0, 0, 1];
 
-pub(super) const SETTINGS_ACK: &[u8] = &[0, 0, 0, FrameKind::SETTINGS.0, ACK, 0, 0, 0, 0];
-
 /// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
 pub(crate) const HEADER_BYTES: usize = 9;
 
@@ -23,14 +21,14 @@ const PADDED: u8 = 8;
 
 /// The type of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct FrameKind(pub(super) u8);
+pub(crate) struct FrameKind(u8);
 
 impl FrameKind {
     pub(crate) const DATA: Self = Self(0);
     pub(crate) const HEADERS: Self = Self(1);
     pub(crate) const RST_STREAM: Self = Self(3);
     pub(crate) const SETTINGS: Self = Self(4);
-    const PING: Self = Self(6);
+    pub(crate) const PING: Self = Self(6);
     pub(crate) const GOAWAY: Self = Self(7);
     pub(crate) const WINDOW_UPDATE: Self = Self(8);
     const CONTINUATION: Self = Self(9);
@@ -43,6 +41,7 @@ impl FrameKind {
 pub(crate) enum Setting {
     MaxConcurrentStreams = 3,
     InitialWindow = 4,
+    MaxHeaderListSize = 6,
 }
 
 impl Setting {
@@ -59,7 +58,7 @@ impl Setting {
         }
     }
 
-    fn id(self) -> [u8; 2] {
+    pub(super) fn id(self) -> [u8; 2] {
         [0, self as u8]
     }
 
@@ -78,7 +77,7 @@ pub(crate) struct FrameHeader {
     /// The size of the payload.
     pub(crate) len: usize,
     pub(crate) kind: FrameKind,
-    flags: u8,
+    pub(super) flags: u8,
     pub(crate) stream: u32,
 }
 
@@ -144,142 +143,4 @@ impl FrameHeader {
 /// Returns the size of the first frame in `bytes` with its header, if that header is complete.
 pub(crate) fn frame_len(bytes: &[u8]) -> Option<usize> {
     FrameHeader::parse(bytes).map(|header| HEADER_BYTES + header.len)
-}
-
-/// Appends a WINDOW_UPDATE frame. Stream 0 stands for the connection.
-pub(crate) fn push_window_update(output: &mut Vec<u8>, stream: u32, increment: u32) {
-    push_frame(
-        output,
-        FrameKind::WINDOW_UPDATE,
-        stream,
-        &increment.to_be_bytes(),
-    );
-}
-
-/// Appends a SETTINGS frame that sets the initial window of all streams.
-pub(crate) fn push_initial_window(output: &mut Vec<u8>, bytes: u32) {
-    let payload = [&Setting::InitialWindow.id()[..], &bytes.to_be_bytes()].concat();
-    push_frame(output, FrameKind::SETTINGS, 0, &payload);
-}
-
-fn push_frame(output: &mut Vec<u8>, kind: FrameKind, stream: u32, payload: &[u8]) {
-    let (len, flags) = (payload.len(), 0);
-    output.extend_from_slice(
-        &FrameHeader {
-            len,
-            kind,
-            flags,
-            stream,
-        }
-        .encode(),
-    );
-    output.extend_from_slice(payload);
-}
-
-/// A parser of frame headers, for the events that h2 0.4 and hyper 1 do not report.
-#[derive(Debug, Default)]
-pub(super) struct FrameScanner {
-    /// A partial frame header, of which `filled` bytes are valid.
-    header: [u8; HEADER_BYTES],
-    filled: usize,
-    /// The bytes before the next frame header.
-    remaining: usize,
-    /// Whether any frame may come next. The first must be SETTINGS, and a header block must be
-    /// contiguous.
-    allows_any_frame: bool,
-    pub(super) pings: u64,
-    pub(super) ping_acks: u64,
-    pub(super) settings: u64,
-    pub(super) settings_acks: u64,
-    pub(super) has_goaway: bool,
-}
-
-impl FrameScanner {
-    /// Creates a scanner for a client's output, which starts with the preface.
-    pub(super) fn with_preface() -> Self {
-        Self {
-            remaining: PREFACE.len(),
-            ..Self::default()
-        }
-    }
-
-    /// Returns whether a frame can be inserted at the current position.
-    pub(super) fn can_insert(&self) -> bool {
-        self.allows_any_frame && self.filled == 0 && self.remaining == 0
-    }
-
-    /// Returns whether the next byte is the type of a frame without a payload.
-    pub(super) fn is_at_type_of_empty_frame(&self) -> bool {
-        self.header[..self.filled] == [0; 3]
-    }
-
-    #[inline]
-    pub(super) fn scan(&mut self, mut bytes: &[u8]) {
-        while bytes.len() > self.remaining {
-            bytes = &bytes[std::mem::take(&mut self.remaining)..];
-            if self.filled == 0
-                && let Some((header, rest)) = bytes.split_first_chunk()
-            {
-                self.record(*header);
-                bytes = rest;
-                continue;
-            }
-            self.header[self.filled] = bytes[0];
-            self.filled = (self.filled + 1) % HEADER_BYTES;
-            bytes = &bytes[1..];
-            if self.filled == 0 {
-                self.record(self.header);
-            }
-        }
-        self.remaining -= bytes.len();
-    }
-
-    #[inline]
-    fn record(&mut self, header: [u8; HEADER_BYTES]) {
-        let Some(header) = FrameHeader::parse(&header) else {
-            return;
-        };
-        self.remaining = header.len;
-        self.allows_any_frame = header.allows_any_frame();
-        match header.kind {
-            FrameKind::PING if header.is_ack() => self.ping_acks += 1,
-            FrameKind::PING => self.pings += 1,
-            FrameKind::SETTINGS if header.is_ack() => self.settings_acks += 1,
-            FrameKind::SETTINGS => self.settings += 1,
-            FrameKind::GOAWAY => self.has_goaway = true,
-            _ => {}
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn chunking_does_not_affect_events_or_boundaries() {
-        let frames = [
-            (FrameKind::PING.0, 0),
-            (FrameKind::HEADERS.0, 0),
-            (FrameKind::CONTINUATION.0, END_HEADERS),
-            (FrameKind::PING.0, ACK),
-            (FrameKind::GOAWAY.0, 0),
-        ];
-        let (mut bytes, mut boundaries) = (PREFACE.to_vec(), Vec::new());
-        for (kind, flags) in frames {
-            bytes.extend([0, 0, 8, kind, flags, 0, 0, 0, 0]);
-            bytes.extend([FrameKind::GOAWAY.0; 8]);
-            boundaries.extend((kind != FrameKind::HEADERS.0).then_some(bytes.len()));
-        }
-        for size in 1..=bytes.len() {
-            let (mut scanner, mut position) = (FrameScanner::with_preface(), 0);
-            for chunk in bytes.chunks(size) {
-                scanner.scan(chunk);
-                position += chunk.len();
-                assert_eq!(scanner.can_insert(), boundaries.contains(&position));
-                assert_eq!(scanner.has_goaway, position >= bytes.len() - 8);
-            }
-            assert_eq!((scanner.pings, scanner.ping_acks), (1, 1));
-        }
-    }
 }

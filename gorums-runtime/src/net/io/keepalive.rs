@@ -6,14 +6,12 @@
 //! proxy buffers, so the receiver reports progress with a [`Heartbeat`].
 
 use std::io;
-use std::task::{Context, Poll, ready};
+use std::task::Context;
 use std::time::Duration;
 
 use futures::FutureExt;
 use tokio::time::Instant;
 
-use super::BoxedConnection;
-use super::frames::FrameKind;
 use crate::rpc::{Deadline, DeadlineTimer};
 
 /// The settings for HTTP/2 keepalive pings, which are also sent on idle connections.
@@ -26,7 +24,7 @@ pub(crate) struct KeepAlive {
 }
 
 /// A timer that fails a connection whose peer owes a response and makes no progress.
-pub(super) struct Watchdog {
+pub(crate) struct Watchdog {
     settings: KeepAlive,
     /// `None` until the peer's first byte, because handshakes have their own timeout.
     last_progress: Option<Instant>,
@@ -37,7 +35,7 @@ pub(super) struct Watchdog {
 }
 
 impl Watchdog {
-    pub(super) fn new(settings: KeepAlive) -> Self {
+    pub(crate) fn new(settings: KeepAlive) -> Self {
         Self {
             settings,
             last_progress: None,
@@ -47,14 +45,14 @@ impl Watchdog {
     }
 
     #[inline]
-    pub(super) fn record_progress(&mut self) {
+    pub(crate) fn record_progress(&mut self) {
         self.last_progress = Some(Instant::now());
         self.waiting_since = None;
     }
 
     /// Fails once the wait has lasted `timeout`, and the last progress is `interval + timeout` old.
     /// Call it only while waiting for the peer.
-    pub(super) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+    pub(crate) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         let Some(last_progress) = self.last_progress else {
             return Ok(());
         };
@@ -79,9 +77,6 @@ impl Watchdog {
     }
 }
 
-/// An empty frame that the peer ignores. A PING would count against the ping limit of gRPC servers.
-const HEARTBEAT_FRAME: &[u8] = &[0, 0, 0, FrameKind::UNASSIGNED.0, 0, 0, 0, 0, 0];
-
 /// A heartbeat is due when this much has arrived without any write, and data still arrives after
 /// [`HEARTBEAT_DELAY`].
 const HEARTBEAT_AFTER_BYTES: usize = 4096;
@@ -89,19 +84,17 @@ const HEARTBEAT_DELAY: Duration = Duration::from_millis(250);
 
 /// A sign of life from an end that keeps receiving data but has nothing to send.
 #[derive(Default)]
-pub(super) struct Heartbeat {
+pub(crate) struct Heartbeat {
     /// The bytes received since the last write.
     received: usize,
     /// The time at which `received` reached the threshold.
     since: Option<Instant>,
-    is_due: bool,
-    /// The rest of a started frame, which must precede any other output.
-    unsent: &'static [u8],
+    pub(crate) is_due: bool,
 }
 
 impl Heartbeat {
     #[inline]
-    pub(super) fn record_read(&mut self, bytes: usize) {
+    pub(crate) fn record_read(&mut self, bytes: usize) {
         self.received = self.received.saturating_add(bytes);
         if self.received >= HEARTBEAT_AFTER_BYTES {
             let now = Instant::now();
@@ -110,36 +103,7 @@ impl Heartbeat {
     }
 
     #[inline]
-    pub(super) fn record_write(&mut self) {
+    pub(crate) fn record_write(&mut self) {
         (self.received, self.since, self.is_due) = (0, None, false);
-    }
-
-    /// Starts the frame that `other` returns, or else a heartbeat if one is due. The output must be
-    /// at a frame boundary.
-    #[inline]
-    pub(super) fn start_if_due(&mut self, other: impl FnOnce() -> Option<&'static [u8]>) {
-        if self.unsent.is_empty()
-            && let Some(frame) = other().or(self.is_due.then_some(HEARTBEAT_FRAME))
-        {
-            self.unsent = frame;
-            self.record_write();
-        }
-    }
-
-    /// Finishes writing the started frame, if any.
-    #[inline]
-    pub(super) fn poll_finish(
-        &mut self,
-        connection: &mut BoxedConnection,
-        cx: &mut Context<'_>,
-    ) -> Poll<()> {
-        while !self.unsent.is_empty() {
-            self.unsent = match ready!(connection.as_mut().poll_write(cx, self.unsent)) {
-                Ok(written @ 1..) => &self.unsent[written..],
-                // The peer has closed the connection, but its last data may still be readable.
-                _ => &[],
-            };
-        }
-        Poll::Ready(())
     }
 }

@@ -2,20 +2,20 @@
 
 mod coop;
 mod frames;
-mod http2;
+mod inserted;
 mod keepalive;
 mod settings;
 mod silence;
 
-pub(crate) use coop::{BulkTransfer, IoBudget, mark_bulk};
+pub(crate) use coop::{BulkTransfer, IoBudget, ReadShare, mark_bulk};
 pub(crate) use frames::{
     DEFAULT_WINDOW_BYTES, DIRECT_MARKER, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, Setting,
-    frame_len, push_initial_window, push_window_update,
+    frame_len,
 };
-pub(crate) use http2::Http2Io;
-pub(crate) use keepalive::KeepAlive;
+pub(crate) use inserted::Inserted;
+pub(crate) use keepalive::{Heartbeat, KeepAlive, Watchdog};
 pub(crate) use settings::{MAX_FRAME_BYTES, Window};
-pub(crate) use silence::SilenceTimer;
+pub(crate) use silence::{Probe, SilenceTimer};
 
 use std::io;
 use std::pin::Pin;

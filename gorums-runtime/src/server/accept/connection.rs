@@ -16,10 +16,10 @@ use tonic::body::Body;
 use tonic::transport::server::Connected;
 
 use super::{AcceptedConnection, Origin};
-use crate::net::flow::{Announced, FlowControl, InboundStreams};
-use crate::net::io::{DIRECT_MARKER, HEADER_BYTES, Http2Io, IoBudget, KeepAlive, PREFACE};
+use crate::net::flow::{Announced, Filter, Http2Io, InboundStreams};
+use crate::net::io::{IoBudget, KeepAlive, PREFACE};
 use crate::observe::telemetry;
-use crate::rpc::{Deadline, DeadlineTimer, Side};
+use crate::rpc::{Deadline, DeadlineTimer};
 use crate::server::limits::RejectDelay;
 use crate::server::peer::{Hop, address};
 use crate::server::request::{CallMemory, MemoryQueues};
@@ -42,9 +42,6 @@ pub(crate) struct ServerConnection {
     handshake: Option<(DeadlineTimer, Cancelled)>,
     /// Bytes of the HTTP/2 preface read so far.
     read: usize,
-    /// How many bytes match the opening of a gorums-rs client so far. `None` once the outcome is
-    /// known.
-    matched: Option<usize>,
     /// Expires when the grace period after the GOAWAY ends.
     drain_timer: Option<DeadlineTimer>,
     /// Expires when a write has been blocked for the stall timeout. `None` while no write is
@@ -90,15 +87,11 @@ impl ServerConnection {
         let cancelled = |token: &CancellationToken| Box::pin(token.clone().cancelled_owned());
         let stopping = cancelled(&policy.stopping);
         let inbound = InboundStreams::new(&policy.memory);
-        let connection = FlowControl::server(
-            accepted.connection,
-            &policy.memory,
-            inbound.clone(),
-            policy.announced,
-        );
-        let connection = Http2Io::new(Box::pin(connection), Side::Server, policy.keep_alive);
+        let filter = Filter::server(&policy.memory, inbound.clone(), policy.announced);
+        let connection = Http2Io::new(accepted.connection, filter, policy.keep_alive);
         let hop = Hop {
             accepted: Some(Instant::now()),
+            is_direct: Arc::clone(&inbound.is_direct),
             silence_timeout: policy.silence_timeout,
             ..Hop::default()
         };
@@ -107,14 +100,13 @@ impl ServerConnection {
                 origin: accepted.origin,
                 io_budget: connection.budget().clone(),
                 refused: RejectDelay::default(),
-                memory_queues: Arc::new(MemoryQueues::new(&inbound, &hop.is_direct)),
+                memory_queues: Arc::new(MemoryQueues::new(&inbound)),
                 hop,
                 inbound,
             },
             closed: PollOnWake::new(cancelled(&policy.close)),
             handshake: Some((after(policy.handshake_timeout), stopping)),
             read: 0,
-            matched: Some(0),
             connection,
             drain_timer: None,
             stalled: None,
@@ -192,29 +184,6 @@ impl ServerConnection {
         }
     }
 
-    /// Looks for the marker of a gorums-rs client, which follows the preface and the first frame
-    /// header.
-    fn detect_direct(&mut self, bytes: &[u8]) {
-        const OFFSET_BYTES: usize = PREFACE.len() + HEADER_BYTES;
-        let Some(matched) = self.matched.take() else {
-            return;
-        };
-        let expected = DIRECT_MARKER
-            .iter()
-            .skip(matched.saturating_sub(OFFSET_BYTES));
-        let received = bytes.iter().skip(OFFSET_BYTES.saturating_sub(matched));
-        if expected
-            .zip(received)
-            .all(|(expected, byte)| expected == byte)
-        {
-            if matched + bytes.len() >= OFFSET_BYTES + DIRECT_MARKER.len() {
-                self.info.hop.is_direct.set();
-            } else {
-                self.matched = Some(matched + bytes.len());
-            }
-        }
-    }
-
     /// Tracks the progress of the handshake, and logs a client that attempts TLS on a plaintext
     /// server.
     fn on_read(&mut self, bytes: &[u8]) {
@@ -268,9 +237,7 @@ impl ConnectionInfo {
         let may_be_large = window.is_some() || request.headers().contains_key("grpc-encoding");
         let extensions = request.extensions_mut();
         if is_node_stream {
-            let mut link = info.inbound.link();
-            link.is_long |= !info.hop.is_direct.is_set();
-            extensions.insert(link);
+            extensions.insert(info.inbound.link());
             extensions.insert(info.hop);
             extensions.insert(info.refused);
         } else if may_be_large {
@@ -291,9 +258,7 @@ impl AsyncRead for ServerConnection {
         self.poll_open(cx)?;
         let before = buffer.filled().len();
         let outcome = Pin::new(&mut self.connection).poll_read(cx, buffer);
-        let read = &buffer.filled()[before..];
-        self.detect_direct(read);
-        self.on_read(read);
+        self.on_read(&buffer.filled()[before..]);
         outcome
     }
 }

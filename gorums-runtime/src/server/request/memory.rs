@@ -10,7 +10,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
 use crate::net::flow::{InboundStreams, StreamWindow};
-use crate::util::{ByteBudget, Flag, Mutex, Reservation, delayable};
+use crate::util::{ByteBudget, Mutex, Reservation, delayable};
 
 /// The size up to which a message takes less memory than its call, so that the limit on concurrent
 /// calls bounds it.
@@ -27,8 +27,6 @@ pub(crate) struct MemoryQueues {
     account: Arc<ByteBudget>,
     unread: Arc<ByteBudget>,
     inbound: InboundStreams,
-    /// Set if the peer is a gorums-rs client.
-    is_direct: Arc<Flag>,
     /// The queue for the first message of each call, and that for later ones. The handlers of new
     /// uploads may be waiting for an upload that has begun.
     queues: [Queue; 2],
@@ -44,13 +42,12 @@ struct Queue {
 }
 
 impl MemoryQueues {
-    pub(crate) fn new(inbound: &InboundStreams, is_direct: &Arc<Flag>) -> Self {
+    pub(crate) fn new(inbound: &InboundStreams) -> Self {
         let (unread, account) = inbound.accounts();
         Self {
             account,
             unread,
             inbound: inbound.clone(),
-            is_direct: Arc::clone(is_direct),
             queues: [(); 2].map(|()| Queue {
                 head: Semaphore::new(1),
                 overdraft: Arc::new(Semaphore::new(1)),
@@ -62,7 +59,7 @@ impl MemoryQueues {
     /// of a client when it cannot forward one of them, so the messages that wait would block the
     /// admitted ones for ever.
     async fn until_stalled(&self) {
-        while self.is_direct.is_set() || self.inbound.stalled_for() < MAX_STALL {
+        while self.inbound.is_direct.is_set() || self.inbound.stalled_for() < MAX_STALL {
             sleep(STALL_CHECK_INTERVAL).await;
         }
     }

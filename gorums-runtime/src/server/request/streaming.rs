@@ -10,7 +10,7 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use http::{HeaderMap, HeaderValue, StatusCode, Version};
+use http::{HeaderMap, HeaderValue, StatusCode};
 use http_body::{Body as _, Frame};
 use tokio::time::{Sleep, sleep};
 use tonic::body::Body;
@@ -41,8 +41,6 @@ enum RequestBody {
         body: Body,
         ahead: Box<ReadAhead>,
         assembler: Option<Box<Assembler>>,
-        /// Whether the body is HTTP/2, where an end without END_STREAM means a reset.
-        can_be_reset: bool,
         /// The handler's waker, while it waits for a request.
         reader: Option<Waker>,
         /// Expires at the client's deadline.
@@ -73,7 +71,6 @@ impl RequestStream {
                 ahead: Box::new(ahead),
                 assembler: assembler.map(Box::new),
                 body: mem::take(request.body_mut()),
-                can_be_reset: request.version() == Version::HTTP_2,
                 reader: None,
                 timer: deadline.timer(),
             })),
@@ -153,7 +150,6 @@ impl RequestBody {
             body,
             ahead,
             assembler,
-            can_be_reset,
             reader,
             timer,
         } = self
@@ -178,10 +174,6 @@ impl RequestBody {
                 Ok(trailers) => (Self::Complete, trailers),
                 Err(frame) => return Poll::Ready(Ok(frame)),
             },
-            // hyper 1.12 reports RST_STREAM(NO_ERROR), which some proxies send, as a normal end.
-            Poll::Ready(None) if *can_be_reset && !body.is_end_stream() => {
-                (Self::Aborted, HeaderMap::new())
-            }
             Poll::Ready(None) => {
                 assembler.as_deref().map_or(Ok(()), Assembler::check_end)?;
                 (Self::Complete, HeaderMap::new())

@@ -14,9 +14,10 @@ use crate::wire::{
     Waiting,
 };
 
-/// A bound on the round trip. The client may be behind a proxy, so that of the connection says
-/// little.
-const SIZING_PERIOD: Duration = Duration::from_secs(1);
+/// The bounds on the sizing period, which is the round trip. The lower one allows for a round trip
+/// that grows, and the upper one applies if it is unknown.
+const MIN_PERIOD: Duration = Duration::from_millis(200);
+const MAX_PERIOD: Duration = Duration::from_secs(1);
 
 /// The smallest increase of the limit that is worth a message.
 const MIN_GRANT_BYTES: u64 = 64 * 1024;
@@ -44,11 +45,11 @@ pub(super) struct Grantor {
 
 impl Grantor {
     pub(super) fn new(memory: &Arc<MemoryBudget>, link: LinkInfo, max_overflow: usize) -> Self {
-        let LinkInfo { window, is_long } = link;
-        let base = memory.base_window();
+        let (base, is_long) = (memory.base_window(), link.is_long());
+        let period = link.round_trip.unwrap_or(MAX_PERIOD);
         Self {
-            sizer: WindowSizer::new(base, SIZING_PERIOD),
-            max_window: window.max(base),
+            sizer: WindowSizer::new(base, period.clamp(MIN_PERIOD, MAX_PERIOD)),
+            max_window: link.window.max(base),
             max_overflow: max_overflow.max(base),
             usage: Usage::default(),
             granted: INITIAL_CREDIT_BYTES,
@@ -200,7 +201,7 @@ mod tests {
                     &Arc::new(MemoryBudget::new(128 << 20)),
                     LinkInfo {
                         window: MAX_WINDOW,
-                        is_long: true,
+                        round_trip: None,
                     },
                     MAX_WINDOW,
                 ),

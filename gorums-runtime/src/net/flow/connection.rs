@@ -1,6 +1,6 @@
 //! The byte stream beneath h2, at both ends of a connection.
 
-use std::io;
+use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -9,22 +9,19 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::task::coop::has_budget_remaining;
 
-use super::coop::{IoBudget, ReadShare};
-use super::frames::FrameScanner;
-use super::keepalive::{Heartbeat, KeepAlive, Watchdog};
-use super::silence::Probe;
-use super::{BoxedConnection, Connection};
-use crate::rpc::Side;
+use super::filter::{Filter, Write};
+use crate::net::io::{
+    BoxedConnection, Connection, Heartbeat, IoBudget, KeepAlive, Probe, ReadShare, Watchdog,
+};
 use crate::util::Flag;
 
-/// A connection that charges its bytes to an I/O budget, detects GOAWAY frames and enforces the
-/// keepalive timeouts.
+/// A connection that passes its bytes through a [`Filter`], charges them to an I/O budget and
+/// enforces the keepalive timeouts.
 pub(crate) struct Http2Io {
     connection: BoxedConnection,
     budget: IoBudget,
     read_share: ReadShare,
-    input: FrameScanner,
-    output: FrameScanner,
+    filter: Filter,
     /// Whether the last write, and the last flush, found the socket's buffer full. They differ with
     /// TLS, which buffers.
     is_blocked: [bool; 2],
@@ -44,19 +41,14 @@ impl Http2Io {
     /// must be disabled.
     pub(crate) fn new(
         connection: BoxedConnection,
-        side: Side,
+        filter: Filter,
         keep_alive: Option<KeepAlive>,
     ) -> Self {
-        let (input, output) = match side {
-            Side::Client => (FrameScanner::default(), FrameScanner::with_preface()),
-            Side::Server => (FrameScanner::with_preface(), FrameScanner::default()),
-        };
         Self {
             connection,
             budget: IoBudget::default(),
             read_share: ReadShare::default(),
-            input,
-            output,
+            filter,
             is_blocked: [false; 2],
             watchdog: keep_alive.map(Watchdog::new),
             probe: None,
@@ -82,11 +74,11 @@ impl Http2Io {
     }
 
     pub(crate) fn has_received_goaway(&self) -> bool {
-        self.input.has_goaway
+        self.filter.has_received_goaway
     }
 
     pub(crate) fn has_sent_goaway(&self) -> bool {
-        self.output.has_goaway
+        self.filter.has_sent_goaway
     }
 
     #[inline]
@@ -103,7 +95,7 @@ impl Http2Io {
     /// can get past it.
     #[inline]
     fn check_alive(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let is_waiting = self.is_blocked != [false; 2] || self.output.pings > self.input.ping_acks;
+        let is_waiting = self.is_blocked != [false; 2] || self.filter.unanswered_pings > 0;
         match &mut self.watchdog {
             Some(watchdog) if is_waiting => watchdog.check(cx),
             _ => Ok(()),
@@ -120,7 +112,7 @@ impl Http2Io {
         Poll::Pending
     }
 
-    /// Polls a write or a flush, after any unfinished heartbeat.
+    /// Polls a write or a flush, after any inserted frames.
     #[inline]
     fn poll_output<T>(
         &mut self,
@@ -128,10 +120,7 @@ impl Http2Io {
         kind: Output,
         operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        if self
-            .heartbeat
-            .poll_finish(&mut self.connection, cx)
-            .is_ready()
+        if (self.filter.inserted.bytes.is_empty() || self.poll_inserted(cx).is_ready())
             && let Poll::Ready(result) = operation(self.connection.as_mut(), cx)
         {
             // A write to a dead peer succeeds too, but only a live peer drains a full buffer.
@@ -144,6 +133,20 @@ impl Http2Io {
         self.is_blocked[kind as usize] |= has_budget_remaining();
         self.wait(cx)
     }
+
+    fn poll_inserted(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let inserted = &mut self.filter.inserted;
+        while !inserted.bytes.is_empty() {
+            match ready!(self.connection.as_mut().poll_write(cx, &inserted.bytes)) {
+                Ok(written @ 1..) => drop(inserted.bytes.drain(..written)),
+                // The peer has closed the connection, but its last data may still be readable.
+                _ => inserted.bytes.clear(),
+            }
+        }
+        inserted.record_write();
+        self.heartbeat.record_write();
+        Poll::Ready(())
+    }
 }
 
 impl AsyncRead for Http2Io {
@@ -153,24 +156,28 @@ impl AsyncRead for Http2Io {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let this = self.get_mut();
-        ready!(this.read_share.poll_proceed(cx));
-        let before = buffer.filled().len();
-        if this.connection.as_mut().poll_read(cx, buffer)?.is_pending() {
-            this.read_share.reset();
-            return this.wait(cx);
+        let (this, before) = (self.get_mut(), buffer.filled().len());
+        loop {
+            this.filter.read_changed(buffer);
+            if buffer.filled().len() > before || buffer.remaining() == 0 {
+                return Poll::Ready(Ok(()));
+            }
+            ready!(this.read_share.poll_proceed(cx));
+            if this.connection.as_mut().poll_read(cx, buffer)?.is_pending() {
+                this.read_share.reset();
+                return this.wait(cx);
+            }
+            let len = buffer.filled().len() - before;
+            if len == 0 && !this.filter.end_input() {
+                return Poll::Ready(Ok(()));
+            }
+            this.read_share.charge(&this.budget, cx, len);
+            this.heartbeat.record_read(len);
+            this.record_progress();
+            let kept = this.filter.read(&mut buffer.filled_mut()[before..]);
+            buffer.set_filled(before + *kept.as_ref().unwrap_or(&0));
+            kept?;
         }
-        let bytes = &mut buffer.filled_mut()[before..];
-        this.read_share.charge(&this.budget, cx, bytes.len());
-        match &mut this.probe {
-            Some(probe) => probe.scan(&mut this.input, bytes),
-            None => this.input.scan(bytes),
-        }
-        // An unsolicited acknowledgement must not answer a later ping.
-        this.input.ping_acks = this.input.ping_acks.min(this.output.pings);
-        this.heartbeat.record_read(bytes.len());
-        this.record_progress();
-        Poll::Ready(Ok(()))
     }
 }
 
@@ -181,24 +188,28 @@ impl AsyncWrite for Http2Io {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.poll_write_vectored(cx, &[io::IoSlice::new(bytes)])
+        self.poll_write_vectored(cx, &[IoSlice::new(bytes)])
     }
 
     #[inline]
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-        slices: &[io::IoSlice<'_>],
+        slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = ready!(self.poll_output(cx, Output::Write, |io, cx| {
-            io.poll_write_vectored(cx, slices)
-        }))?;
-        let mut unscanned = written;
-        for slice in slices {
-            let len = unscanned.min(slice.len());
-            self.output.scan(&slice[..len]);
-            unscanned -= len;
-        }
+        let written = match self.filter.write(slices)? {
+            Write::Taken(len) => return Poll::Ready(Ok(len)),
+            Write::All => self.poll_output(cx, Output::Write, |io, cx| {
+                io.poll_write_vectored(cx, slices)
+            }),
+            Write::Prefix(len) => self.poll_output(cx, Output::Write, |io, cx| {
+                let first = slices.iter().find(|it| !it.is_empty());
+                io.poll_write(cx, first.map_or(&[], |it| &it[..len.min(it.len())]))
+            }),
+        };
+        let written = ready!(written)?;
+        self.filter.record_written(slices, written);
+        self.filter.inserted.record_write();
         self.budget.charge(cx, written);
         self.heartbeat.record_write();
         // If this was a ping, its timeout starts now.
@@ -212,14 +223,21 @@ impl AsyncWrite for Http2Io {
 
     #[inline]
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // h2 0.4 flushes after every round of reads, even if it has written nothing.
-        if self.output.can_insert() {
-            let this = &mut *self;
-            let is_h2_waiting = this.output.settings > this.input.settings_acks;
-            let probe = || this.probe.as_mut()?.next_frame(is_h2_waiting);
-            this.heartbeat.start_if_due(probe);
+        let this = &mut *self;
+        if !this.filter.inserted.bytes.is_empty() {
+            ready!(this.poll_output(cx, Output::Write, |_, _| Poll::Ready(Ok(()))))?;
         }
-        self.poll_output(cx, Output::Flush, |io, cx| io.poll_flush(cx))
+        // h2 0.4 flushes after every round of reads, even if it has written nothing.
+        if this.filter.can_insert() {
+            this.filter.insert_frames(cx.waker());
+            if this.probe.as_ref().is_some_and(Probe::is_due) {
+                this.filter.inserted.push_probe();
+            }
+            if this.heartbeat.is_due {
+                this.filter.inserted.push_heartbeat();
+            }
+        }
+        this.poll_output(cx, Output::Flush, |io, cx| io.poll_flush(cx))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -243,7 +261,7 @@ mod tests {
             far.write_all(&vec![0xff; INPUT_BYTES])
                 .await
                 .expect("it fits");
-            let mut io = Http2Io::new(Box::pin(near), Side::Client, None);
+            let mut io = Http2Io::new(Box::pin(near), Filter::client(), None);
             let mut buffer = vec![0; read_bytes];
             let mut received = 0;
             // Like h2, read until `Pending` and then write.
