@@ -5,6 +5,7 @@ use gorums_build::{Error, Parameters};
 fn main() -> Result<(), Error> {
     gorums_build::compile_protos("proto/courier.proto")?;
     gorums_build::compile_protos("proto/disk.proto")?;
+    gorums_build::compile_protos("proto/feed.proto")?;
     gorums_build::compile_protos("proto/numbered.proto")?;
     let with_mocks = Parameters::new().client(false).calls_trait(true);
     for proto in ["proto/counter.proto", "proto/counter_with_quorums.proto"] {

@@ -134,10 +134,11 @@ impl CourierReplica for Courier {
     }
 }
 
-/// A running server. All its clients have one IP address.
+/// A running server, and the link and IP address of its clients.
 #[derive(Clone, Debug)]
 pub struct Host {
     link: Link,
+    client_ip: [u8; 4],
     accept: mpsc::UnboundedSender<Socket>,
     last_port: Arc<AtomicU16>,
     _server: Arc<AbortOnDropHandle<()>>,
@@ -166,9 +167,19 @@ impl Host {
         let server = tokio::spawn(serve(UnboundedReceiverStream::new(incoming)));
         Self {
             link,
+            client_ip: [10, 0, 0, 2],
             accept,
             last_port: Arc::default(),
             _server: Arc::new(AbortOnDropHandle::new(server)),
+        }
+    }
+
+    /// Returns the same server as seen from the client host with this `number`, over `link`.
+    pub fn seen_from(&self, number: u8, link: Link) -> Self {
+        Self {
+            link,
+            client_ip: [10, 0, 1, number],
+            ..self.clone()
         }
     }
 
@@ -176,7 +187,7 @@ impl Host {
     pub fn connect(&self) -> Socket {
         let (client, server) = self.link.connect();
         let port = self.last_port.fetch_add(1, Ordering::Relaxed);
-        let server = server.with_peer_address(([10, 0, 0, 2], port).into());
+        let server = server.with_peer_address((self.client_ip, port).into());
         self.accept.send(server).expect("the server runs");
         client
     }

@@ -20,6 +20,11 @@ pub mod disk {
     gorums_runtime::include_proto!("disk");
 }
 
+/// Generated from `tests/proto/feed.proto`.
+pub mod feed {
+    gorums_runtime::include_proto!("feed");
+}
+
 /// Generated from `tests/proto/numbered.proto`.
 pub mod numbered {
     gorums_runtime::include_proto!("numbered");

@@ -10,6 +10,7 @@ use gorums_runtime::errors::{NodeError, NodeErrors};
 pub mod authority;
 pub mod courier;
 pub mod disk_replica;
+pub mod feed;
 pub mod generated;
 pub mod golden;
 pub mod member;

@@ -21,14 +21,10 @@ use super::serve::BoundServer;
 use super::service::Health;
 use super::service::{ReplicaServer, Router, Servable, ServiceName};
 use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server, with_window};
-use crate::net::flow::TAG_HEADER_BYTES;
 use crate::net::io::{KeepAlive, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{IdentityQuota, RotatingCredentials};
 use crate::util::timer_or;
-
-/// The default limit of hyper 1 on the headers of a request.
-const DEFAULT_MAX_HEADER_BYTES: u32 = 16 * 1024;
 
 /// A server for replicas, over node streams and plain gRPC, and for other gRPC services.
 ///
@@ -80,8 +76,7 @@ impl Server {
     pub fn new(services: impl Servable<Router>) -> Self {
         Self {
             router: services.into_service().for_one_server(),
-            transport: recommended_server(tonic::transport::Server::builder())
-                .http2_max_header_list_size(DEFAULT_MAX_HEADER_BYTES + TAG_HEADER_BYTES),
+            transport: recommended_server(tonic::transport::Server::builder()),
             window: Some(Window::NODE_STREAM),
             #[cfg(feature = "_tls-any")]
             tls: None,

@@ -12,11 +12,14 @@ use crate::net::io::{MAX_FRAME_BYTES, Window};
 /// cancelled calls exceeds its default of 20.
 const MAX_PENDING_RESETS: usize = 16_384;
 
+/// Max streams that a connection resets for protocol errors during its life. tonic 0.14 sets no
+/// limit. hyper's 1024 is too low, because late data of a call that was answered early counts too.
+const MAX_ERROR_RESETS: usize = 65_536;
+
 /// Max concurrent plain gRPC calls and node streams per connection. Further ones wait at the
 /// client.
 ///
-/// With hyper 1's default, 200 waiting handlers would block all other calls. This is also the only
-/// bound on replies of up to 16 KiB, which can use 64 MiB per connection.
+/// This is the only bound on replies of up to 16 KiB, which can use 64 MiB per connection.
 const MAX_CONCURRENT_STREAMS: u32 = 4096;
 
 /// Idle time after which the server sends a ping.
@@ -32,7 +35,7 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// calls fail. This function sets:
 ///
 /// * 16,384 such cancelled calls per connection, instead of 20;
-/// * 4096 calls in flight per connection, instead of 200;
+/// * 4096 calls in flight and 65,536 resets for protocol errors per connection, instead of no limit;
 /// * frames of up to 128 KiB, instead of 16 KiB;
 /// * [flow control windows](crate::Server::window_size) of 20 MiB per stream and 480 MiB per
 ///   connection, instead of 1 MiB each;
@@ -57,6 +60,7 @@ pub fn recommended_server<L>(server: Server<L>) -> Server<L> {
     with_window(server, Window::NODE_STREAM)
         .max_frame_size(MAX_FRAME_BYTES)
         .http2_max_pending_accept_reset_streams(Some(MAX_PENDING_RESETS))
+        .http2_max_local_error_reset_streams(Some(MAX_ERROR_RESETS))
         .max_concurrent_streams(MAX_CONCURRENT_STREAMS)
         .http2_keepalive_interval(Some(PING_INTERVAL))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))

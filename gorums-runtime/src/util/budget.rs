@@ -74,7 +74,7 @@ impl MemoryBudget {
 
     /// Returns an account that only this budget limits.
     pub(crate) fn account(self: &Arc<Self>, purpose: Purpose) -> Arc<ByteBudget> {
-        Arc::new(ByteBudget::new(usize::MAX, 1).within(self, purpose))
+        Arc::new(ByteBudget::new(usize::MAX).within(self, purpose))
     }
 
     /// Returns the size of a window that has not grown. It is not charged.
@@ -111,11 +111,11 @@ impl MemoryBudget {
         }
     }
 
-    /// Returns the size of a reply queue at which further replies are dropped. It is far above the
-    /// threshold, because handlers that have started cannot be slowed down.
-    fn max_queued_replies(&self) -> usize {
-        let min = (self.limit / 64).max(4 * MIN_SHARE_BYTES);
-        self.free().saturating_mul(2).max(min)
+    /// Returns the size of an account at which unexpectedly large replies are dropped. It is far
+    /// above the threshold, because handlers that have started cannot be slowed down.
+    fn max_overdraft(&self) -> usize {
+        let min = self.limit / if self.is_overdrawn() { 64 } else { 32 };
+        (self.free().saturating_mul(2)).max(min.max(4 * MIN_SHARE_BYTES))
     }
 
     fn promised(&self, purpose: Purpose) -> Option<&AtomicUsize> {
@@ -154,8 +154,7 @@ impl Default for MemoryBudget {
 #[derive(Debug)]
 pub(crate) struct ByteBudget {
     limit: usize,
-    /// The bytes that an empty stream may queue even if the limit is reached.
-    share: usize,
+    parent: Option<Arc<ByteBudget>>,
     memory: Option<(Arc<MemoryBudget>, Purpose)>,
     bytes: AtomicUsize,
     is_awaited: AtomicBool,
@@ -163,15 +162,22 @@ pub(crate) struct ByteBudget {
 }
 
 impl ByteBudget {
-    /// Creates a budget of `limit` bytes, shared by up to `streams` streams.
-    pub(crate) fn new(limit: usize, streams: usize) -> Self {
+    pub(crate) fn new(limit: usize) -> Self {
         Self {
             limit,
-            share: limit / streams.max(1),
+            parent: None,
             memory: None,
             bytes: AtomicUsize::new(0),
             is_awaited: AtomicBool::new(false),
             freed: Notify::new(),
+        }
+    }
+
+    /// Creates an unlimited account whose bytes are charged to `parent` too.
+    pub(crate) fn part_of(parent: &Arc<Self>) -> Self {
+        Self {
+            parent: Some(Arc::clone(parent)),
+            ..Self::new(usize::MAX)
         }
     }
 
@@ -207,18 +213,14 @@ impl ByteBudget {
         memory.warnings.lock().record().map(|_| memory.limit)
     }
 
-    /// Returns whether a reply of `bytes` may be queued. `queued` is the size of its stream's
-    /// queue, if it has one.
-    pub(crate) fn has_capacity(&self, bytes: usize, queued: Option<usize>) -> bool {
-        let waiting = self.bytes();
-        let fits = waiting.saturating_add(bytes) <= self.limit;
-        let has_memory = (self.memory.as_ref())
-            .is_none_or(|(memory, _)| queued.unwrap_or(waiting) < memory.max_queued_replies());
-        has_memory && (fits || waiting == 0 || (queued == Some(0) && bytes <= self.share))
+    /// Returns whether a reply that cannot wait may be added, even if the account is full.
+    pub(crate) fn may_overdraw(&self) -> bool {
+        (self.memory.as_ref()).is_none_or(|(memory, _)| self.bytes() < memory.max_overdraft())
     }
 
     fn add(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, SeqCst);
+        self.parent.iter().for_each(|it| it.add(bytes));
         if let Some((memory, purpose)) = &self.memory {
             memory.add(*purpose, bytes);
         }
@@ -226,9 +228,15 @@ impl ByteBudget {
 
     fn subtract(&self, bytes: usize) {
         self.bytes.fetch_sub(bytes, SeqCst);
+        self.parent.iter().for_each(|it| it.subtract(bytes));
         if let Some((memory, purpose)) = &self.memory {
             memory.subtract(*purpose, bytes);
         }
+        self.wake_waiters();
+    }
+
+    /// Makes [`wait_until`](Self::wait_until) check its condition again.
+    pub(crate) fn wake_waiters(&self) {
         if self.is_awaited.load(SeqCst) && self.is_awaited.swap(false, SeqCst) {
             self.freed.notify_waiters();
         }
@@ -337,7 +345,7 @@ impl Reservation {
 /// An empty reservation in an unlimited budget.
 impl Default for Reservation {
     fn default() -> Self {
-        Self::new(&Arc::new(ByteBudget::new(usize::MAX, 1)), 0)
+        Self::new(&Arc::new(ByteBudget::new(usize::MAX)), 0)
     }
 }
 
@@ -356,15 +364,6 @@ mod tests {
     use super::*;
 
     const MIB: usize = 1 << 20;
-
-    #[test]
-    fn empty_stream_always_gets_its_share() {
-        let budget = ByteBudget::new(100, 10);
-        assert!(budget.has_capacity(1000, None), "nothing waits anywhere");
-        budget.add(95);
-        assert!(budget.has_capacity(5, None) && !budget.has_capacity(6, Some(1)));
-        assert!(budget.has_capacity(10, Some(0)) && !budget.has_capacity(11, Some(0)));
-    }
 
     #[test]
     fn greedy_accounts_stay_within_the_budget_and_each_gets_its_share() {
@@ -431,7 +430,7 @@ mod tests {
 
     #[test]
     fn cancelled_waiter_is_deregistered() {
-        let (budget, task) = (ByteBudget::new(100, 10), Arc::<Task>::default());
+        let (budget, task) = (ByteBudget::new(100), Arc::<Task>::default());
         budget.add(100);
         let waker = Waker::from(Arc::clone(&task));
         let mut wait = Box::pin(budget.wait_for_capacity());

@@ -10,6 +10,7 @@ mod poll_on_wake;
 mod sync;
 mod task;
 mod token_bucket;
+mod unwritten;
 mod warning_limit;
 
 pub(crate) use budget::{ByteBudget, CapacityWait, MemoryBudget, Purpose, Reservation};
@@ -27,4 +28,5 @@ pub(crate) use poll_on_wake::PollOnWake;
 pub(crate) use sync::{Mutex, RwLock};
 pub(crate) use task::{RuntimeWatch, TaskGuard, Tasks};
 pub(crate) use token_bucket::TokenBucket;
+pub(crate) use unwritten::Unwritten;
 pub(crate) use warning_limit::WarningLimit;

@@ -1,104 +1,141 @@
-//! Limits and backpressure for queued messages.
+//! Backpressure for replies, on both transports.
+//!
+//! While a client has no room for more unread replies, its handlers wait to start and its sinks wait
+//! to send, and they take turns. A handler that has started cannot wait, so it reserves room for the
+//! reply that its method is expected to make.
 
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll};
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::time::Duration;
 
-use futures::task::AtomicWaker;
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+use tonic::Status;
 
-use crate::util::{ByteBudget, CapacityWait, Mutex, Reservation};
+use crate::util::{ByteBudget, Reservation};
 
-/// The backpressure signal for a stream's replies. It combines the stream's own queue with its
-/// peer's byte budget.
-#[derive(Debug)]
-pub(super) struct Backpressure {
-    capacity: Capacity,
-    budget: Arc<ByteBudget>,
-    /// Whether the queue is full.
-    is_full: AtomicBool,
-    /// Whether a task is waiting for capacity.
-    is_awaited: AtomicBool,
-    waiting: AtomicWaker,
-    capacity_freed: Mutex<CapacityWait>,
-}
+/// The size up to which the limits on the number of calls bound replies well enough.
+pub(crate) const MAX_SMALL_REPLY_BYTES: usize = 16 * 1024;
 
-/// The queue's handle for reporting its size to a [`Backpressure`].
-#[derive(Debug)]
-pub(super) struct UsageReporter {
-    backpressure: Arc<Backpressure>,
-    /// Charges the queue to the peer's budget.
-    reservation: Reservation,
-}
-
-impl Backpressure {
-    pub(super) fn new(capacity: Capacity, budget: Arc<ByteBudget>) -> Self {
-        Self {
-            capacity,
-            budget,
-            is_full: AtomicBool::new(false),
-            is_awaited: AtomicBool::new(false),
-            waiting: AtomicWaker::new(),
-            capacity_freed: Mutex::default(),
-        }
-    }
-
-    /// Returns whether both the queue and the budget have capacity.
-    #[inline]
-    pub(super) fn is_open(&self) -> bool {
-        !self.is_full.load(Ordering::Acquire) && !self.budget.is_full()
-    }
-
-    /// Returns the budget for the peer's unread replies on all its streams.
-    pub(super) fn budget(&self) -> &ByteBudget {
-        &self.budget
-    }
-
-    /// Polls for capacity in the budget.
-    pub(super) fn poll_budget(&self, cx: &mut Context<'_>) -> Poll<()> {
-        self.capacity_freed.lock().poll(&self.budget, cx)
-    }
-
-    /// Registers the task to be woken when the queue changes.
-    pub(super) fn wait(&self, cx: &Context<'_>) {
-        self.waiting.register(cx.waker());
-        self.is_awaited.store(true, Ordering::Release);
-    }
-}
-
-impl UsageReporter {
-    pub(super) fn new(backpressure: Arc<Backpressure>) -> Self {
-        Self {
-            reservation: Reservation::new(&backpressure.budget, 0),
-            backpressure,
-        }
-    }
-
-    /// Returns whether the peer's budget is exhausted.
-    pub(super) fn is_peer_full(&self) -> bool {
-        self.backpressure.budget.is_full()
-    }
-
-    /// Reports the queue's current size.
-    #[inline]
-    pub(super) fn report_usage(&mut self, messages: usize, bytes: usize) {
-        let backpressure = &self.backpressure;
-        let full =
-            messages >= backpressure.capacity.messages || bytes >= backpressure.capacity.bytes;
-        if full != backpressure.is_full.load(Ordering::Relaxed) {
-            backpressure.is_full.store(full, Ordering::Release);
-        }
-        self.reservation.set_coarse(bytes);
-        if backpressure.is_awaited.load(Ordering::Acquire)
-            && backpressure.is_awaited.swap(false, Ordering::AcqRel)
-        {
-            backpressure.waiting.wake();
-        }
-    }
-}
+/// The time for which one sender can hold up the others without using its turn. A handler may be
+/// waiting for a later request, and a sink's future may no longer be polled.
+const MAX_HOLD_UP: Duration = Duration::from_secs(1);
 
 /// The limits of a queue.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Capacity {
     pub(crate) messages: usize,
     pub(crate) bytes: usize,
+}
+
+/// The room for the unread replies of one node stream, or of one connection's plain gRPC calls.
+#[derive(Debug)]
+pub(crate) struct ReplyBudget {
+    /// The account of these replies, and its parent: that of the client's IP address.
+    own: Arc<ByteBudget>,
+    address: Arc<ByteBudget>,
+    /// Whether a node stream's reply queue is at its own limits.
+    is_queue_full: AtomicBool,
+    /// Held by the first of the waiting senders.
+    turn: Mutex<()>,
+}
+
+impl ReplyBudget {
+    pub(crate) fn new(address: &Arc<ByteBudget>) -> Arc<Self> {
+        Arc::new(Self {
+            own: Arc::new(ByteBudget::part_of(address)),
+            address: Arc::clone(address),
+            is_queue_full: AtomicBool::new(false),
+            turn: Mutex::new(()),
+        })
+    }
+
+    /// Charges `bytes` without waiting.
+    pub(crate) fn charge(&self, bytes: usize) -> Reservation {
+        Reservation::new(&self.own, bytes)
+    }
+
+    /// Returns whether another reply may be made. A client without unread replies has room for one,
+    /// so that others cannot lock it out.
+    #[inline]
+    pub(crate) fn has_room(&self) -> bool {
+        !self.is_queue_full.load(SeqCst) && (self.own.bytes() == 0 || !self.address.is_full())
+    }
+
+    #[inline]
+    pub(super) fn set_queue_full(&self, is_full: bool) {
+        if self.is_queue_full.load(Relaxed) != is_full {
+            self.is_queue_full.store(is_full, SeqCst);
+            self.address.wake_waiters();
+        }
+    }
+
+    /// Charges `bytes` if there is room, or else after the earlier waiters have had theirs.
+    pub(crate) async fn reserve(&self, bytes: usize) -> Reservation {
+        let mut in_turn = pin!(async {
+            let _turn = self.turn.lock().await;
+            self.address.wait_until(|| self.has_room()).await;
+            self.charge(bytes)
+        });
+        while !self.has_room() {
+            if let Ok(reservation) = timeout(MAX_HOLD_UP, &mut in_turn).await {
+                return reservation;
+            }
+        }
+        self.charge(bytes)
+    }
+
+    /// Checks the reply of a handler that ran beside others, and had `reserved` bytes for it.
+    ///
+    /// # Errors
+    ///
+    /// If the reply is unexpectedly large, and the server's memory is nearly used up.
+    pub(crate) fn admit(&self, bytes: usize, reserved: Option<Reservation>) -> Result<(), Status> {
+        let reserved = reserved.map_or(0, |it| it.bytes());
+        let is_expected = bytes <= MAX_SMALL_REPLY_BYTES.max(2 * reserved);
+        if is_expected || self.own.bytes() == 0 || self.address.may_overdraw() {
+            return Ok(());
+        }
+        Err(Status::resource_exhausted(
+            "the client has too many unread replies; read them sooner, make fewer calls at once, \
+             or raise Server::memory_budget",
+        ))
+    }
+}
+
+/// Runs a `handler`, and keeps the `reservation` for its reply unless the handler takes long.
+pub(crate) async fn with_reservation<F: Future>(
+    reservation: Option<Reservation>,
+    handler: F,
+) -> (F::Output, Option<Reservation>) {
+    let mut handler = pin!(handler);
+    if let Some(reservation) = reservation
+        && let Ok(output) = timeout(MAX_HOLD_UP, &mut handler).await
+    {
+        return (output, Some(reservation));
+    }
+    (handler.await, None)
+}
+
+/// The expected size of a method's next reply: a maximum of its recent ones that decays.
+#[derive(Debug, Default)]
+pub(crate) struct ReplySize(AtomicUsize);
+
+impl ReplySize {
+    /// Returns `None` if the replies have been small.
+    #[inline]
+    pub(crate) fn get(&self) -> Option<usize> {
+        Some(self.0.load(Relaxed)).filter(|it| *it > MAX_SMALL_REPLY_BYTES)
+    }
+
+    #[inline]
+    pub(crate) fn record(&self, bytes: usize) {
+        // Small replies need not write to the shared value.
+        let expected = self.get().unwrap_or(0);
+        if bytes.max(expected) > MAX_SMALL_REPLY_BYTES {
+            self.0.store(bytes.max(expected - expected / 8), Relaxed);
+        }
+    }
 }

@@ -10,6 +10,8 @@ use gorums_runtime::{Manager, Server};
 use prost::Message;
 use prost::encoding::{bytes, uint64};
 use tests::SECOND;
+use tests::courier::{Courier, Host, parcel};
+use tests::generated::courier::{Parcel, Task};
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, request, wish};
@@ -140,11 +142,33 @@ async fn rejections_cannot_grow_a_full_reply_queue() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_reply_arrives_in_one_frame_followed_by_a_stall_probe() {
+async fn large_reply_arrives_in_one_frame() {
     let mut replies = raw_stream(Cluster::start(0).router(1), 1 << 20, first_call(read())).await;
     let reply = replies.data().await.expect("a reply").expect("data");
     assert_eq!(reply[1..5], (reply.len() as u32 - 5).to_be_bytes());
-    let probe = replies.data().await.expect("a probe").expect("data");
-    assert!(probe.ends_with(b"gorums-keep-alive"));
     assert!(replies.data().await.is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn cancelled_messages_do_not_delay_a_lagging_replica() {
+    for request in [parcel(Task::Answer, 64 << 10), download(64 << 10)] {
+        let link = Link::new().with_rate(10_000_000).with_delay(SECOND / 200);
+        let host = Host::behind(link, Server::new(Courier::default().router()));
+        let (_manager, node) = host.client(|it| it).await;
+        // As with `cancel_rest`, and a quorum of replicas that are ten times as fast.
+        for _ in 0..200 {
+            let calls = (0..4).map(|_| node.call(request.clone()).into_future());
+            let _ = timeout(SECOND / 50, futures::future::join_all(calls)).await;
+        }
+        let start = Instant::now();
+        node.call(request).await.expect("a reply");
+        assert!(start.elapsed() < SECOND / 4, "{:?}", start.elapsed());
+    }
+}
+
+fn download(reply_bytes: u32) -> Parcel {
+    Parcel {
+        reply_bytes,
+        ..Parcel::default()
+    }
 }

@@ -13,6 +13,7 @@ use tests::{SECOND, soon};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::{Instant, sleep};
+use tonic::codegen::http;
 use tonic::{Status, Streaming};
 
 const DATA: u8 = 0;
@@ -262,5 +263,22 @@ async fn upload_yields_no_message_after_one_that_does_not_decode() {
         .expect("it is open");
     for is_ok in [true, false, false] {
         assert_eq!(results.next().await, is_ok);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn configured_header_limit_is_exact() {
+    const MAX_BYTES: usize = 8192;
+    let server = Server::new(Courier::default().router());
+    let host = Host::start(server.configure(|it| it.http2_max_header_list_size(MAX_BYTES as u32)));
+    let (mut client, connection) = h2::client::handshake(host.connect()).await.expect("HTTP/2");
+    tokio::spawn(connection);
+    // Each of the five headers counts 32 bytes more.
+    let others = 5 * 32 + ":methodPOST:schemehttp:authoritya:path/a/ba".len();
+    for (bytes, status) in [(MAX_BYTES - 1, 200), (MAX_BYTES + 1, 431)] {
+        let head = http::Request::post("http://a/a/b").header("a", "x".repeat(bytes - others));
+        let sent = client.send_request(head.body(()).expect("valid"), true);
+        let response = sent.expect("a stream").0.await.expect("a response");
+        assert_eq!(response.status(), status, "{bytes} bytes");
     }
 }

@@ -7,6 +7,7 @@ use gorums_runtime::codegen::ProstCodec;
 use gorums_runtime::server::{RunningServer, StreamLimits};
 use gorums_runtime::{Manager, NodeChannel, NodeId, Server, Transport};
 use prost::Message;
+use tests::courier::Host;
 use tests::member::{members, register};
 use tests::numbered::numbered_client::NumberedClient;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
@@ -270,21 +271,40 @@ async fn unread_replies_are_bounded_across_a_peers_streams() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reply_beyond_the_peer_budget_fails_only_its_call() {
-    let cluster = Cluster::start(0);
+async fn handlers_wait_at_the_peer_budget() {
+    let mut cluster = Cluster::start(0);
     let limits = StreamLimits::new().peer_reply_bytes(4 * MIB);
     cluster.serve(1, limits);
-    let mut replies = unread(channel(&cluster).await, 1..=2, 3 * MIB, true)
+    let mut replies = unread(channel(&cluster).await, 1..=10, 3 * MIB, true)
         .await
         .expect("a stream");
     settle().await;
+    assert_eq!(cluster.began_at(1), [1, 2]);
     let (read, end) = soon("the end of the replies", read(&mut replies)).await;
-    let codes = read
-        .iter()
-        .map(|reply| reply.status.as_ref().map_or(0, |status| status.code))
-        .collect::<Vec<_>>();
-    assert_eq!(codes, [0, Code::ResourceExhausted as i32]);
-    assert_eq!(end.code(), Code::Ok, "{end}");
+    assert!(read.iter().all(|reply| reply.status.is_none()));
+    assert_eq!((read.len(), end.code()), (10, Code::Ok), "{end}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn unexpectedly_large_replies_beyond_the_memory_budget_fail_only_their_calls() {
+    let cluster = Cluster::start(0);
+    let router = cluster.router(1).memory_budget(16 * MIB);
+    cluster.network.serve(1, router);
+    let request = |number| Request {
+        wish: Wish::Release.into(),
+        ..sized(number, 3 * MIB)
+    };
+    let channel = channel(&cluster).await;
+    let replies = unread_of("numbered.Numbered.Call", channel, 1..=10, request, true);
+    let mut replies = replies.await.expect("a stream");
+    settle().await;
+    cluster.gate.open();
+    settle().await;
+    let (read, end) = soon("the end of the replies", read(&mut replies)).await;
+    let failures = read.iter().filter_map(|reply| reply.status.as_ref());
+    let failures = Vec::from_iter(failures.map(|status| Code::from(status.code)));
+    assert_eq!(failures, [Code::ResourceExhausted; 6]);
+    assert_eq!((read.len(), end.code()), (10, Code::Ok), "{end}");
 }
 
 #[tokio::test]
@@ -342,40 +362,23 @@ async fn stalled_grpc_response_is_dropped_after_the_stall_timeout() {
     {}
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unread_grpc_responses_are_bounded_per_peer() {
-    let cluster = Cluster::start(0);
+    let mut cluster = Cluster::start(0);
     let limits = StreamLimits::new().peer_reply_bytes(10 * MIB);
-    let server = serve(&cluster, limits).await;
-    let client = NumberedClient::new(connect(&server).await).max_decoding_message_size(64 * MIB);
+    let host = Host::start(Server::new(cluster.router(1).stream_limits(limits)));
+    let (_manager, channel) = host.channel().await;
+    let mut client = NumberedClient::new(channel);
     let mut unread = Vec::new();
-    let mut refused = 0;
     for _ in 0..8 {
-        match client.clone().watch(sized(ONE_LARGE_REPLY, 4 * MIB)).await {
-            Ok(replies) => unread.push(replies.into_inner()),
-            Err(status) => {
-                assert_eq!(status.code(), Code::ResourceExhausted, "{status}");
-                refused += 1;
-            }
-        }
+        let replies = client.watch(sized(ONE_LARGE_REPLY, 3 * MIB)).await;
+        unread.push(replies.expect("a response").into_inner());
     }
-    // A stream may begin without a reply, and fail later.
-    let mut large = 0;
+    assert_eq!(cluster.began_at(1).len(), 4);
     for mut replies in unread {
-        match soon("a reply", replies.message()).await {
-            Ok(Some(_)) => large += 1,
-            Ok(None) => panic!("no reply"),
-            Err(status) => {
-                assert_eq!(status.code(), Code::ResourceExhausted, "{status}");
-                refused += 1;
-            }
-        }
+        let reply = soon("a reply", replies.message()).await;
+        assert!(reply.expect("no error").is_some());
     }
-    assert_eq!(large + refused, 8);
-    assert!(large >= 2, "{large} were kept");
-    let mut client = client.clone();
-    let small = client.call(sized(1, 4 * MIB));
-    soon("a reply", small).await.expect("there is room again");
 }
 
 #[tokio::test(start_paused = true)]
@@ -423,25 +426,31 @@ async fn grpc_stall_is_detected_for_any_reply_size() {
     }
 }
 
-#[tokio::test]
-async fn exhausted_reply_budget_rejects_grpc_reply_streams_but_not_message_streams() {
+#[tokio::test(start_paused = true)]
+async fn exhausted_reply_budget_holds_up_grpc_reply_streams_but_not_message_streams() {
     let mut cluster = Cluster::start(0);
     let limits = StreamLimits::new().stall_timeout(Duration::from_secs(3600));
-    let server = serve(&cluster, limits.peer_reply_bytes(MIB)).await;
-    let builder = Manager::builder()
-        .address(server.address().to_string())
-        .transport(Transport::Grpc)
-        .endpoint(|_, endpoint| endpoint.initial_stream_window_size(1000));
-    let numbered = connect_to(builder, Count(1)).await;
-    let node = numbered.nodes().next().expect("a node");
-    let replies = node.client().watch(sized(ONE_LARGE_REPLY, 3 * MIB)).await;
-    let _unread = replies.expect("a response");
-    let exhaustion = async { while node.call(sized(1, 20_000)).await.is_ok() {} };
-    soon("a rejected reply", exhaustion).await;
-
-    let rejected = node.client().watch(sized(1, 1)).await.map(drop);
-    let rejected = rejected.expect_err("its handler could hold a large reply");
-    assert_eq!(rejected.code(), Code::ResourceExhausted);
+    let router = cluster
+        .router(1)
+        .stream_limits(limits.peer_reply_bytes(MIB));
+    let host = Host::start(Server::new(router));
+    let client = host.client(|it| {
+        it.transport(Transport::Grpc)
+            .endpoint(|_, endpoint| endpoint.initial_stream_window_size(1000))
+    });
+    let (manager, _) = client.await;
+    let numbered = NumberedConfiguration::new(manager.configuration());
+    let mut unread = Vec::new();
+    for _ in 0..2 {
+        let replies = numbered.watch(sized(ONE_LARGE_REPLY, 3 * MIB)).responses();
+        let mut replies = Box::pin(replies);
+        assert!(futures::poll!(futures::StreamExt::next(&mut replies)).is_pending());
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        let _ = futures::poll!(futures::StreamExt::next(&mut replies));
+        unread.push(replies);
+    }
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    assert_eq!(cluster.began_at(1).len(), 1);
 
     // The reports of the panics must neither end the stream nor hold up its last message.
     let failing = Request {

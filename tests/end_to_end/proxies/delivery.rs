@@ -1,14 +1,14 @@
 //! What a reset or the end of a response proves about its requests.
 
 use futures::future::join_all;
-use gorums_runtime::testing::Socket;
-use gorums_runtime::{Server, Transport};
+use gorums_runtime::testing::{Servers, Socket};
+use gorums_runtime::{NodeId, Server, Transport};
 use prost::bytes::Bytes;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
 use tests::{SECOND, on_both};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tonic::codegen::http::Response;
 
 use crate::proxies::connect;
@@ -88,4 +88,29 @@ async fn request_is_not_resent_when_the_backend_connection_breaks() {
         assert_eq!(cluster.began_at(1), [0; 0]);
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn graceful_shutdown_delivers_a_reply_that_the_proxy_still_buffers() {
+    let mut cluster = Cluster::start(0);
+    let proxy = Proxy {
+        front: link().with_rate(8_000_000),
+        resets_open_requests: true,
+        ..Proxy::new()
+    };
+    let servers = Servers::start([(cluster.router(1), link())]);
+    let (server, back) = (servers.clone(), proxy.back.clone());
+    let builder = proxy.with(move || server.connect(NodeId::new(1), &back).ok());
+    let (_manager, node) = connect(builder).await;
+    let large = Request {
+        size: 3 << 20,
+        ..request(1)
+    };
+    let call = node.call(large).start();
+    cluster.event().await;
+    let start = Instant::now();
+    let (reply, stopped) = tokio::join!(call, servers.shutdown(NodeId::new(1)));
+    reply.expect("the reply arrives");
+    stopped.expect("the server stops");
+    assert!(start.elapsed() < 4 * SECOND, "{:?}", start.elapsed());
 }

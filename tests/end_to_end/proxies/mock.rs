@@ -31,6 +31,9 @@ pub(crate) struct Proxy {
     pub(crate) turns: &'static [usize],
     /// Whether responses end without their trailers.
     pub(crate) drops_trailers: bool,
+    /// Whether a stream is reset if its response ends before its request. Envoy does that, and
+    /// drops the data that waits for the client's window.
+    pub(crate) resets_open_requests: bool,
     /// Whether the client looks like one of an earlier release.
     pub(crate) hides_extension: bool,
 }
@@ -68,6 +71,7 @@ impl Proxy {
             back: link(),
             turns: &[0],
             drops_trailers: false,
+            resets_open_requests: false,
             hides_extension: false,
         }
     }
@@ -76,18 +80,27 @@ impl Proxy {
     pub(crate) fn start(&self, servers: impl IntoIterator<Item = Server>) -> ManagerBuilder {
         let servers: Vec<_> = servers.into_iter().map(serve).collect();
         let (back, turns, streams) = (self.back.clone(), self.turns, AtomicUsize::new(0));
-        let dial = Arc::new(move || {
+        self.with(move || {
             let (near, far) = back.connect();
             servers[turns[streams.fetch_add(1, Ordering::Relaxed) % turns.len()]](far);
-            near
-        });
-        let proxy = self.clone();
+            Some(near)
+        })
+    }
+
+    /// Returns a builder whose only node is the proxy. `dial` opens its connections to a server.
+    pub(crate) fn with(
+        &self,
+        dial: impl Fn() -> Option<Socket> + Send + Sync + 'static,
+    ) -> ManagerBuilder {
+        let (proxy, dial) = (self.clone(), Arc::new(dial));
         client(self.front.clone(), move |socket| {
             let (proxy, dial) = (proxy.clone(), Arc::clone(&dial));
             tokio::spawn(async move {
                 let mut connection = h2::server::handshake(socket).await.expect("HTTP/2");
                 while let Some(Ok((request, respond))) = connection.accept().await {
-                    tokio::spawn(proxy.clone().forward(request, respond, dial()));
+                    if let Some(backend) = dial() {
+                        tokio::spawn(proxy.clone().forward(request, respond, backend));
+                    }
                 }
             });
         })
@@ -110,11 +123,21 @@ impl Proxy {
             .await?;
         tokio::spawn(connection);
         let (response, body) = sender.send_request(Request::from_parts(head, ()), false)?;
-        tokio::spawn(copy(requests, body, 1, false));
+        let request = tokio::spawn(copy(requests, body, 1, false));
         let response = response.await;
         let response = response.inspect_err(|_| respond.send_reset(Reason::REFUSED_STREAM))?;
-        let (head, replies) = response.into_parts();
-        let body = respond.send_response(Response::from_parts(head, ()), false)?;
+        let (head, mut replies) = response.into_parts();
+        let mut body = respond.send_response(Response::from_parts(head, ()), false)?;
+        if self.resets_open_requests {
+            while let Some(Ok(data)) = replies.data().await {
+                body.send_data(data, false)?;
+            }
+            if request.is_finished() {
+                return body.send_trailers(replies.trailers().await?.unwrap_or_default());
+            }
+            body.send_reset(Reason::NO_ERROR);
+            return Ok(());
+        }
         copy(
             replies,
             body,

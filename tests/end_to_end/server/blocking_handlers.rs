@@ -1,18 +1,21 @@
 //! Handlers that keep their thread busy do not hold back earlier replies or cancellations.
 //!
-//! The clock is real, because a paused one does not advance during a handler. No assertion depends
-//! on it.
+//! No assertion depends on the real clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::FutureExt;
 use gorums_runtime::testing::{self, Replicas};
 use gorums_runtime::{Context, Replies};
 use tests::golden::no_package::pinger_gorums::{
     PingerConfiguration, PingerNode, PingerQuorumSpec, PingerReplica, PingerReplicaServer,
 };
 use tests::golden::no_package::{Ping, Pong, Total};
+use tests::{MS, SECOND};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, advance, sleep_until};
 use tonic::Status;
 
 /// Long enough that even a session's longest run has only a few handlers.
@@ -103,4 +106,47 @@ async fn handler_with_slow_polls_is_cancelled_behind_other_requests() {
     drop(call);
     let after = queued.remove(0).await.expect("a reply").count;
     assert!(after - before < 40, "the handler took {after} steps");
+}
+
+/// A replica that blocks for 5 ms of the paused clock.
+struct Disk;
+
+impl PingerReplica for Disk {
+    async fn ping(&self, _: &Context, _: Ping) -> Result<Pong, Status> {
+        Ok(Pong::default())
+    }
+
+    async fn ping_one(&self, _: &Context, _: Ping) -> Result<Pong, Status> {
+        // The first poll moves the clock.
+        advance(5 * MS).now_or_never();
+        Ok(Pong::default())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn blocking_replica_keeps_its_goodput_at_twice_its_capacity() {
+    let replicas = testing::replicas(1, |_| PingerReplicaServer::new(Disk));
+    let replicas = replicas.await.expect("a replica");
+    let pinger = PingerConfiguration::new(replicas.configuration());
+    let node = pinger.nodes().next().expect("a node");
+    // 400 calls per second for 10 s, and then 160.
+    let peak = (0..4000).map(|call| call * 2500);
+    let after = (0..800).map(|call| 10_000_000 + call * 6250);
+    let (start, mut calls) = (Instant::now(), JoinSet::new());
+    for due in peak.chain(after).map(Duration::from_micros) {
+        if start.elapsed() < due {
+            sleep_until(start + due).await;
+        }
+        let call = node.ping_one(Ping {}).with_timeout(SECOND / 2).send();
+        calls.spawn(async move { (due, call.await.is_ok()) });
+    }
+    let results = calls.join_all().await;
+    let is_late_in_peak = |due| (5 * SECOND..10 * SECOND).contains(due);
+    let good = results
+        .iter()
+        .filter(|(due, is_ok)| *is_ok && is_late_in_peak(due));
+    let goodput = good.count() as f64 / 1000.0;
+    let last_failure = results.iter().filter(|(_, is_ok)| !is_ok).max();
+    assert!(goodput >= 0.8, "{goodput}");
+    assert!(last_failure.is_some_and(|(due, _)| *due < 12 * SECOND));
 }

@@ -103,7 +103,7 @@ async fn unread_replies_on_half_closed_streams_are_bounded_and_time_out() {
         "half-closed streams count towards the limit"
     );
     ended(&mut cluster, 64).await;
-    // Each stream without other unread replies gets an allowance, and these can double the limit.
+    // Each stream may have one reply beyond the limit.
     assert!(
         MEMORY.peak_usage() < before + 3 * MAX_UNREAD_BYTES,
         "{} bytes",
@@ -128,14 +128,15 @@ async fn unread_grpc_replies_are_bounded_and_time_out() {
             tokio::spawn(async move { client.call(mebibyte(number)).await })
         })
         .collect();
-    ended(&mut cluster, CALLS).await;
+    // The handlers wait for room, so the last of these start after the stall timeout.
+    ended(&mut cluster, 2 * MAX_UNREAD_BYTES / MIB).await;
     assert!(
         MEMORY.peak_usage() < before + 2 * MAX_UNREAD_BYTES,
         "{} bytes",
         MEMORY.peak_usage()
     );
-    memory_falls_to(before + MAX_UNREAD_BYTES / 2).await;
     calls.iter().for_each(tokio::task::JoinHandle::abort);
+    memory_falls_to(before + MAX_UNREAD_BYTES / 2).await;
 }
 
 #[tokio::test]

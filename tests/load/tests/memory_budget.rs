@@ -6,16 +6,17 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use gorums_runtime::testing::Link;
 use gorums_runtime::{Server, Transport};
 use h2::SendStream;
 use h2::client::SendRequest;
 use peak_alloc::PeakAlloc;
 use prost::Message;
 use prost::bytes::Bytes;
-use tests::SECOND;
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::{Parcel, Task};
 use tests::wire::StreamMessage;
+use tests::{MS, SECOND};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tonic::codegen::http::Request;
@@ -130,7 +131,7 @@ async fn twenty_greedy_clients_stay_near_the_budget_and_another_is_served() {
         ..Flood::node_stream(&blocked, 100)
     };
     let flood = |flood: Flood| -> Client { Box::new(move |host| flood.clone().run(host).boxed()) };
-    let cases: [(&str, Client); 8] = [
+    let cases: [(&str, Client); 9] = [
         ("credit", Box::new(|host| post(host).boxed())),
         ("ignored credit", flood(liar)),
         (
@@ -146,6 +147,10 @@ async fn twenty_greedy_clients_stay_near_the_budget_and_another_is_served() {
             flood(Flood::node_stream(&parcel(Task::Wait, 0), 70_000)),
         ),
         ("unread replies", flood(Flood::node_stream(&fetch, 100))),
+        (
+            "unread plain replies",
+            flood(Flood::plain("/courier.Courier/Call", 30, &fetch, 1)),
+        ),
         (
             "plain calls",
             flood(Flood::plain("/courier.Courier/Call", 100, &blocked, 1)),
@@ -164,8 +169,9 @@ async fn twenty_greedy_clients_stay_near_the_budget_and_another_is_served() {
             let courier = Courier::default();
             let host = Host::start(Server::new(courier.router()).memory_budget(BUDGET));
             let mut clients = JoinSet::new();
-            for _ in 0..CLIENTS {
-                clients.spawn(client(host.clone()));
+            for number in 0..CLIENTS {
+                let link = Link::new().with_delay(MS);
+                clients.spawn(client(host.seen_from(number as u8, link)));
                 sleep(interval).await;
             }
             sleep(5 * SECOND).await;

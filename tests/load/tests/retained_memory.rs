@@ -6,12 +6,17 @@ use futures::StreamExt;
 use gorums_runtime::Transport;
 use gorums_runtime::codegen::ProstCodec;
 use peak_alloc::PeakAlloc;
+use prost::Message;
+use tests::courier::{Host, MIB};
+use tests::feed::{Feed, query};
+use tests::generated::feed::Query;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
 use tests::transfer::Fixture;
 use tests::wire::{Entry, StreamMessage};
 use tests::{on_both, settle};
 use tokio::runtime::Builder;
+use tonic::codegen::http;
 use tonic::codegen::http::uri::PathAndQuery;
 
 #[global_allocator]
@@ -116,4 +121,39 @@ fn a_large_reply_is_freed_once_it_is_sent() {
         let kept = MEMORY.current_usage().saturating_sub(before);
         assert!(kept < LARGE as usize / 4, "{kept} bytes are kept");
     }));
+}
+
+#[test]
+fn idle_reply_streams_do_not_keep_the_memory_of_their_largest_reply() {
+    run_serially(async {
+        const STREAMS: usize = 40;
+        let host = Host::start(Feed::server());
+        let before = MEMORY.current_usage();
+        let mut open = Vec::new();
+        for _ in 0..STREAMS {
+            // A decoder at the client would keep a buffer too, so read the raw body.
+            let query = Query {
+                stays_open: true,
+                ..query(1, MIB, 0)
+            };
+            let message = query.encode_to_vec();
+            let body = [&[0, 0, 0, 0, message.len() as u8], &message[..]].concat();
+            let (mut client, connection) = h2::client::handshake(host.connect()).await.expect("up");
+            tokio::spawn(connection);
+            let head = http::Request::post("http://server/feed.Feed/Watch").body(());
+            let (response, mut request) =
+                (client.send_request(head.expect("valid"), false)).expect("open");
+            request.send_data(body.into(), true).expect("open");
+            let (mut replies, mut received) = (response.await.expect("a response").into_body(), 0);
+            while received < MIB {
+                let len = replies.data().await.expect("data").expect("data").len();
+                replies.flow_control().release_capacity(len).expect("open");
+                received += len;
+            }
+            open.push(replies);
+        }
+        settle().await;
+        let kept = MEMORY.current_usage().saturating_sub(before);
+        assert!(kept < STREAMS * MIB / 2, "{kept} bytes are kept");
+    });
 }

@@ -128,7 +128,7 @@ impl RequestHead {
         let ready = channel.ready().await;
         ready.map_err(|error| unavailable(error.into()))?;
         let sent = Instant::now();
-        let mut response = send(channel, self.request(body)).await?;
+        let mut response = send(channel, self.request(body), None).await?;
         let server = channels.check_response(&mut response, sent)?;
         Ok((response, server))
     }

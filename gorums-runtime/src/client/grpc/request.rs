@@ -157,8 +157,19 @@ impl EncodedRequest {
                 .map_err(Failure::of(server))?;
             Ok(EncodedReply { bytes, server })
         };
+        let unanswered = Unanswered(&channels);
         let reply: Result<_, Failure> = reply.await;
+        std::mem::forget(unanswered);
         reply.map_err(|failure| failure.map(|status| normalise(status, head.deadline())))
+    }
+}
+
+/// A guard that records its call as cancelled.
+struct Unanswered<'a>(&'a Channels);
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        self.0.record_cancellation();
     }
 }
 

@@ -66,7 +66,7 @@ impl Service<http::Request<Body>> for NodeChannel {
         let channel = std::mem::replace(&mut self.channel, channel);
         async move {
             let sent = Instant::now();
-            let response = send(channel, request).await;
+            let response = send(channel, request, None).await;
             let mut response = response.map_err(|status| lost(&node, status))?;
             node.channels().check_response(&mut response, sent)?;
             Ok(sanitize_response(

@@ -31,8 +31,7 @@ use crate::util::{Mutex, Tasks, debug_fields, delayable};
 /// The number of reset streams that a connection remembers, so that it can ignore their late
 /// replies.
 ///
-/// h2 0.4 treats a reply on a forgotten stream as a protocol error. One burst of cancellations
-/// exceeds its default, which is 50 before h2 0.4.21.
+/// h2 0.4 answers each frame on a forgotten stream with another reset.
 pub(super) const MAX_RESET_STREAMS: usize = 16_384;
 
 /// The limit on concurrent streams until the server announces its own, as RFC 9113 recommends.

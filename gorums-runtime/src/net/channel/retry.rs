@@ -5,6 +5,7 @@
 
 use std::error::Error;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -16,6 +17,7 @@ use tonic::transport::Channel;
 use tower::{Service, ServiceExt};
 
 use crate::rpc::status::{self, Delivery};
+use crate::util::Unwritten;
 
 /// The limit on request bytes buffered for a retry. The first chunk may exceed it.
 const MAX_REPLAY_BYTES: usize = 256 * 1024;
@@ -23,10 +25,12 @@ const MAX_REPLAY_BYTES: usize = 256 * 1024;
 /// The limit on retries of a request whose connection closed before it was sent.
 const MAX_UNSENT_RETRIES: usize = 3;
 
-/// Sends `request` on a ready `channel`, and retries if the node did not process it.
+/// Sends `request` on a ready `channel`, and retries if the node did not process it. With
+/// `unwritten`, its body is polled only when the earlier chunks are nearly written.
 pub(crate) async fn send(
     mut channel: Channel,
     request: http::Request<Body>,
+    unwritten: Option<Arc<Unwritten>>,
 ) -> Result<http::Response<Body>, Status> {
     let (head, body) = request.into_parts();
     let mut replay = ReplayBuffer {
@@ -39,6 +43,7 @@ pub(crate) async fn send(
         let body = AttemptBody {
             replay,
             next: 0,
+            unwritten: unwritten.clone(),
             return_to: Some(return_to),
         };
         let request = http::Request::from_parts(head.clone(), Body::new(body));
@@ -99,6 +104,8 @@ struct AttemptBody {
     replay: ReplayBuffer,
     /// The index of the next chunk to replay.
     next: usize,
+    /// Counts outside the replay buffer, whose clones are never written.
+    unwritten: Option<Arc<Unwritten>>,
     /// Receives the buffer on drop. `None` once a retry is impossible.
     return_to: Option<oneshot::Sender<ReplayBuffer>>,
 }
@@ -114,11 +121,15 @@ impl http_body::Body for AttemptBody {
         let Self {
             replay,
             next,
+            unwritten,
             return_to,
         } = &mut *self;
         if let Some(data) = replay.chunks.get(*next) {
             *next += 1;
             return Poll::Ready(Some(Ok(Frame::data(data.clone()))));
+        }
+        if let Some(unwritten) = unwritten {
+            ready!(unwritten.poll_room(cx));
         }
         let frame = ready!(Pin::new(&mut replay.body).poll_frame(cx));
         if let Some(sender) = return_to
@@ -141,7 +152,10 @@ impl http_body::Body for AttemptBody {
                 replay.chunks = Vec::new();
             }
         }
-        Poll::Ready(frame)
+        Poll::Ready(frame).map_ok(|frame| match unwritten {
+            Some(unwritten) => frame.map_data(|data| unwritten.count(data)),
+            None => frame,
+        })
     }
 
     fn is_end_stream(&self) -> bool {

@@ -38,4 +38,9 @@ impl Window {
     pub(crate) fn connection(self) -> u32 {
         self.0.saturating_mul(24).min(i32::MAX as u32)
     }
+
+    /// Returns the number of frames whose charges always fit.
+    pub(crate) fn max_small_frames(self) -> u32 {
+        self.connection() / 2 / 256
+    }
 }

@@ -8,7 +8,7 @@ use tonic::service::Routes;
 use tonic::transport::Server;
 
 use super::{AcceptedConnection, ClosePolicy, ServerConnection};
-use crate::net::flow::Announced;
+use crate::net::flow::{Announced, TAG_HEADER_BYTES};
 use crate::net::io::{PREFACE, Setting, Window, frame_len};
 
 /// The lowest limit on concurrent streams that RFC 9113 recommends, which clients assume until they
@@ -18,6 +18,9 @@ use crate::net::io::{PREFACE, Setting, Window, frame_len};
 /// cannot tell that from a broken connection. The surplus streams must not wait either: the streams
 /// ahead of them may never end, and their unread data could fill the connection's window.
 const MIN_ENFORCED_STREAMS: u32 = 100;
+
+/// The default limit of hyper 1 on the headers of a request.
+const DEFAULT_MAX_HEADER_BYTES: u32 = 16 * 1024;
 
 /// More than a server writes before its first response.
 const PIPE_BYTES: usize = 1024;
@@ -57,7 +60,11 @@ pub(crate) async fn raise_limits(
         window,
         max_streams,
     });
-    transport.initial_stream_window_size(MAX_WINDOW_BYTES)
+    let max_header_bytes = Setting::MaxHeaderListSize.get(&frame);
+    let max_header_bytes = max_header_bytes.unwrap_or(DEFAULT_MAX_HEADER_BYTES);
+    transport
+        .http2_max_header_list_size(max_header_bytes.saturating_add(TAG_HEADER_BYTES))
+        .initial_stream_window_size(MAX_WINDOW_BYTES)
 }
 
 /// Returns the SETTINGS frame of `transport`. tonic 0.14 does not expose its settings, so they are

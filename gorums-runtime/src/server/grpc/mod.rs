@@ -1,5 +1,6 @@
 //! The server's end of the plain gRPC transport.
 
+mod reply_stream;
 mod response_body;
 
 pub(crate) use response_body::limit_response;
@@ -19,6 +20,7 @@ use tonic::server::Grpc;
 use tonic::{Request, Response, Status};
 use tower::service_fn;
 
+use self::reply_stream::{Detached, attach, detach};
 use crate::net::io::mark_bulk;
 use crate::observe::metrics::HandlerMeter;
 use crate::rpc::status::sendable;
@@ -29,7 +31,7 @@ use crate::server::handler::{
 };
 use crate::server::peer::address;
 use crate::server::request::{Assembler, CallMemory, ReadAhead, RequestStream};
-use crate::wire::{FAILURES, RpcStatus};
+use crate::wire::{FAILURES, MAX_SMALL_REPLY_BYTES, ReplySize, RpcStatus, with_reservation};
 
 /// Handler of a method with one reply. `I` is the encoded request, or a request stream.
 type WithReply<I> = Arc<dyn Fn(Context, I, Option<&Interceptors>) -> HandlerFuture + Send + Sync>;
@@ -74,12 +76,14 @@ impl PlainHandler {
     pub(crate) fn answer(
         &self,
         method: &'static MethodDescriptor,
+        reply_size: &Arc<ReplySize>,
         mut request: http::Request<Body>,
         options: ServiceOptions,
         shared: &Arc<ServerShared>,
     ) -> BoxFuture<'static, http::Response<Body>> {
         let call = PlainCall {
             method,
+            reply_size: Arc::clone(reply_size),
             memory: request.extensions().get().cloned(),
             timeout: options.timeout,
             meter: shared.meter.method(method.full_name()),
@@ -92,7 +96,8 @@ impl PlainHandler {
             call.meter.refuse(&status);
             return ready(status.into_http()).boxed();
         }
-        let mut grpc = Grpc::new(AnyCodec::for_requests(call.request_limit()))
+        let codec = AnyCodec::for_requests(call.request_limit());
+        let mut grpc = Grpc::new(codec)
             .apply_compression_config(options.accept_compressed, options.send_compressed)
             // The size of a reply is checked separately, before it is encoded.
             .apply_max_message_size_config(Some(call.request_limit().max_frame_bytes()), None);
@@ -118,7 +123,7 @@ impl PlainHandler {
                         handle(context, request, call.interceptors(), sink)
                     })
                 });
-                async move { grpc.server_streaming(service, request).await }.boxed()
+                async move { attach(codec, grpc.server_streaming(service, request).await) }.boxed()
             }
             Self::ClientStreaming(handle) => {
                 let requests = call.take_requests(&mut request);
@@ -138,7 +143,7 @@ impl PlainHandler {
                         requests.clone().read_ahead_of(handler).boxed()
                     })
                 });
-                async move { grpc.streaming(service, request).await }.boxed()
+                async move { attach(codec, grpc.streaming(service, request).await) }.boxed()
             }
             Self::OneWayStream(handle) if request.headers().contains_key(FAILURES) => {
                 let reporting =
@@ -151,7 +156,7 @@ impl PlainHandler {
                             Some(AnySink::Response(sink.for_failures()).into()),
                         )
                     }));
-                let response = reporting.answer(method, request, options, shared);
+                let response = reporting.answer(method, reply_size, request, options, shared);
                 Box::pin(response.map(|mut response| {
                     response
                         .headers_mut()
@@ -165,7 +170,7 @@ impl PlainHandler {
                         context.mark_one_way(options.timeout);
                         handle(context, requests, interceptors, None)
                     }));
-                standard.answer(method, request, options, shared)
+                standard.answer(method, reply_size, request, options, shared)
             }
         }
     }
@@ -174,6 +179,7 @@ impl PlainHandler {
 /// The server state that one plain gRPC call needs.
 struct PlainCall {
     method: &'static MethodDescriptor,
+    reply_size: Arc<ReplySize>,
     /// `None` for a small request, and in a tonic server of the user's.
     memory: Option<CallMemory>,
     /// The handler timeout, if any.
@@ -238,21 +244,37 @@ impl PlainCall {
         RequestStream::take(request, ahead, self.memory.clone(), self.request_limit())
     }
 
-    /// Waits for the handler's reply and checks its size.
+    /// Runs the handler once there is room for its reply, and checks the reply's size.
     fn reply(
         &self,
         context: Context,
         handler: HandlerFuture,
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
-        let max = self.shared.max_message_size.for_replies(self.method);
-        let handler = self
-            .shared
-            .count_if_cancelled(&context, self.charged(handler));
-        RunToCompletion::new(context, self.timeout, handler, &self.shared).map(move |reply| {
+        let (shared, reply_size) = (Arc::clone(&self.shared), Arc::clone(&self.reply_size));
+        let (max, timeout) = (
+            shared.max_message_size.for_replies(self.method),
+            self.timeout,
+        );
+        let (peer, handler) = (context.peer_address(), self.charged(handler));
+        async move {
+            let quota = || shared.quotas.quota(peer, &shared.limits);
+            let expected = reply_size.get().map(|bytes| (quota(), bytes));
+            let reserved = match &expected {
+                Some((quota, bytes)) => Some(quota.replies.reserve(*bytes).await),
+                None => None,
+            };
+            let handler = shared.count_if_cancelled(&context, handler);
+            let handler = RunToCompletion::new(context, timeout, handler, &shared);
+            let (reply, reserved) = with_reservation(reserved, handler).await;
             let reply = reply.map_err(sendable)?;
-            max.check("reply", reply.encoded_len())?;
+            let bytes = reply.encoded_len();
+            max.check("reply", bytes)?;
+            reply_size.record(bytes);
+            if bytes > MAX_SMALL_REPLY_BYTES {
+                quota().replies.admit(bytes, reserved)?;
+            }
             Ok(Response::new(reply))
-        })
+        }
     }
 
     /// Starts the handler and returns its reply stream.
@@ -260,9 +282,9 @@ impl PlainCall {
         &self,
         context: Context,
         start: impl FnOnce(ResponseSink) -> HandlerFuture,
-    ) -> Ready<Result<Response<ReplyStream>, Status>> {
+    ) -> Ready<Result<Detached, Status>> {
         let start = |sink| self.charged(start(sink));
         let replies = ReplyStream::start(context, &self.shared, self.timeout, start);
-        ready(Ok(Response::new(replies)))
+        ready(Ok(detach(replies)))
     }
 }

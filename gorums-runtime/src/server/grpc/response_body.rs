@@ -2,28 +2,23 @@
 
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 use http_body::{Body as _, Frame};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use tonic::Status;
 use tonic::body::Body;
 
-use crate::server::handler::{ServerShared, reply_budget_exceeded};
-use crate::server::limits::{
-    ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, QuotaGuard, ResponseSource, trailers,
-};
+use crate::server::handler::ServerShared;
+use crate::server::limits::{ChunkedBody, PolledFrame, QuotaGuard, ResponseSource};
 use crate::util::Reservation;
+use crate::wire::MAX_SMALL_REPLY_BYTES;
 
 /// Charges `response` to the client's reply budget, and aborts it if the client stalls.
-///
-/// The response to a stream of one-way messages only reports failures, so an exhausted budget does
-/// not end it.
 pub(crate) fn limit_response(
     shared: &ServerShared,
     peer: Option<SocketAddr>,
-    is_one_way: bool,
     response: http::Response<Body>,
 ) -> http::Response<Body> {
     if response.body().is_end_stream() {
@@ -33,20 +28,16 @@ pub(crate) fn limit_response(
     let prefetched = Prefetched::from_body(&mut body);
     let bytes = prefetched.data_len();
     // Most responses are small and complete. The limit on concurrent calls bounds their memory.
-    if prefetched.is_complete() && bytes <= MAX_UNCHUNKED_BYTES {
+    if prefetched.is_complete() && bytes <= MAX_SMALL_REPLY_BYTES {
         return http::Response::from_parts(head, Body::new(prefetched));
     }
     let quota = shared.quotas.quota(peer, &shared.limits);
-    let budget = quota.unread.clone();
-    if !is_one_way && !budget.has_capacity(bytes, None) {
-        return reply_budget_exceeded().into_http();
-    }
+    let budget = quota.replies.clone();
     let source = GrpcResponse {
         prefetched,
-        reservation: Reservation::new(&budget, bytes),
+        reservation: budget.charge(bytes),
         body,
-        quota,
-        is_one_way,
+        _quota: quota,
     };
     let body = ChunkedBody::new(source, &budget, shared.limits.stall_timeout);
     http::Response::from_parts(head, Body::new(body))
@@ -104,8 +95,7 @@ struct GrpcResponse {
     /// Charges `prefetched` to the reply budget.
     reservation: Reservation,
     body: Body,
-    quota: QuotaGuard,
-    is_one_way: bool,
+    _quota: QuotaGuard,
 }
 
 impl ResponseSource for GrpcResponse {
@@ -115,25 +105,19 @@ impl ResponseSource for GrpcResponse {
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
         if let Some(frame) = self.prefetched.pop() {
+            // tonic 0.14 keeps the buffer of a reply until its body is dropped.
+            if self.prefetched.is_complete() {
+                self.body = Body::empty();
+            }
             self.reservation.set(self.prefetched.data_len());
             return Poll::Ready(Some(frame));
         }
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)?);
-        let len = frame
-            .as_ref()
-            .and_then(Frame::data_ref)
-            .map_or(0, Bytes::len);
-        let unsent = len.saturating_sub(Self::MAX_CHUNK_BYTES);
-        if unsent > 0 && !self.is_one_way && !self.quota.unread.has_capacity(unsent, None) {
-            self.abort(reply_budget_exceeded());
-            return Poll::Ready(self.prefetched.pop());
-        }
-        Poll::Ready(frame.map(Ok))
+        Pin::new(&mut self.body).poll_frame(cx)
     }
 
-    fn abort(&mut self, status: Status) {
+    fn abort(&mut self, _: &Status) {
         self.body = Body::empty();
-        self.prefetched = Prefetched(smallvec![Ok(trailers(&status))]);
+        self.prefetched.0.clear();
         self.reservation.set(0);
     }
 }

@@ -19,10 +19,7 @@ pub(crate) use future::{HandlerFuture, erase, failed};
 pub(crate) use interceptor::{Interceptors, UNKNOWN};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
 pub use reply::ReplySink;
-pub(crate) use reply::{
-    AnySink, ReplyEncoder, ReplyStream, ResponseSink, StreamSink, failure, reply,
-    reply_budget_exceeded,
-};
+pub(crate) use reply::{AnySink, ReplyEncoder, ReplyStream, ResponseSink, StreamSink, failure};
 pub(crate) use run::{RunToCompletion, guarded, panicked};
 pub(crate) use shared::ServerShared;
 pub(crate) use slow_poll::{SlowPollDetector, timed_poll};

@@ -19,14 +19,28 @@ use crate::rpc::status::{sendable, shortened};
 use crate::rpc::{AnyMessage, Deadline, Encode, MessageSize, MethodDescriptor};
 use crate::server::limits::QuotaGuard;
 use crate::util::{ByteBudget, Mutex, Reservation, catch_panic, debug_fields, delayable};
-use crate::wire::{CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus};
+use crate::wire::{
+    CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyBudget, ReplyTo, RpcStatus,
+};
+
+/// The bytes after which a sink on a node stream waits until its replies have left the queue. The
+/// replies of other calls are queued behind them.
+const MAX_QUEUED_BYTES: usize = 1024 * 1024;
+
+/// The bytes that such a sink may send in one turn, unless the queue is small. A watch would
+/// otherwise pass only one event for each large reply.
+const MAX_TURN_BYTES: usize = 16 * 1024;
+
+/// The size up to which [`ReplySink::CAPACITY`] bounds the replies of a plain gRPC call well enough.
+const MAX_UNCHARGED_BYTES: usize = 1024;
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
 /// The stream ends once the handler has returned and the sink is dropped. The sink applies
 /// backpressure. Over plain gRPC, it buffers up to [`CAPACITY`](Self::CAPACITY) replies. On a node
-/// stream, all calls of a client share the
-/// [stream's reply queue](crate::server::StreamLimits::replies).
+/// stream, it adds about 1 MiB to the [stream's reply queue](crate::server::StreamLimits::replies).
+/// At the client's [limits](crate::server::StreamLimits#memory), it takes turns with the client's
+/// other calls.
 pub struct ReplySink<T>(AnySink, fn(T) -> AnyMessage);
 
 /// A [`ReplySink`] of any type.
@@ -40,15 +54,26 @@ pub(crate) struct StreamSink {
     queue: Arc<Queue>,
     encoder: ReplyEncoder,
     context: Context,
+    share: Mutex<QueueShare>,
     /// Dropping this ends the reply stream, and sending a status fails the call. The receiver is
     /// dropped when the call ends.
     done: Mutex<Option<oneshot::Sender<Status>>>,
 }
 
+/// A sink's part of its stream's reply queue.
+#[derive(Clone, Copy, Default)]
+struct QueueShare {
+    /// The bytes queued since the sink last waited for them to leave, and the position of their end.
+    queued: usize,
+    end: u64,
+    /// The bytes that are left of the sink's last turn.
+    turn_bytes: usize,
+}
+
 /// The sender for the replies of a plain gRPC call.
 pub(crate) struct ResponseSink {
     replies: mpsc::Sender<BufferedReply>,
-    unread: Arc<ByteBudget>,
+    budget: Arc<ReplyBudget>,
     max: MessageSize,
 }
 
@@ -99,6 +124,7 @@ impl StreamSink {
             queue,
             encoder,
             context,
+            share: Mutex::default(),
             done: Mutex::new(Some(done)),
         };
         (sink, finished.map(|failed| failed.map_or(Ok(()), Err)))
@@ -106,10 +132,10 @@ impl StreamSink {
 
     async fn send(&self, reply: &dyn Encode) -> Result<(), Status> {
         let Self {
-            queue,
             encoder,
             context,
             done,
+            ..
         } = self;
         let has_ended = done.lock().as_ref().is_none_or(oneshot::Sender::is_closed);
         if has_ended || context.is_cancelled() {
@@ -127,9 +153,29 @@ impl StreamSink {
             })?;
         tokio::select! {
             biased;
-            () = queue.push_with_backpressure(frame, encoder.reply_to()) => Ok(()),
+            () = self.push(frame) => Ok(()),
             () = context.cancelled() => Err(cancelled()),
         }
+    }
+
+    async fn push(&self, mut frame: GrpcFrame) {
+        let (budget, len) = (self.queue.budget(), frame.as_slice().len());
+        let (mut share, mut _room) = (*self.share.lock(), None);
+        if share.queued >= MAX_QUEUED_BYTES {
+            frame = frame.shrink();
+            self.queue.until_taken(share.end).await;
+            share.queued = 0;
+        }
+        if len > share.turn_bytes && !budget.has_room() {
+            frame = frame.shrink();
+            _room = Some(budget.reserve(len).await);
+            share.turn_bytes = MAX_TURN_BYTES.min(self.queue.capacity().bytes / 1024);
+        }
+        *self.share.lock() = QueueShare {
+            queued: share.queued + len,
+            end: self.queue.push_reply(&frame, self.encoder.reply_to()),
+            turn_bytes: share.turn_bytes.saturating_sub(len),
+        };
     }
 }
 
@@ -139,25 +185,37 @@ impl ResponseSink {
     pub(crate) fn for_failures(self) -> Self {
         const MAX_UNREAD_BYTES: usize = 8 * 1024;
         Self {
-            unread: Arc::new(ByteBudget::new(MAX_UNREAD_BYTES, 1)),
+            budget: ReplyBudget::new(&Arc::new(ByteBudget::new(MAX_UNREAD_BYTES))),
             ..self
         }
     }
 
     async fn send(&self, reply: AnyMessage) -> Result<(), Status> {
-        tokio::select! {
-            biased;
-            () = self.unread.wait_for_capacity() => {}
-            () = self.replies.closed() => return Err(cancelled()),
-        }
         let permit = self.replies.reserve().await.map_err(|_| cancelled())?;
         let bytes = reply.encoded_len();
-        let checked = self.max.check("reply", bytes);
-        permit.send(match &checked {
-            Ok(()) => (Ok(reply), Some(Reservation::new(&self.unread, bytes))),
-            Err(status) => (Err(status.clone()), None),
-        });
-        checked
+        if let Err(status) = self.max.check("reply", bytes) {
+            permit.send((Err(status.clone()), None));
+            return Err(status);
+        }
+        let reservation = match bytes {
+            0..=MAX_UNCHARGED_BYTES => None,
+            _ => Some(reserve(&self.budget, bytes, &self.replies).await?),
+        };
+        permit.send((Ok(reply), reservation));
+        Ok(())
+    }
+}
+
+/// Waits for room in `budget`, unless the call of `replies` ends first.
+async fn reserve(
+    budget: &ReplyBudget,
+    bytes: usize,
+    replies: &mpsc::Sender<BufferedReply>,
+) -> Result<Reservation, Status> {
+    tokio::select! {
+        biased;
+        reservation = budget.reserve(bytes) => Ok(reservation),
+        () = replies.closed() => Err(cancelled()),
     }
 }
 
@@ -188,16 +246,20 @@ impl ReplyStream {
     ) -> Self {
         let (sender, replies) = mpsc::channel(ReplySink::<()>::CAPACITY);
         let quota = shared.quotas.quota(context.peer_address(), &shared.limits);
+        let budget = Arc::clone(&quota.replies);
         let handler = handle(ResponseSink {
             replies: sender.clone(),
-            unread: Arc::clone(&quota.unread),
+            budget: Arc::clone(&budget),
             max: shared.max_message_size.for_replies(context.method()),
         });
         let handler = shared.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);
+        let is_one_way = context.is_one_way();
         // A separate task lets the handler run even while the client is not reading.
         shared.handlers.spawn(delayable(async move {
-            if let Err(status) = handler.await {
+            // The handler may hold a large reply while it waits to send.
+            let has_room = is_one_way || reserve(&budget, 0, &sender).await.is_ok();
+            if has_room && let Err(status) = handler.await {
                 // Fails only if the call was cancelled.
                 let _ = sender.send((Err(status), None)).await;
             }
@@ -292,9 +354,10 @@ impl ReplyEncoder {
 
     /// Enqueues an error reply.
     #[cold]
-    pub(crate) fn refuse(self, status: &Status, queue: &Queue) -> Result<(), Status> {
-        let failure = self.failure(status);
-        failure.map_or(Ok(()), |frame| reply(queue, &frame, self.reply_to()))
+    pub(crate) fn refuse(self, status: &Status, queue: &Queue) {
+        if let Some(frame) = self.failure(status) {
+            queue.push_reply(&frame, self.reply_to());
+        }
     }
 
     /// Encodes the end-of-stream marker. Returns `None` if the client does not support it.
@@ -336,21 +399,4 @@ pub(crate) fn failure(
         ..MessageHeader::default()
     };
     head.encode_empty()
-}
-
-/// Enqueues a reply without waiting. Fails if the client's reply budget is exhausted.
-#[inline]
-pub(crate) fn reply(queue: &Queue, frame: &GrpcFrame, call: ReplyTo) -> Result<(), Status> {
-    if queue.push_reply(frame, call) {
-        Ok(())
-    } else {
-        Err(reply_budget_exceeded())
-    }
-}
-
-/// Returns the error for a reply that exceeds the client's reply budget.
-pub(crate) fn reply_budget_exceeded() -> Status {
-    Status::resource_exhausted(
-        "the client has too many unread replies; read them sooner, or make fewer calls at once",
-    )
 }

@@ -8,7 +8,7 @@ mod stall;
 pub(crate) use orphans::{OrphanPermit, Orphans};
 pub(crate) use per_address::{AddressQuotas, QuotaGuard};
 pub(crate) use reject_delay::RejectDelay;
-pub(crate) use stall::{ChunkedBody, MAX_UNCHUNKED_BYTES, PolledFrame, ResponseSource, trailers};
+pub(crate) use stall::{ChunkedBody, PolledFrame, ResponseSource, trailers};
 
 use std::time::Duration;
 

@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tonic::Status;
 
 use super::StreamLimits;
 use crate::util::{ByteBudget, MemoryBudget, Mutex, Purpose};
+use crate::wire::ReplyBudget;
 
 /// Max running handlers of cancelled plain gRPC calls per address. HTTP/2's stream limit no longer
 /// covers them.
@@ -29,6 +30,8 @@ struct AddressEntry {
     /// The number of live [`QuotaGuard`]s. The entry is removed when it reaches zero.
     guards: usize,
     unread: Arc<ByteBudget>,
+    /// The parts of `unread` for the plain gRPC calls of each connection, by source port.
+    connections: HashMap<u16, Weak<ReplyBudget>>,
     backlog: Arc<ByteBudget>,
 }
 
@@ -36,10 +39,12 @@ struct AddressEntry {
 #[derive(Debug)]
 pub(crate) struct QuotaGuard {
     quotas: AddressQuotas,
-    peer: Option<IpAddr>,
+    peer: Option<SocketAddr>,
     usage: Usage,
     /// The address's budget for unread replies.
     pub(crate) unread: Arc<ByteBudget>,
+    /// The part of it for the connection's plain gRPC calls.
+    pub(crate) replies: Arc<ReplyBudget>,
     /// The address's budget for queued requests.
     pub(crate) backlog: Arc<ByteBudget>,
 }
@@ -88,17 +93,16 @@ impl AddressQuotas {
             cancelled_handlers: 0,
             guards: 0,
             unread: Arc::new(
-                ByteBudget::new(limits.peer_reply_bytes, limits.streams_per_address)
-                    .within(&self.memory, Purpose::Replies),
+                ByteBudget::new(limits.peer_reply_bytes).within(&self.memory, Purpose::Replies),
             ),
-            backlog: Arc::new(ByteBudget::new(limits.peer_backlog_bytes, 1)),
+            connections: HashMap::new(),
+            backlog: Arc::new(ByteBudget::new(limits.peer_backlog_bytes)),
         };
-        let peer = address.map(|address| address.ip());
         let (mut quotas, mut own);
-        let entry = match peer {
+        let entry = match address {
             Some(peer) => {
                 quotas = self.entries.lock();
-                quotas.entry(peer).or_insert_with(new)
+                quotas.entry(peer.ip()).or_insert_with(new)
             }
             None => {
                 own = new();
@@ -106,9 +110,14 @@ impl AddressQuotas {
             }
         };
         entry.guards += 1;
+        let port = address.map_or(0, |it| it.port());
+        let connection = entry.connections.entry(port).or_default();
+        let replies = (connection.upgrade()).unwrap_or_else(|| ReplyBudget::new(&entry.unread));
+        *connection = Arc::downgrade(&replies);
         QuotaGuard {
             quotas: self.clone(),
-            peer,
+            peer: address,
+            replies,
             usage: Usage::Call,
             unread: Arc::clone(&entry.unread),
             backlog: Arc::clone(&entry.backlog),
@@ -181,7 +190,10 @@ impl Drop for QuotaGuard {
             return;
         };
         let mut quotas = self.quotas.entries.lock();
-        if let Some(entry) = quotas.get_mut(&peer) {
+        if let Some(entry) = quotas.get_mut(&peer.ip()) {
+            if Arc::strong_count(&self.replies) == 1 {
+                entry.connections.remove(&peer.port());
+            }
             match self.usage {
                 Usage::Call => {}
                 Usage::Stream(client) => {
@@ -193,7 +205,7 @@ impl Drop for QuotaGuard {
             }
             entry.guards -= 1;
             if entry.guards == 0 {
-                quotas.remove(&peer);
+                quotas.remove(&peer.ip());
             }
         }
     }

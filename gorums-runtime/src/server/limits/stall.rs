@@ -11,10 +11,8 @@ use http_body::{Body, Frame};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use crate::util::{ByteBudget, Mutex, Reservation};
-
-/// Data up to this size is passed to HTTP/2 whole, and is not charged to the reply budget.
-pub(crate) const MAX_UNCHUNKED_BYTES: usize = 16 * 1024;
+use crate::util::{Mutex, Reservation, Unwritten};
+use crate::wire::ReplyBudget;
 
 /// Consecutive checks without progress after which a client counts as stalled.
 const STALL_CHECKS: u32 = 4;
@@ -32,30 +30,20 @@ pub(crate) trait ResponseSource: Send + 'static {
     /// chunks of different messages never interleave.
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame;
 
-    /// Returns whether the source follows large data with a small message, when idle and before the
-    /// trailers. That message reveals a stall just as a separate last byte would, so the client can
-    /// receive the data in one piece.
-    fn probes_client(&self) -> bool {
-        false
-    }
-
     /// Returns whether the client has reported progress since the last call. A proxy's buffers hide
     /// that from HTTP/2.
     fn take_progress(&mut self) -> bool {
         false
     }
 
-    /// Drops all unsent data. The next frame must be the trailers, because a message may have been
-    /// cut off.
-    fn abort(&mut self, status: Status);
+    /// Drops all unsent data. The source is not polled again.
+    fn abort(&mut self, status: &Status);
 }
 
 /// A response body that passes large data to HTTP/2 in chunks, and aborts if the client stalls.
 ///
-/// Data inside HTTP/2 can be neither counted nor freed, so the unsent part stays here. hyper 1
-/// polls a body again as soon as the window has capacity for the first byte of the previous chunk.
-/// The last chunk is therefore a single byte: a poll after it proves that the client has accepted
-/// everything.
+/// Data inside HTTP/2 cannot be freed, so the unsent part stays here. The trailers wait until all
+/// data is written, so that the response counts against its client's limits until then.
 pub(crate) struct ChunkedBody<S> {
     state: Arc<Mutex<State<S>>>,
     _watchdog: AbortOnDropHandle<()>,
@@ -65,19 +53,27 @@ struct State<S> {
     source: S,
     /// The part of the source's last data that HTTP/2 has not taken yet.
     unsent: Bytes,
-    /// Charges `unsent` to the client's reply budget.
+    /// Charges the buffer of `unsent` to the client's reply budget.
     reservation: Reservation,
-    /// Checks since HTTP/2 last polled the body. `None` while HTTP/2 is waiting for the source.
-    checks_without_progress: Option<u32>,
+    unwritten: Arc<Unwritten>,
+    trailers: Option<Frame<Bytes>>,
+    has_ended: bool,
+    /// Whether HTTP/2 has polled the body, and not got a frame since.
+    is_polled: bool,
+    checks_without_progress: u32,
 }
 
 impl<S: ResponseSource> ChunkedBody<S> {
-    pub(crate) fn new(source: S, budget: &Arc<ByteBudget>, stall_timeout: Duration) -> Self {
+    pub(crate) fn new(source: S, budget: &ReplyBudget, stall_timeout: Duration) -> Self {
         let state = Arc::new(Mutex::new(State {
             source,
             unsent: Bytes::new(),
-            reservation: Reservation::new(budget, 0),
-            checks_without_progress: Some(0),
+            reservation: budget.charge(0),
+            unwritten: Arc::default(),
+            trailers: None,
+            has_ended: false,
+            is_polled: false,
+            checks_without_progress: 0,
         }));
         let watchdog = tokio::spawn(abort_on_stall(Arc::downgrade(&state), stall_timeout));
         Self {
@@ -93,48 +89,52 @@ impl<S: ResponseSource> Body for ChunkedBody<S> {
 
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> PolledFrame {
         let mut state = self.state.lock();
-        let frame = state.poll_frame(cx);
-        state.checks_without_progress = frame.is_ready().then_some(0);
-        frame
+        state.is_polled = true;
+        let frame = ready!(state.poll_frame(cx));
+        (state.is_polled, state.checks_without_progress) = (false, 0);
+        Poll::Ready(frame)
     }
 }
 
 impl<S: ResponseSource> State<S> {
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
-        if !self.unsent.is_empty() {
-            return Poll::Ready(Some(Ok(Frame::data(self.copy_chunk()))));
+        if self.has_ended {
+            return Poll::Ready(None);
         }
-        let frame = ready!(self.source.poll_frame(cx)?);
-        Poll::Ready(frame.map(|frame| Ok(frame.map_data(|data| self.first_chunk(data)))))
-    }
-
-    fn first_chunk(&mut self, mut data: Bytes) -> Bytes {
-        if data.len() <= MAX_UNCHUNKED_BYTES {
-            return data;
+        ready!(self.unwritten.poll_room(cx));
+        if self.unsent.is_empty() && self.trailers.is_none() {
+            match ready!(self.source.poll_frame(cx)?).map(Frame::into_data) {
+                None => return Poll::Ready(None),
+                Some(Err(trailers)) => self.trailers = Some(trailers),
+                Some(Ok(data)) if data.len() <= S::MAX_CHUNK_BYTES => return self.send(data),
+                Some(Ok(data)) => {
+                    self.reservation.set(data.len());
+                    self.unsent = data;
+                }
+            }
         }
-        if data.len() > S::MAX_CHUNK_BYTES {
-            self.unsent = data;
-            return self.copy_chunk();
+        if self.trailers.is_some() {
+            ready!(self.unwritten.poll_at_most(0, cx));
+            self.has_ended = true;
+            return Poll::Ready(self.trailers.take().map(Ok));
         }
-        // HTTP/2 may hold a buffer of this size, so no copy is needed.
-        if !self.source.probes_client() {
-            self.unsent = data.split_off(data.len() - 1);
-            self.reservation.set(self.unsent.len());
-        }
-        data
-    }
-
-    /// Copies the next chunk, because a slice would let HTTP/2 keep the whole buffer alive.
-    fn copy_chunk(&mut self) -> Bytes {
-        let len = (self.unsent.len() - 1).clamp(1, S::MAX_CHUNK_BYTES);
-        self.reservation.set(self.unsent.len() - len);
+        // A slice would let HTTP/2 keep the whole buffer alive.
+        let len = self.unsent.len().min(S::MAX_CHUNK_BYTES);
         let chunk = Bytes::copy_from_slice(&self.unsent[..len]);
         self.unsent.advance(len);
         if self.unsent.is_empty() {
-            // An exhausted `Bytes` still owns its buffer.
-            self.unsent = Bytes::new();
+            self.free_unsent();
         }
-        chunk
+        self.send(chunk)
+    }
+
+    fn send(&self, chunk: Bytes) -> PolledFrame {
+        Poll::Ready(Some(Ok(Frame::data(self.unwritten.count(chunk)))))
+    }
+
+    fn free_unsent(&mut self) {
+        self.unsent = Bytes::new();
+        self.reservation.set(0);
     }
 }
 
@@ -146,17 +146,20 @@ async fn abort_on_stall<S: ResponseSource>(state: Weak<Mutex<State<S>>>, timeout
         tokio::time::sleep(interval).await;
         let Some(state) = state.upgrade() else { return };
         let mut state = state.lock();
-        let has_progressed = state.source.take_progress();
-        match &mut state.checks_without_progress {
-            None => {}
-            Some(checks) if has_progressed => *checks = 1,
-            Some(checks @ ..STALL_CHECKS) => *checks += 1,
-            Some(_) => {
-                state.unsent = Bytes::new();
-                state.reservation.set(0);
-                let message = format!("the client has not read its replies for {timeout:?}");
-                return state.source.abort(Status::resource_exhausted(message));
-            }
+        if state.source.take_progress() {
+            state.checks_without_progress = 0;
+        }
+        if state.is_polled && state.unwritten.bytes() == 0 {
+            // HTTP/2 is waiting for the source.
+            state.checks_without_progress = 0;
+        } else if state.checks_without_progress < STALL_CHECKS {
+            state.checks_without_progress += 1;
+        } else {
+            let message = format!("the client has not read its replies for {timeout:?}");
+            let status = Status::resource_exhausted(message);
+            state.free_unsent();
+            state.trailers = Some(trailers(&status));
+            return state.source.abort(&status);
         }
     }
 }
@@ -180,9 +183,10 @@ mod tests {
     use tokio::time::sleep;
 
     use super::*;
+    use crate::util::ByteBudget;
 
     const TIMEOUT: Duration = Duration::from_secs(4);
-    const CHUNK: usize = 2 * MAX_UNCHUNKED_BYTES;
+    const CHUNK: usize = 32 * 1024;
 
     /// Yields one frame, and then stays pending.
     struct OneFrame(Option<Frame<Bytes>>);
@@ -196,17 +200,19 @@ mod tests {
                 .map_or(Poll::Pending, |frame| Poll::Ready(Some(Ok(frame))))
         }
 
-        fn abort(&mut self, status: Status) {
-            self.0 = Some(trailers(&status));
-        }
+        fn abort(&mut self, _: &Status) {}
     }
 
     /// Returns a body of `len` bytes, its buffer, and a budget that is full while any byte is
     /// charged to it.
     fn body(len: usize) -> (ChunkedBody<OneFrame>, Bytes, Arc<ByteBudget>) {
-        let (data, budget) = (Bytes::from(vec![7; len]), Arc::new(ByteBudget::new(1, 1)));
+        let (data, budget) = (Bytes::from(vec![7; len]), Arc::new(ByteBudget::new(1)));
         let source = OneFrame(Some(Frame::data(data.clone())));
-        (ChunkedBody::new(source, &budget, TIMEOUT), data, budget)
+        (
+            ChunkedBody::new(source, &ReplyBudget::new(&budget), TIMEOUT),
+            data,
+            budget,
+        )
     }
 
     fn next(body: &mut ChunkedBody<OneFrame>) -> Option<Frame<Bytes>> {
@@ -221,10 +227,10 @@ mod tests {
         let (mut body, data, budget) = body(2 * CHUNK + 10);
         let mut chunks = Vec::new();
         while let Some(frame) = next(&mut body) {
-            chunks.push(frame.into_data().expect("not aborted"));
+            chunks.push(frame.into_data().expect("not aborted").len());
             sleep(TIMEOUT - Duration::from_millis(1)).await;
         }
-        assert!(chunks.iter().map(Bytes::len).eq([CHUNK, CHUNK, 9, 1]));
+        assert_eq!(chunks, [CHUNK, CHUNK, 10]);
         assert!(data.is_unique() && !budget.is_full());
         sleep(10 * TIMEOUT).await;
         assert!(next(&mut body).is_none(), "an idle body does not stall");
@@ -233,10 +239,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn stall_frees_unsent_data_and_ends_the_response() {
         let (mut body, data, budget) = body(3 * CHUNK);
-        let _held_by_http2 = next(&mut body);
+        let held_by_http2 = next(&mut body);
         assert!(budget.is_full());
         sleep(TIMEOUT * 4 / 3).await;
         assert!(data.is_unique() && !budget.is_full());
+        drop(held_by_http2);
         assert!(next(&mut body).is_some_and(|frame| frame.is_trailers()));
     }
 

@@ -206,7 +206,7 @@ fn truncated() -> Status {
 }
 
 /// Parses `grpc-encoding`. tonic has already rejected unsupported values.
-pub(super) fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
+pub(crate) fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
     match name.as_bytes() {
         #[cfg(feature = "gzip")]
         b"gzip" => Some(CompressionEncoding::Gzip),

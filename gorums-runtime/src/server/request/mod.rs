@@ -5,7 +5,7 @@ mod decode;
 mod memory;
 mod streaming;
 
-pub(crate) use assembler::Assembler;
+pub(crate) use assembler::{Assembler, encoding_of};
 pub(crate) use decode::{decode_request, panicked_before_handler, undecodable};
 pub(crate) use memory::{CallMemory, MemoryQueues};
 pub(crate) use streaming::{ReadAhead, RequestStream};

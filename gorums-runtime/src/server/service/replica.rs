@@ -18,7 +18,7 @@ use super::handlers::Handlers;
 use super::table::{HandlerTable, PlainHandlers};
 use crate::observe::metrics::HandlerMeter;
 use crate::rpc::{MessageSize, MethodDescriptor, status};
-use crate::server::grpc::{PlainHandler, ServiceOptions, limit_response};
+use crate::server::grpc::{ServiceOptions, limit_response};
 use crate::server::handler::{Context, Interceptors, ServerShared, UNKNOWN};
 use crate::server::peer::address;
 use crate::server::stream::StreamHandler;
@@ -169,16 +169,15 @@ impl Replica {
         }
         let peer = address(&head.extensions);
         let request = http::Request::from_parts(head, body);
-        let Some((method, handler)) = self.plain.get(request.uri().path()) else {
+        let Some((method, handler, reply_size)) = self.plain.get(request.uri().path()) else {
             return self.refuse(request).map(Ok).boxed();
         };
         let shared = Arc::clone(&self.shared);
-        let is_one_way = matches!(handler, PlainHandler::OneWayStream(_));
-        let answer = handler.answer(method, request, self.options, &shared);
+        let answer = handler.answer(method, reply_size, request, self.options, &shared);
         let limit = shared.max_message_size.for_requests(method);
         Box::pin(async move {
             let answer = name_limit(answer.await, limit);
-            let mut response = limit_response(&shared, peer, is_one_way, answer);
+            let mut response = limit_response(&shared, peer, answer);
             shared.members.add_identity(response.headers_mut());
             shared.instance.add_to(response.headers_mut());
             Ok(response)

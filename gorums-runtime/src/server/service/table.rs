@@ -12,10 +12,11 @@ use crate::server::grpc::PlainHandler;
 use crate::server::handler::{AnyHandler, AnySink, Context, Interceptors, ReplySink, guarded};
 use crate::server::request::RequestStream;
 use crate::server::stream::{StreamHandler, UnaryHandler};
-use crate::wire::{Payload, RpcStatus};
+use crate::wire::{Payload, ReplySize, RpcStatus};
 
 /// The handlers of plain gRPC calls, by path.
-pub(super) type PlainHandlers = HashMap<&'static str, (&'static MethodDescriptor, PlainHandler)>;
+pub(super) type PlainHandlers =
+    HashMap<&'static str, (&'static MethodDescriptor, PlainHandler, Arc<ReplySize>)>;
 
 /// The handlers of a service.
 #[derive(Default)]
@@ -92,7 +93,8 @@ impl HandlerTable {
     }
 
     pub(super) fn add_plain(&mut self, method: &'static MethodDescriptor, handler: PlainHandler) {
-        self.plain.insert(method.path(), (method, handler));
+        self.plain
+            .insert(method.path(), (method, handler, Arc::default()));
     }
 }
 

@@ -291,7 +291,7 @@ mod tests {
     #[test]
     fn address_budget_is_shared_but_allows_one_request_per_stream() {
         let size = request(0).size();
-        let peer = Arc::new(ByteBudget::new(3 * size, 1));
+        let peer = Arc::new(ByteBudget::new(3 * size));
         let backlog = || Backlog::new(StreamLimits::new(), Reservation::new(&peer, 0));
         let [mut first, mut second] = [backlog(), backlog()];
         for call_id in 0..3 {

@@ -55,11 +55,6 @@ impl KeepAlive {
         HeaderValue::try_from(millis).unwrap_or(HeaderValue::from_static("3600000m"))
     }
 
-    /// Returns the encoded keepalive message.
-    pub(super) fn message(&self) -> Bytes {
-        self.message.clone()
-    }
-
     /// Records that the stream sent a message.
     pub(super) fn record_sent(&mut self) {
         self.sent = Instant::now();
@@ -76,7 +71,7 @@ impl KeepAlive {
             // Set here, once per interval, rather than for each message that is sent.
             self.alarm = Deadline::at(self.sent + self.interval).timer();
             if is_due {
-                return Poll::Ready(self.message());
+                return Poll::Ready(self.message.clone());
             }
         }
     }

@@ -18,7 +18,7 @@ pub(super) struct ReleasedHandlers(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    /// The number of running handlers, modified only under the lock. A handler that failed to reply
+    /// The number of running handlers, modified only under the lock. A handler whose task panicked
     /// counts until the stream has seen the failure, so that the stream cannot end with OK.
     running: AtomicUsize,
     state: Mutex<State>,
@@ -29,7 +29,7 @@ struct State {
     /// The contexts of the handlers that are not cancelled yet.
     contexts: BTreeMap<HandlerId, Context>,
     next: u64,
-    /// The error that ends the stream, if a handler could not enqueue its reply.
+    /// The error that ends the stream, if a handler's task has panicked.
     failure: Option<Status>,
     stream: Option<Waker>,
     /// The stream is woken when fewer than this many handlers are running.
@@ -43,8 +43,6 @@ type HandlerId = (u64, u64);
 pub(super) struct ReleasedHandler {
     shared: Arc<Shared>,
     id: HandlerId,
-    /// The result of enqueueing the reply, once the handler has finished.
-    sent: Option<Result<(), Status>>,
 }
 
 impl ReleasedHandlers {
@@ -63,7 +61,6 @@ impl ReleasedHandlers {
         ReleasedHandler {
             shared: Arc::clone(&self.0),
             id,
-            sent: None,
         }
     }
 
@@ -96,8 +93,8 @@ impl ReleasedHandlers {
         }
     }
 
-    /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one could
-    /// not enqueue its reply. With a `max` of 0, it waits only for an error.
+    /// Returns `Ready` when fewer than `max` handlers are running, or with an error when one's task
+    /// has panicked. With a `max` of 0, it waits only for an error.
     pub(super) fn poll_fewer(
         &self,
         max: usize,
@@ -120,23 +117,10 @@ impl ReleasedHandlers {
     }
 }
 
-impl ReleasedHandler {
-    /// Finishes the handler with the result of enqueueing its reply.
-    pub(super) fn end(mut self, sent: Result<(), Status>) {
-        self.sent = Some(sent);
-    }
-}
-
 impl Drop for ReleasedHandler {
     fn drop(&mut self) {
-        let failure = match self.sent.take() {
-            Some(sent) => sent.err(),
-            None if std::thread::panicking() => {
-                Some(Status::internal("a handler's reply panicked"))
-            }
-            // The runtime is shutting down.
-            None => None,
-        };
+        let failure = std::thread::panicking();
+        let failure = failure.then(|| Status::internal("a handler's reply panicked"));
         let mut state = self.shared.state.lock();
         let context = state.contexts.remove(&self.id);
         // One failure is enough to end the stream.
@@ -197,12 +181,12 @@ mod tests {
         let cx = task::Context::from_waker(&waker);
         let [first, second, third, _fourth] = [1, 2, 3, 4].map(|call_id| add(&handlers, call_id));
         assert!(handlers.poll_fewer(0, &cx).is_pending());
-        first.end(Ok(()));
+        drop(first);
         assert_eq!((handlers.len(), woken.count()), (3, 0));
         assert!(handlers.poll_fewer(2, &cx).is_pending());
-        second.end(Ok(()));
+        drop(second);
         assert_eq!((handlers.len(), woken.count()), (2, 0));
-        third.end(Ok(()));
+        drop(third);
         assert_eq!((handlers.len(), woken.count()), (1, 1));
         assert!(matches!(handlers.poll_fewer(2, &cx), Poll::Ready(Ok(()))));
     }
@@ -210,12 +194,17 @@ mod tests {
     #[test]
     fn failed_handler_counts_until_stream_sees_the_failure() {
         let handlers = ReleasedHandlers::default();
-        add(&handlers, 1).end(Err(Status::resource_exhausted("no room")));
+        let handler = add(&handlers, 1);
+        let task = std::thread::spawn(move || {
+            let _running = handler;
+            std::panic::resume_unwind(Box::new(()))
+        });
+        assert!(task.join().is_err());
         assert_eq!(handlers.len(), 1);
         let seen = handlers.poll_fewer(0, &task::Context::from_waker(Waker::noop()));
         let Poll::Ready(Err(status)) = seen else {
             panic!("the stream has to end: {seen:?}");
         };
-        assert_eq!(status.code(), Code::ResourceExhausted);
+        assert_eq!(status.code(), Code::Internal);
     }
 }

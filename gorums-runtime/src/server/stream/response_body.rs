@@ -12,9 +12,7 @@ use tonic::Status;
 use super::keepalive::KeepAlive;
 use super::proxied::Proxied;
 use crate::net::io::MAX_FRAME_BYTES;
-use crate::server::limits::{
-    MAX_UNCHUNKED_BYTES, PolledFrame, QuotaGuard, ResponseSource, trailers,
-};
+use crate::server::limits::{PolledFrame, QuotaGuard, ResponseSource, trailers};
 use crate::wire::{InterleavedBody, MessageSource, Queue, WholeMessages, legacy};
 
 /// The transport's end of a session: its replies and the server's reverse calls. Dropping it aborts
@@ -28,7 +26,7 @@ pub(super) struct Outgoing {
     /// Cancelling this token aborts the session.
     pub(super) ended: CancellationToken,
     /// Counts the stream against its client's limits.
-    pub(super) quota: QuotaGuard,
+    pub(super) _quota: QuotaGuard,
     /// Set if the stream passes through a proxy, and its client supports the signals for that.
     pub(super) proxied: Option<Proxied>,
     /// Counts the stream as open, for shutdown and metrics.
@@ -51,20 +49,8 @@ impl Drop for Outgoing {
 pub(super) struct StreamResponse {
     outgoing: Outgoing,
     keep_alive: Option<KeepAlive>,
-    /// Whether the last data was large, so that a keepalive must precede the trailers. Otherwise
-    /// the stream would stop counting against the client's limits while HTTP/2 still holds that
-    /// data.
-    needs_probe: bool,
     /// Whether the client uses the framing of Gorums v0.7 to v0.11.
     is_legacy: bool,
-    state: State,
-}
-
-enum State {
-    Open,
-    /// Only the trailers remain.
-    Ending,
-    Ended,
 }
 
 impl StreamResponse {
@@ -72,9 +58,7 @@ impl StreamResponse {
         Self {
             outgoing,
             keep_alive,
-            needs_probe: false,
             is_legacy,
-            state: State::Open,
         }
     }
 
@@ -92,15 +76,10 @@ impl StreamResponse {
         };
         let data = match data {
             Poll::Ready(Some(data)) => data,
-            Poll::Ready(None) if self.needs_probe => {
-                self.state = State::Ending;
-                keep_alive.message()
-            }
             Poll::Ready(None) => return Poll::Ready(None),
             Poll::Pending => ready!(keep_alive.poll_message(cx)),
         };
         keep_alive.record_sent();
-        self.needs_probe = data.len() > MAX_UNCHUNKED_BYTES;
         Poll::Ready(Some(data))
     }
 }
@@ -109,27 +88,16 @@ impl ResponseSource for StreamResponse {
     const MAX_CHUNK_BYTES: usize = MAX_FRAME_BYTES as usize;
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
-        let data = match self.state {
-            State::Open => ready!(self.poll_data(cx)),
-            State::Ending => None,
-            State::Ended => return Poll::Ready(None),
-        };
+        let data = ready!(self.poll_data(cx));
         if let Some((proxied, data)) = self.outgoing.proxied.as_ref().zip(data.as_ref()) {
             proxied.progress.record_sent(data.len());
         }
         let frame = match data {
             Some(data) if self.is_legacy => Frame::data(legacy::encode(&data)?),
             Some(data) => Frame::data(data),
-            None => {
-                self.state = State::Ended;
-                trailers(self.outgoing.error.get().unwrap_or(&Status::ok("")))
-            }
+            None => trailers(self.outgoing.error.get().unwrap_or(&Status::ok(""))),
         };
         Poll::Ready(Some(Ok(frame)))
-    }
-
-    fn probes_client(&self) -> bool {
-        self.keep_alive.is_some()
     }
 
     fn take_progress(&mut self) -> bool {
@@ -137,12 +105,8 @@ impl ResponseSource for StreamResponse {
         proxied.is_some_and(|it| it.progress.take())
     }
 
-    fn abort(&mut self, status: Status) {
-        if let State::Open = self.state {
-            self.state = State::Ending;
-            let status = self.outgoing.error.get_or_init(|| status);
-            self.outgoing.queue.fail(status);
-            self.outgoing.ended.cancel();
-        }
+    fn abort(&mut self, status: &Status) {
+        self.outgoing.queue.fail(status);
+        self.outgoing.ended.cancel();
     }
 }

@@ -55,6 +55,11 @@ impl RunBudget {
         }
     }
 
+    /// Returns whether a run that has ended was out of time, and not out of steps.
+    pub(super) fn was_slow(&self) -> bool {
+        self.steps <= MAX_STEPS
+    }
+
     /// Counts a step. Returns `false` if the session must yield instead.
     #[inline]
     pub(super) fn take_step(&mut self) -> bool {

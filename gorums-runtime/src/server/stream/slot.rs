@@ -213,10 +213,8 @@ impl TimeoutState {
     fn check(&mut self, cx: &mut task::Context<'_>, encoder: &ReplyEncoder) {
         if let Poll::Ready(status) = self.time.poll_expired(cx)
             && !self.context.is_abandoned()
-            && let Some(frame) = encoder.failure(&status)
         {
-            // Small messages are exempt from the reply budget.
-            let _ = self.queue.push_reply(&frame, encoder.reply_to());
+            encoder.refuse(&status, &self.queue);
         }
     }
 }

@@ -2,6 +2,8 @@
 
 mod budget;
 mod credit;
+mod replies;
+mod small_frames;
 mod stalls;
 mod windows;
 

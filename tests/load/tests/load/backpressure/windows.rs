@@ -1,10 +1,11 @@
 //! Windows start small, and grow only as far as the link needs.
 
+use std::cell::Cell;
 use std::io;
 use std::time::Duration;
 
 use futures::StreamExt;
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use gorums_runtime::Server;
 use gorums_runtime::testing::Link;
 use tests::courier::{Courier, Host, MIB, parcel};
@@ -13,8 +14,9 @@ use tests::generated::courier::courier_gorums::CourierNode;
 use tests::generated::courier::{Parcel, Task};
 use tests::streaming::transfer_client::TransferClient;
 use tests::streaming::transfer_gorums::TransferReplicaServer;
-use tests::{SECOND, on_both, transfer};
-use tokio::time::{Instant, sleep};
+use tests::{MS, SECOND, on_both, transfer};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, interval, sleep};
 
 use crate::backpressure::tonic_channel;
 
@@ -178,4 +180,94 @@ async fn idle_upload_does_not_prolong_a_throttle() {
         .await
         .expect("it succeeds");
     assert!(start.elapsed() < SECOND / 15, "one round trip");
+}
+
+/// Returns the share of a link of `bytes_per_second` that calls with `request` use, once the windows
+/// have had time to grow.
+async fn share(node: &CourierNode, request: Parcel, bytes_per_second: usize) -> f64 {
+    let ended = &Cell::new(0);
+    // Calls of equal size would end together, and leave the link idle.
+    let callers = join_all((64..192).map(async |size| {
+        let mut request = request.clone();
+        request.data.truncate(request.data.len() * size / 192);
+        request.reply_bytes = request.reply_bytes * size as u32 / 192;
+        loop {
+            node.call(request.clone()).await.expect("it succeeds");
+            ended.set(ended.get() + request.data.len() + request.reply_bytes as usize);
+        }
+    }));
+    let measure = async {
+        sleep(4 * SECOND).await;
+        ended.set(0);
+        sleep(4 * SECOND).await;
+        ended.get() as f64 / 4.0 / bytes_per_second as f64
+    };
+    tokio::select! {
+        _ = callers => unreachable!("the callers never end"),
+        share = measure => share,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn link_stays_full_when_its_round_trip_grows() {
+    const BYTES_PER_SECOND: usize = 25_000_000;
+    on_both(async |transport| {
+        for round_trip_ms in [100, 200] {
+            for request in [parcel(Task::Answer, MIB / 4), download(MIB / 4)] {
+                let link = Link::new().with_rate(8 * BYTES_PER_SECOND as u64);
+                let link = link.with_delay(10 * MS);
+                let host = Host::behind(link.clone(), Server::new(Courier::default().router()));
+                let (_manager, node) = host.client(|it| it.transport(transport)).await;
+                time_burst(&node, 10).await;
+                let _link = link.with_delay(round_trip_ms / 2 * MS);
+                let share = share(&node, request, BYTES_PER_SECOND).await;
+                assert!(share >= 0.9, "{round_trip_ms} ms: {share}");
+            }
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn nearby_writers_leave_a_long_link_its_window() {
+    const BYTES_PER_SECOND: usize = 125_000_000;
+    let link = Link::new().with_rate(8 * BYTES_PER_SECOND as u64);
+    let server = Server::new(Courier::default().router());
+    let host = Host::behind(link.with_delay(50 * MS), server);
+    let mut writers = JoinSet::new();
+    for number in 0..50 {
+        let nearby = host.seen_from(number, Link::new().with_delay(5 * MS));
+        writers.spawn(async move {
+            let (_manager, node) = nearby.client(|it| it).await;
+            let mut ticks = interval(SECOND / 10);
+            loop {
+                ticks.tick().await;
+                let write = node.call(parcel(Task::Answer, MIB / 4));
+                write.await.expect("it succeeds");
+            }
+        });
+    }
+    sleep(2 * SECOND).await;
+    let (_manager, node) = host.client(|it| it).await;
+    let share = share(&node, parcel(Task::Answer, MIB / 4), BYTES_PER_SECOND).await;
+    assert!(share >= 0.9, "{share}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn link_that_is_full_in_both_directions_keeps_moving() {
+    on_both(async |transport| {
+        let link = Link::new().with_rate(100_000_000).with_buffer(4096);
+        let host = Host::behind(
+            link.with_delay(MS),
+            Server::new(Courier::default().router()),
+        );
+        let (_manager, node) = host.client(|it| it.transport(transport)).await;
+        let echo = Parcel {
+            reply_bytes: MIB as u32 / 4,
+            ..parcel(Task::Answer, MIB / 4)
+        };
+        let share = share(&node, echo, 2 * 12_500_000).await;
+        assert!(share >= 0.5, "{share}");
+    })
+    .await;
 }

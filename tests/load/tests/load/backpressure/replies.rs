@@ -1,0 +1,181 @@
+//! A client that keeps reading is slowed down, and is neither failed nor starved.
+
+use futures::future::{join_all, try_join_all};
+use gorums_runtime::Transport;
+use gorums_runtime::errors::NodeError;
+use gorums_runtime::server::StreamLimits;
+use gorums_runtime::testing::Link;
+use tests::courier::{Host, MIB};
+use tests::feed::{Feed, Reader, query};
+use tests::generated::feed::Query;
+use tests::{MS, SECOND, on_both, soon};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+fn link(megabits: u64) -> Link {
+    Link::new()
+        .with_rate(megabits * 1_000_000)
+        .with_delay(5 * MS)
+}
+
+/// Keeps `calls` reads in flight.
+fn keep_reading(reader: &Reader, calls: usize, query: Query) -> JoinSet<()> {
+    let readers = vec![reader.clone(); calls].into_iter();
+    JoinSet::from_iter(readers.map(move |reader| async move {
+        loop {
+            reader.read(query).await.expect("a read succeeds");
+        }
+    }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_advances_beside_large_reads() {
+    on_both(async |transport| {
+        // In the last two cases, the reads fill the stream's queue or the address's share.
+        for (reads, budget) in [(32, 1024 * MIB), (100, 1024 * MIB), (32, 16 * MIB)] {
+            let host = Host::behind(link(200), Feed::server().memory_budget(budget));
+            let reader = Reader::connect(&host, transport).await;
+            let mut reading = keep_reading(&reader, reads, query(1, MIB, 0));
+            sleep(SECOND).await;
+            let watch = timeout(8 * SECOND, reader.watch(query(100, 100, 10))).await;
+            assert!(watch.is_ok(), "{reads} reads, a budget of {budget}");
+            assert!(reading.try_join_next().is_none());
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_call_waits_for_little_of_a_download() {
+    on_both(async |transport| {
+        let reader = Reader::connect(&Host::behind(link(100), Feed::server()), transport).await;
+        let calls = async {
+            for _ in 0..10 {
+                sleep(SECOND / 10).await;
+                let call = timeout(SECOND / 4, reader.read(query(1, 10, 0))).await;
+                call.expect("it is in time").expect("it succeeds");
+            }
+        };
+        tokio::join!(reader.watch(query(1000, MIB / 16, 0)), calls);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn downloads_in_large_chunks_all_complete() {
+    on_both(async |transport| {
+        let reader = Reader::connect(&Host::behind(link(1000), Feed::server()), transport).await;
+        let downloads = (0..5).map(|_| reader.watch(query(20, 4_000_000, 0)));
+        soon("the downloads", join_all(downloads)).await;
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn reads_of_many_hosts_exceed_the_budget_and_succeed() {
+    for delay_ms in [0, 10] {
+        let (host, link) = (Host::start(Feed::server()), link(1000));
+        let hosts = Vec::from_iter((0..50).map(|number| host.seen_from(number, link.clone())));
+        let readers = join_all(hosts.iter().map(|it| Reader::connect(it, Transport::Grpc))).await;
+        let reads = readers.iter().flat_map(|reader| [reader; 8]);
+        let reads = reads.map(|reader| reader.read(query(1, 3 * MIB, delay_ms)));
+        let reads = soon("the reads", try_join_all(reads)).await;
+        reads.expect("none fails");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn reads_of_many_clients_at_one_address_succeed() {
+    on_both(async |transport| {
+        for delay_ms in [0, 10] {
+            let host = Host::behind(link(1000), Feed::server());
+            let readers = join_all((0..100).map(|_| Reader::connect(&host, transport))).await;
+            let reads = (readers.iter()).map(|reader| reader.read(query(1, 3 * MIB, delay_ms)));
+            let reads = soon("the reads", try_join_all(reads)).await;
+            reads.expect("none fails");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn any_mix_of_reads_and_streams_completes_within_tight_limits() {
+    for seed in 0..40 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let limits = StreamLimits::new()
+            .replies(1 << rng.u8(..12), 1 << rng.u8(10..24))
+            .peer_reply_bytes(1 << rng.u8(10..26));
+        let server = Feed::server().stream_limits(limits);
+        let server = server.memory_budget(MIB << rng.u8(..6));
+        let host = Host::behind(link(100).with_random_splits(seed), server);
+        let (mut calls, bytes) = (JoinSet::new(), MIB >> rng.u8(..6));
+        for _ in 0..rng.u8(1..4) {
+            let transport = [Transport::NodeStream, Transport::Grpc][rng.usize(..2)];
+            let reader = Reader::connect(&host, transport).await;
+            // The server learns the size of each method's replies.
+            let first = query(1, bytes, 0);
+            reader.read(first).await.expect("it succeeds");
+            reader.node.read_in_order(first).await.expect("it succeeds");
+            for _ in 0..rng.u8(10..40) {
+                let (reader, kind) = (reader.clone(), rng.u8(..4));
+                let query = query(rng.u32(..5), rng.usize(bytes / 2..bytes), rng.u32(..3) * 10);
+                calls.spawn(async move {
+                    match kind {
+                        0 => reader.watch(query).await,
+                        1 => drop(reader.node.read_in_order(query).await?),
+                        _ => reader.read(query).await?,
+                    }
+                    Ok(())
+                });
+            }
+        }
+        let results = soon(format!("seed {seed}"), calls.join_all()).await;
+        for result in results {
+            result.unwrap_or_else(|error: NodeError| panic!("seed {seed}: {error}"));
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_polls_with_large_replies_do_not_wait_for_each_other() {
+    on_both(async |transport| {
+        let host = Host::behind(link(1000), Feed::server().memory_budget(64 * MIB));
+        let reader = Reader::connect(&host, transport).await;
+        reader.read(query(1, MIB, 0)).await.expect("it succeeds");
+        let _polls = keep_reading(&reader, 40, query(1, MIB, 3_600_000));
+        sleep(5 * SECOND).await;
+        let read = timeout(SECOND / 10, reader.read(query(1, MIB, 0))).await;
+        read.expect("it is in time").expect("it succeeds");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn paused_downloads_hold_up_neither_small_calls_nor_other_clients() {
+    let host = Host::behind(link(1000), Feed::server().memory_budget(64 * MIB));
+    let reader = Reader::connect(&host, Transport::Grpc).await;
+    let mut client = reader.node.client();
+    let mut events = client.watch(query(100, 100, 50)).await.expect("it starts");
+    let mut paused = Vec::new();
+    for _ in 0..3 {
+        paused.push(client.watch(query(100, MIB, 0)).await.expect("it starts"));
+    }
+    let start = Instant::now();
+    while events
+        .get_mut()
+        .message()
+        .await
+        .expect("no error")
+        .is_some()
+    {}
+    client.read(query(1, 100, 0)).await.expect("it succeeds");
+    on_both(async |transport| {
+        let other = Reader::connect(&host, transport).await;
+        let reads = (0..10).map(|_| other.read(query(1, 3 * MIB, 10)));
+        other.read(query(1, 3 * MIB, 0)).await.expect("it succeeds");
+        try_join_all(reads).await.expect("none fails");
+        other.watch(query(10, 3 * MIB, 0)).await;
+    })
+    .await;
+    assert!(start.elapsed() < 10 * SECOND, "{:?}", start.elapsed());
+}
