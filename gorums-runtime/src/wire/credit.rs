@@ -166,7 +166,9 @@ impl SendCredit {
             used: self.used,
             waiting,
         };
-        let is_due = usage.used - self.reported.used >= REPORT_STEP_BYTES
+        // A report that precedes a request needs no write of its own.
+        let step = REPORT_STEP_BYTES * if unsent > 0 { 1 } else { 2 };
+        let is_due = usage.used - self.reported.used >= step
             || usage.waiting != self.reported.waiting
             || (is_blocked && usage != self.reported);
         is_due.then(|| {

@@ -384,10 +384,10 @@ impl Streams {
     pub(super) fn read(&mut self, id: u32, len: Option<usize>) -> Option<Waker> {
         let stream = self.open.get_mut(&id)?;
         stream.is_starved = len.is_none();
-        let len = len
-            .unwrap_or(0)
-            .min((stream.received - stream.consumed) as usize);
-        self.consume(id, len, len > 0);
+        if len.is_some() || self.is_throttled {
+            let len = (len.unwrap_or(0)).min((stream.received - stream.consumed) as usize);
+            self.consume(id, len, len > 0);
+        }
         let is_due = !self.due.is_empty();
         self.writer.take_if(|_| is_due)
     }

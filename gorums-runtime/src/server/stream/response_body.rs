@@ -106,6 +106,7 @@ impl ResponseSource for StreamResponse {
     }
 
     fn abort(&mut self, status: &Status) {
+        self.outgoing.queue.close();
         self.outgoing.queue.fail(status);
         self.outgoing.ended.cancel();
     }
