@@ -8,8 +8,9 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use futures::task::AtomicWaker;
 
-/// The unwritten bytes beyond which a body waits. hyper 1 itself would take up to 1 MiB.
-const MAX_UNWRITTEN_BYTES: usize = 32 * 1024;
+/// The unwritten bytes beyond which a body waits. hyper 1 itself would take up to 1 MiB. With
+/// less than a whole batch, concurrent calls of 64 KiB lose a tenth of their throughput.
+const MAX_UNWRITTEN_BYTES: usize = 96 * 1024;
 
 /// Smaller chunks are not worth an allocation.
 const MIN_COUNTED_BYTES: usize = 1024;

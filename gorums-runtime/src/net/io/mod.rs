@@ -34,7 +34,7 @@ pub(crate) type BoxedConnection = Pin<Box<dyn Connection>>;
 /// a socket buffer of several megabytes. This does not limit the bytes in flight.
 #[cfg(target_os = "linux")]
 pub(crate) fn limit_unsent_bytes(socket: &tokio::net::TcpStream) {
-    const MAX_UNSENT_BYTES: u32 = 256 * 1024;
+    const MAX_UNSENT_BYTES: u32 = 64 * 1024;
     // The connection also works without this option.
     let _ = socket2::SockRef::from(socket).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
 }

@@ -31,9 +31,14 @@ pub(crate) fn limit_response(
     if prefetched.is_complete() && bytes <= MAX_SMALL_REPLY_BYTES {
         return http::Response::from_parts(head, Body::new(prefetched));
     }
+    if prefetched.is_complete() {
+        // tonic 0.14 keeps the buffer of a reply until its body is dropped.
+        body = Body::empty();
+    }
     let quota = shared.quotas.quota(peer, &shared.limits);
     let budget = quota.replies.clone();
     let source = GrpcResponse {
+        is_unary: prefetched.is_complete(),
         prefetched,
         reservation: budget.charge(bytes),
         body,
@@ -92,6 +97,7 @@ impl http_body::Body for Prefetched {
 /// A large or streaming response.
 struct GrpcResponse {
     prefetched: Prefetched,
+    is_unary: bool,
     /// Charges `prefetched` to the reply budget.
     reservation: Reservation,
     body: Body,
@@ -105,14 +111,14 @@ impl ResponseSource for GrpcResponse {
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
         if let Some(frame) = self.prefetched.pop() {
-            // tonic 0.14 keeps the buffer of a reply until its body is dropped.
-            if self.prefetched.is_complete() {
-                self.body = Body::empty();
-            }
             self.reservation.set(self.prefetched.data_len());
             return Poll::Ready(Some(frame));
         }
         Pin::new(&mut self.body).poll_frame(cx)
+    }
+
+    fn is_unary(&self) -> bool {
+        self.is_unary
     }
 
     fn abort(&mut self, _: &Status) {

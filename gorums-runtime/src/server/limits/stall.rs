@@ -30,6 +30,12 @@ pub(crate) trait ResponseSource: Send + 'static {
     /// chunks of different messages never interleave.
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame;
 
+    /// Returns whether the response is a single message, which need not wait for its chunks to be
+    /// written.
+    fn is_unary(&self) -> bool {
+        false
+    }
+
     /// Returns whether the client has reported progress since the last call. A proxy's buffers hide
     /// that from HTTP/2.
     fn take_progress(&mut self) -> bool {
@@ -42,8 +48,8 @@ pub(crate) trait ResponseSource: Send + 'static {
 
 /// A response body that passes large data to HTTP/2 in chunks, and aborts if the client stalls.
 ///
-/// Data inside HTTP/2 cannot be freed, so the unsent part stays here. The trailers wait until all
-/// data is written, so that the response counts against its client's limits until then.
+/// Data inside HTTP/2 cannot be freed, so the unsent part stays here. The trailers of a stream
+/// wait until all data is written, so that it counts against its client's limits until then.
 pub(crate) struct ChunkedBody<S> {
     state: Arc<Mutex<State<S>>>,
     _watchdog: AbortOnDropHandle<()>,
@@ -128,8 +134,11 @@ impl<S: ResponseSource> State<S> {
         self.send(chunk)
     }
 
-    fn send(&self, chunk: Bytes) -> PolledFrame {
-        Poll::Ready(Some(Ok(Frame::data(self.unwritten.count(chunk)))))
+    fn send(&self, mut chunk: Bytes) -> PolledFrame {
+        if !self.source.is_unary() {
+            chunk = self.unwritten.count(chunk);
+        }
+        Poll::Ready(Some(Ok(Frame::data(chunk))))
     }
 
     fn free_unsent(&mut self) {
