@@ -23,6 +23,7 @@ mod caller;
 mod checks;
 mod connection;
 mod delays;
+mod fairness;
 mod faults;
 mod history;
 mod interceptors;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use gorums_runtime::server::Semaphore;
 use gorums_runtime::tonic::{Code, Status, Streaming};
 use gorums_runtime::{Context, NodeId, ReplySink};
+use tokio::task::yield_now;
 use tokio::time::sleep;
 
 use crate::caller::{self, CALL_KEY};
@@ -126,6 +127,11 @@ impl Replica {
     ) -> Result<(), Status> {
         let handler = self.start(kind, ctx, &request)?;
         for index in 0..handler.plan.replies {
+            if handler.plan.handlers == Handlers::Prompt {
+                // Like a watch, this lets later requests start between its replies.
+                ctx.release();
+                yield_now().await;
+            }
             handler.delay().await;
             sink.send(handler.reply(index))
                 .await

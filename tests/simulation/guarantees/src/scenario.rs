@@ -123,6 +123,8 @@ features! {
     GracePeriods: 35,
     /// Calls run a future for each node.
     Each: 35,
+    /// With tight limits, a client reads a reply stream while it keeps large reads in flight.
+    SteadyReads: 25,
 }
 
 impl Feature {

@@ -16,13 +16,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::caller::{self, Target};
 use crate::delays::Delays;
-use crate::faults;
 use crate::history::{CallEnd, History};
 use crate::network::{Host, MAX_TRANSIT, Network};
 use crate::payload::Budget;
 use crate::plan::{Plan, lanes};
 use crate::process::Process;
 use crate::scenario::{Feature, Mode, Scenario};
+use crate::{fairness, faults};
 
 /// The length of a load peak, in service times.
 const PEAK_STEPS: u32 = 80;
@@ -179,6 +179,11 @@ impl World {
             self.eventually(&what, async || self.probe(&process).await)
                 .await;
         }
+        self.expect(
+            "the reads and the reply stream end",
+            fairness::watch_beside_reads(self),
+        )
+        .await;
         let is_idle = |process: &Arc<Process>| {
             process
                 .manager()
