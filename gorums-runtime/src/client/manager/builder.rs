@@ -703,7 +703,8 @@ impl ManagerBuilder {
     /// default is 16,384 replies and 64 MiB. A single reply of any size is always accepted.
     ///
     /// If a node exceeds the limit, the call fails at that node with `ResourceExhausted`. Its
-    /// earlier replies still count.
+    /// earlier replies still count. A node stream cannot make one call's handler wait, so download
+    /// through the tonic client of [`Node::channel`](crate::Node::channel) if the reader may be slow.
     pub fn reply_limit(mut self, replies: usize, bytes: usize) -> Self {
         self.messages.reply_limit = Capacity {
             messages: replies,

@@ -107,7 +107,7 @@ catalogue! {
     SERVER_STREAMS: Gauge "gorums.server.streams" "{stream}" &[],
         "Open node streams";
     SERVER_UNREAD: Gauge "gorums.server.unread.size" "By" &[],
-        "Bytes of replies that clients have not read";
+        "Bytes of replies that clients have not read, or that running handlers have reserved";
 }
 
 #[cfg(test)]

@@ -23,19 +23,18 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 /// limits apply in addition. Clients without an IP address, such as those on Unix sockets, are not
 /// subject to the limits per peer.
 ///
-/// The server buffers replies until the client reads them:
+/// The server buffers replies until the client reads them, on both transports. There is room for
+/// more while a node stream's [queue](Self::replies) and its peer's
+/// [share](Self::peer_reply_bytes) are not full. A stream or connection without unread replies
+/// always has room for one.
 ///
-/// * While a stream's [reply queue](Self::replies) is full, no new handler starts, and
-///   server-streaming handlers wait. Running handlers, at most [`handlers`](Self::handlers), can
-///   still reply.
-/// * A peer's unread replies, on both transports, are limited to
-///   [`peer_reply_bytes`](Self::peer_reply_bytes). Each stream may hold one more reply of up to
-///   `peer_reply_bytes` divided by [`streams_per_address`](Self::streams_per_address) (1 MiB by
-///   default). A reply beyond that fails its call with `ResourceExhausted`.
-/// * Node stream replies of up to 4 KiB are exempt from the byte limit; `replies` plus `handlers`
-///   bounds their number. Plain gRPC replies of up to 16 KiB are exempt too; the limit on
-///   concurrent calls per connection bounds their number. HTTP/2 may buffer another 32 KiB per
-///   plain gRPC call.
+/// * Without room, handlers wait to start and [sinks](crate::ReplySink) wait to send, and they take
+///   turns. Over plain gRPC, this spares methods whose recent replies had up to 16 KiB, and streamed
+///   replies of up to 1 KiB. The limit on concurrent calls bounds those.
+/// * A handler that runs beside others reserves the size of its method's recent replies, for up to
+///   a second. A reply that has no reservation, or is over twice as large, fails with
+///   `ResourceExhausted` if its peer's unread replies take twice the free memory, and at least a
+///   32nd of the budget. That can happen in a method's first burst, or with slower handlers.
 /// * If a client reads nothing for the [`stall_timeout`](Self::stall_timeout), the server closes
 ///   its stream and drops its replies.
 ///
@@ -136,10 +135,8 @@ impl StreamLimits {
         self
     }
 
-    /// Limits the total size of the unread replies of a peer (an IP address), on both transports. A
-    /// reply over the limit fails its call with `ResourceExhausted`, unless the peer has no other
-    /// unread reply. A stream with an empty reply queue is never blocked by the peer's other
-    /// streams. The minimum is 1.
+    /// Sets the total size of the unread replies of a peer (an IP address) at which its handlers and
+    /// sinks [wait](Self#memory). A small memory budget lowers it. The minimum is 1.
     pub fn peer_reply_bytes(mut self, bytes: usize) -> Self {
         self.peer_reply_bytes = bytes.max(1);
         self
