@@ -173,11 +173,11 @@ impl ByteBudget {
         }
     }
 
-    /// Creates an unlimited account whose bytes are charged to `parent` too.
-    pub(crate) fn part_of(parent: &Arc<Self>) -> Self {
+    /// Creates an account whose bytes are charged to `parent` too.
+    pub(crate) fn part_of(parent: &Arc<Self>, limit: usize) -> Self {
         Self {
             parent: Some(Arc::clone(parent)),
-            ..Self::new(usize::MAX)
+            ..Self::new(limit)
         }
     }
 

@@ -7,11 +7,11 @@
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tonic::Status;
 
 use crate::util::{ByteBudget, Reservation};
@@ -19,8 +19,9 @@ use crate::util::{ByteBudget, Reservation};
 /// The size up to which the limits on the number of calls bound replies well enough.
 pub(crate) const MAX_SMALL_REPLY_BYTES: usize = 16 * 1024;
 
-/// The time for which one sender can hold up the others without using its turn. A handler may be
-/// waiting for a later request, and a sink's future may no longer be polled.
+/// The bounds on the time for which one sender can hold up the others. A handler may be waiting for
+/// a later request, and a sink's future may no longer be polled.
+const MIN_HOLD_UP: Duration = Duration::from_millis(100);
 const MAX_HOLD_UP: Duration = Duration::from_secs(1);
 
 /// The limits of a queue.
@@ -45,11 +46,28 @@ pub(crate) struct ReplyBudget {
 impl ReplyBudget {
     pub(crate) fn new(address: &Arc<ByteBudget>) -> Arc<Self> {
         Arc::new(Self {
-            own: Arc::new(ByteBudget::part_of(address)),
+            own: Arc::new(ByteBudget::part_of(address, usize::MAX)),
             address: Arc::clone(address),
             is_queue_full: AtomicBool::new(false),
             turn: Mutex::new(()),
         })
+    }
+
+    /// Returns an account for one call, which is full at `limit`.
+    pub(crate) fn for_call(&self, limit: usize) -> Arc<ByteBudget> {
+        Arc::new(ByteBudget::part_of(&self.own, limit))
+    }
+
+    /// Like [`reserve`](Self::reserve), for the account of a `call` that is read separately. While
+    /// memory lasts, a call without unread replies need not wait for the others.
+    pub(crate) async fn reserve_for(&self, call: &Arc<ByteBudget>, bytes: usize) -> Reservation {
+        call.wait_for_capacity().await;
+        tokio::select! {
+            biased;
+            _ = self.reserve(0) => {}
+            () = call.wait_until(|| call.bytes() == 0 && self.address.may_overdraw()) => {}
+        }
+        Reservation::new(call, bytes)
     }
 
     /// Charges `bytes` without waiting.
@@ -105,29 +123,20 @@ impl ReplyBudget {
     }
 }
 
-/// Runs a `handler`, and keeps the `reservation` for its reply unless the handler takes long.
-pub(crate) async fn with_reservation<F: Future>(
-    reservation: Option<Reservation>,
-    handler: F,
-) -> (F::Output, Option<Reservation>) {
-    let mut handler = pin!(handler);
-    if let Some(reservation) = reservation
-        && let Ok(output) = timeout(MAX_HOLD_UP, &mut handler).await
-    {
-        return (output, Some(reservation));
-    }
-    (handler.await, None)
-}
-
-/// The expected size of a method's next reply: a maximum of its recent ones that decays.
+/// The expected size of a method's next reply.
 #[derive(Debug, Default)]
-pub(crate) struct ReplySize(AtomicUsize);
+pub(crate) struct ReplySize {
+    /// A maximum of the recent replies that decays.
+    bytes: AtomicUsize,
+    /// The time that the last large reply took, unless that was too long to wait for.
+    millis: AtomicU64,
+}
 
 impl ReplySize {
     /// Returns `None` if the replies have been small.
     #[inline]
     pub(crate) fn get(&self) -> Option<usize> {
-        Some(self.0.load(Relaxed)).filter(|it| *it > MAX_SMALL_REPLY_BYTES)
+        Some(self.bytes.load(Relaxed)).filter(|it| *it > MAX_SMALL_REPLY_BYTES)
     }
 
     #[inline]
@@ -135,7 +144,39 @@ impl ReplySize {
         // Small replies need not write to the shared value.
         let expected = self.get().unwrap_or(0);
         if bytes.max(expected) > MAX_SMALL_REPLY_BYTES {
-            self.0.store(bytes.max(expected - expected / 8), Relaxed);
+            self.bytes
+                .store(bytes.max(expected - expected / 8), Relaxed);
         }
+    }
+
+    /// Runs a `handler`, and returns its reply with the size that `len` finds. If the handler takes
+    /// unusually long, as a long poll does, it loses its `reservation` and counts as a small reply.
+    pub(crate) async fn observe<F: Future>(
+        &self,
+        handler: F,
+        len: impl FnOnce(&F::Output) -> usize,
+        reservation: &mut Option<Reservation>,
+    ) -> (F::Output, usize) {
+        let (start, mut handler) = (Instant::now(), pin!(handler));
+        let usual = Duration::from_millis(self.millis.load(Relaxed));
+        let in_time = match reservation {
+            Some(_) => timeout((2 * usual).clamp(MIN_HOLD_UP, MAX_HOLD_UP), &mut handler).await,
+            None => Ok(handler.as_mut().await),
+        };
+        let reply = match in_time {
+            Ok(reply) => reply,
+            Err(_) => {
+                self.record(0);
+                *reservation = None;
+                handler.await
+            }
+        };
+        let bytes = len(&reply);
+        self.record(bytes);
+        if bytes > MAX_SMALL_REPLY_BYTES && start.elapsed() <= MAX_HOLD_UP {
+            self.millis
+                .store(start.elapsed().as_millis() as u64, Relaxed);
+        }
+        (reply, bytes)
     }
 }

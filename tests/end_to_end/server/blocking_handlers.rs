@@ -7,14 +7,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt;
-use gorums_runtime::testing::{self, Replicas};
+use gorums_runtime::testing::{self, Link, Replicas, Servers};
 use gorums_runtime::{Context, Replies};
 use tests::golden::no_package::pinger_gorums::{
     PingerConfiguration, PingerNode, PingerQuorumSpec, PingerReplica, PingerReplicaServer,
 };
 use tests::golden::no_package::{Ping, Pong, Total};
-use tests::{MS, SECOND};
+use tests::{MS, SECOND, on_both};
 use tokio::task::JoinSet;
+use tokio::task::coop::{consume_budget, has_budget_remaining};
 use tokio::time::{Instant, advance, sleep_until};
 use tonic::Status;
 
@@ -149,4 +150,32 @@ async fn blocking_replica_keeps_its_goodput_at_twice_its_capacity() {
     let last_failure = results.iter().filter(|(_, is_ok)| !is_ok).max();
     assert!(goodput >= 0.8, "{goodput}");
     assert!(last_failure.is_some_and(|(due, _)| *due < 12 * SECOND));
+}
+
+/// A replica that uses up its task's cooperative budget.
+struct Spender;
+
+impl PingerReplica for Spender {
+    async fn ping(&self, _: &Context, _: Ping) -> Result<Pong, Status> {
+        Ok(Pong::default())
+    }
+
+    async fn ping_one(&self, _: &Context, _: Ping) -> Result<Pong, Status> {
+        while has_budget_remaining() {
+            consume_budget().await;
+        }
+        Ok(Pong { count: 7 })
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn handler_that_uses_up_its_tasks_budget_gets_its_reply_sent() {
+    on_both(async |transport| {
+        let servers = Servers::start([(PingerReplicaServer::new(Spender), Link::new())]);
+        let manager = servers.client().transport(transport).connect().await;
+        let manager = manager.expect("it is up");
+        let node = PingerNode::new(manager.nodes().next().expect("a node"));
+        assert_eq!(node.ping_one(Ping {}).await.expect("a reply").count, 7);
+    })
+    .await;
 }

@@ -5,17 +5,19 @@ use std::sync::Mutex;
 use futures::StreamExt;
 use gorums_runtime::Transport;
 use gorums_runtime::codegen::ProstCodec;
+use gorums_runtime::testing::Link;
 use peak_alloc::PeakAlloc;
 use prost::Message;
 use tests::courier::{Host, MIB};
-use tests::feed::{Feed, query};
+use tests::feed::{Feed, Reader, query};
 use tests::generated::feed::Query;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
 use tests::transfer::Fixture;
 use tests::wire::{Entry, StreamMessage};
-use tests::{on_both, settle};
+use tests::{SECOND, on_both, settle};
 use tokio::runtime::Builder;
+use tokio::time::timeout;
 use tonic::codegen::http;
 use tonic::codegen::http::uri::PathAndQuery;
 
@@ -155,5 +157,19 @@ fn idle_reply_streams_do_not_keep_the_memory_of_their_largest_reply() {
         settle().await;
         let kept = MEMORY.current_usage().saturating_sub(before);
         assert!(kept < STREAMS * MIB / 2, "{kept} bytes are kept");
+    });
+}
+
+#[test]
+fn small_replies_on_a_slow_link_keep_no_buffer_each() {
+    run_serially(async {
+        let link = Link::new().with_rate(20_000).with_buffer(1000);
+        let reader = Reader::connect(&Host::behind(link, Feed::server()), Transport::Grpc).await;
+        let before = MEMORY.current_usage();
+        let mut replies = reader.node.client().watch(query(5000, 50, 1)).await;
+        let replies = replies.as_mut().expect("it starts").get_mut();
+        let _ = timeout(5 * SECOND, replies.count()).await;
+        let kept = MEMORY.current_usage().saturating_sub(before);
+        assert!(kept < 8 * MIB, "{kept} bytes are kept");
     });
 }

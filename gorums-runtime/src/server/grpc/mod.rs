@@ -1,6 +1,5 @@
 //! The server's end of the plain gRPC transport.
 
-mod reply_stream;
 mod response_body;
 
 pub(crate) use response_body::limit_response;
@@ -20,7 +19,7 @@ use tonic::server::Grpc;
 use tonic::{Request, Response, Status};
 use tower::service_fn;
 
-use self::reply_stream::{Detached, attach, detach};
+use self::response_body::{Detached, detach};
 use crate::net::io::mark_bulk;
 use crate::observe::metrics::HandlerMeter;
 use crate::rpc::status::sendable;
@@ -31,7 +30,7 @@ use crate::server::handler::{
 };
 use crate::server::peer::address;
 use crate::server::request::{Assembler, CallMemory, ReadAhead, RequestStream};
-use crate::wire::{FAILURES, MAX_SMALL_REPLY_BYTES, ReplySize, RpcStatus, with_reservation};
+use crate::wire::{FAILURES, MAX_SMALL_REPLY_BYTES, ReplySize, RpcStatus};
 
 /// Handler of a method with one reply. `I` is the encoded request, or a request stream.
 type WithReply<I> = Arc<dyn Fn(Context, I, Option<&Interceptors>) -> HandlerFuture + Send + Sync>;
@@ -96,8 +95,7 @@ impl PlainHandler {
             call.meter.refuse(&status);
             return ready(status.into_http()).boxed();
         }
-        let codec = AnyCodec::for_requests(call.request_limit());
-        let mut grpc = Grpc::new(codec)
+        let mut grpc = Grpc::new(AnyCodec::for_requests(call.request_limit()))
             .apply_compression_config(options.accept_compressed, options.send_compressed)
             // The size of a reply is checked separately, before it is encoded.
             .apply_max_message_size_config(Some(call.request_limit().max_frame_bytes()), None);
@@ -123,7 +121,7 @@ impl PlainHandler {
                         handle(context, request, call.interceptors(), sink)
                     })
                 });
-                async move { attach(codec, grpc.server_streaming(service, request).await) }.boxed()
+                async move { grpc.server_streaming(service, request).await }.boxed()
             }
             Self::ClientStreaming(handle) => {
                 let requests = call.take_requests(&mut request);
@@ -143,7 +141,7 @@ impl PlainHandler {
                         requests.clone().read_ahead_of(handler).boxed()
                     })
                 });
-                async move { attach(codec, grpc.streaming(service, request).await) }.boxed()
+                async move { grpc.streaming(service, request).await }.boxed()
             }
             Self::OneWayStream(handle) if request.headers().contains_key(FAILURES) => {
                 let reporting =
@@ -258,18 +256,19 @@ impl PlainCall {
         let (peer, handler) = (context.peer_address(), self.charged(handler));
         async move {
             let quota = || shared.quotas.quota(peer, &shared.limits);
-            let expected = reply_size.get().map(|bytes| (quota(), bytes));
-            let reserved = match &expected {
-                Some((quota, bytes)) => Some(quota.replies.reserve(*bytes).await),
-                None => None,
-            };
+            let (quota_in_use, mut reserved) = (reply_size.get().map(|_| quota()), None);
+            if let Some(quota) = &quota_in_use {
+                // The expected size may change while the call waits.
+                let turn = quota.replies.reserve(reply_size.get().unwrap_or(0)).await;
+                reserved.insert(turn).set(reply_size.get().unwrap_or(0));
+            }
             let handler = shared.count_if_cancelled(&context, handler);
             let handler = RunToCompletion::new(context, timeout, handler, &shared);
-            let (reply, reserved) = with_reservation(reserved, handler).await;
+            let len =
+                |reply: &Result<AnyMessage, _>| reply.as_ref().map_or(0, AnyMessage::encoded_len);
+            let (reply, bytes) = reply_size.observe(handler, len, &mut reserved).await;
             let reply = reply.map_err(sendable)?;
-            let bytes = reply.encoded_len();
             max.check("reply", bytes)?;
-            reply_size.record(bytes);
             if bytes > MAX_SMALL_REPLY_BYTES {
                 quota().replies.admit(bytes, reserved)?;
             }

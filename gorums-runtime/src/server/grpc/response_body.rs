@@ -1,19 +1,43 @@
-//! Applies the reply budget and the stall timeout to plain gRPC responses.
+//! The bodies of plain gRPC responses, with the reply budget and the stall timeout.
 
+use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::pin::Pin;
-use std::task::{Context, Poll, Waker};
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use futures::FutureExt;
+use futures::stream::{self, Empty, StreamExt};
 use http_body::{Body as _, Frame};
 use smallvec::SmallVec;
-use tonic::Status;
+use tokio::task::coop::unconstrained;
 use tonic::body::Body;
+use tonic::codec::{CompressionEncoding, EncodeBody};
+use tonic::{Response, Status};
 
-use crate::server::handler::ServerShared;
-use crate::server::limits::{ChunkedBody, PolledFrame, QuotaGuard, ResponseSource};
+use crate::rpc::{AnyCodec, AnyMessage};
+use crate::server::handler::{ReplyStream, ServerShared};
+use crate::server::limits::{ChunkedBody, PolledFrame, QuotaGuard, ResponseSource, trailers};
+use crate::server::request::encoding_of;
 use crate::util::Reservation;
 use crate::wire::MAX_SMALL_REPLY_BYTES;
+
+/// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB for a connection whose window is closed.
+const MAX_CHUNK_BYTES: usize = 32 * 1024;
+
+/// The size below which a batch is copied out of tonic's buffer of 8 KiB.
+const MIN_UNCOPIED_BYTES: usize = 4096;
+
+/// A response whose replies bypass tonic 0.14, which would keep a buffer of the largest one for as
+/// long as the call lasts. [`limit_response`] makes them its body.
+pub(super) type Detached = Response<Empty<Result<AnyMessage, Status>>>;
+
+pub(super) fn detach(replies: ReplyStream) -> Detached {
+    let mut response = Response::new(stream::empty());
+    response.extensions_mut().insert(Arc::new(replies));
+    response
+}
 
 /// Charges `response` to the client's reply budget, and aborts it if the client stalls.
 pub(crate) fn limit_response(
@@ -21,54 +45,51 @@ pub(crate) fn limit_response(
     peer: Option<SocketAddr>,
     response: http::Response<Body>,
 ) -> http::Response<Body> {
-    if response.body().is_end_stream() {
-        return response;
+    let (mut head, body) = response.into_parts();
+    let stall_timeout = shared.limits.stall_timeout;
+    let replies: Option<Arc<ReplyStream>> = head.extensions.remove();
+    if let Some(replies) = replies.and_then(Arc::into_inner) {
+        let reservation = replies.charge();
+        let source = Streamed {
+            replies: Some(replies),
+            codec: AnyCodec::for_requests(shared.max_message_size),
+            encoding: head.headers.get("grpc-encoding").and_then(encoding_of),
+            status: None,
+        };
+        let body = ChunkedBody::new(source, reservation, stall_timeout);
+        return http::Response::from_parts(head, Body::new(body));
     }
-    let (head, mut body) = response.into_parts();
-    let prefetched = Prefetched::from_body(&mut body);
-    let bytes = prefetched.data_len();
-    // Most responses are small and complete. The limit on concurrent calls bounds their memory.
-    if prefetched.is_complete() && bytes <= MAX_SMALL_REPLY_BYTES {
-        return http::Response::from_parts(head, Body::new(prefetched));
-    }
-    if prefetched.is_complete() {
-        // tonic 0.14 keeps the buffer of a reply until its body is dropped.
-        body = Body::empty();
+    let frames = Frames::of(body);
+    let bytes = frames.data_len();
+    if bytes <= MAX_SMALL_REPLY_BYTES {
+        return http::Response::from_parts(head, Body::new(frames));
     }
     let quota = shared.quotas.quota(peer, &shared.limits);
-    let budget = quota.replies.clone();
-    let source = GrpcResponse {
-        is_unary: prefetched.is_complete(),
-        prefetched,
-        reservation: budget.charge(bytes),
-        body,
+    let reservation = quota.replies.charge(0);
+    let source = Unary {
+        frames,
+        reservation: Some(quota.replies.charge(bytes)),
         _quota: quota,
     };
-    let body = ChunkedBody::new(source, &budget, shared.limits.stall_timeout);
+    let body = ChunkedBody::new(source, reservation, stall_timeout);
     http::Response::from_parts(head, Body::new(body))
 }
 
-/// The first frames of a response, polled early to learn its size.
-struct Prefetched(SmallVec<[Result<Frame<Bytes>, Status>; 2]>);
+/// The frames of a response that is complete: at most a reply and the trailers.
+struct Frames(SmallVec<[Result<Frame<Bytes>, Status>; 2]>);
 
-impl Prefetched {
-    fn from_body(body: &mut Body) -> Self {
-        // No wake-up is lost, because HTTP/2 polls a pending body again.
-        let mut cx = Context::from_waker(Waker::noop());
+impl Frames {
+    fn of(mut body: Body) -> Self {
         let mut frames = SmallVec::new();
+        // The body is ready, unless the handler has used up the task's budget.
+        let mut next =
+            || unconstrained(poll_fn(|cx| Pin::new(&mut body).poll_frame(cx))).now_or_never();
         while frames.len() < frames.inline_size()
-            && let Poll::Ready(Some(frame)) = Pin::new(&mut *body).poll_frame(&mut cx)
+            && let Some(Some(frame)) = next()
         {
             frames.push(frame);
         }
         Self(frames)
-    }
-
-    fn is_complete(&self) -> bool {
-        !self
-            .0
-            .iter()
-            .all(|frame| frame.as_ref().is_ok_and(Frame::is_data))
     }
 
     fn data_len(&self) -> usize {
@@ -76,17 +97,17 @@ impl Prefetched {
         data.map(Bytes::len).sum()
     }
 
-    fn pop(&mut self) -> Option<Result<Frame<Bytes>, Status>> {
-        (!self.0.is_empty()).then(|| self.0.remove(0))
+    fn pop(&mut self) -> PolledFrame {
+        Poll::Ready((!self.0.is_empty()).then(|| self.0.remove(0)))
     }
 }
 
-impl http_body::Body for Prefetched {
+impl http_body::Body for Frames {
     type Data = Bytes;
     type Error = Status;
 
     fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> PolledFrame {
-        Poll::Ready(self.pop())
+        self.pop()
     }
 
     fn is_end_stream(&self) -> bool {
@@ -94,36 +115,72 @@ impl http_body::Body for Prefetched {
     }
 }
 
-/// A large or streaming response.
-struct GrpcResponse {
-    prefetched: Prefetched,
-    is_unary: bool,
-    /// Charges `prefetched` to the reply budget.
-    reservation: Reservation,
-    body: Body,
+/// A response with one large reply.
+struct Unary {
+    frames: Frames,
+    /// Charges the reply until the body takes it over.
+    reservation: Option<Reservation>,
     _quota: QuotaGuard,
 }
 
-impl ResponseSource for GrpcResponse {
-    /// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB for a connection whose window is
-    /// closed.
-    const MAX_CHUNK_BYTES: usize = 32 * 1024;
+impl ResponseSource for Unary {
+    const MAX_CHUNK_BYTES: usize = MAX_CHUNK_BYTES;
+    const IS_STREAM: bool = false;
 
-    fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
-        if let Some(frame) = self.prefetched.pop() {
-            self.reservation.set(self.prefetched.data_len());
-            return Poll::Ready(Some(frame));
-        }
-        Pin::new(&mut self.body).poll_frame(cx)
-    }
-
-    fn is_unary(&self) -> bool {
-        self.is_unary
+    fn poll_frame(&mut self, _: &mut Context<'_>) -> PolledFrame {
+        self.reservation = None;
+        self.frames.pop()
     }
 
     fn abort(&mut self, _: &Status) {
-        self.body = Body::empty();
-        self.prefetched.0.clear();
-        self.reservation.set(0);
+        self.frames.0.clear();
+        self.reservation = None;
+    }
+}
+
+/// A response with a stream of replies.
+struct Streamed {
+    /// `None` once the client has stalled.
+    replies: Option<ReplyStream>,
+    codec: AnyCodec,
+    encoding: Option<CompressionEncoding>,
+    /// The error that follows the last reply.
+    status: Option<Status>,
+}
+
+impl ResponseSource for Streamed {
+    const MAX_CHUNK_BYTES: usize = MAX_CHUNK_BYTES;
+
+    fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
+        let Some(replies) = &mut self.replies else {
+            return Poll::Ready(None);
+        };
+        // The encoder lasts for one batch, so it must not be left with an error to report.
+        let ready = stream::poll_fn(|cx| {
+            if self.status.is_none()
+                && let Some(reply) = ready!(replies.poll_next_unpin(cx))
+            {
+                return Poll::Ready(reply.map_err(|it| self.status = Some(it)).ok().map(Ok));
+            }
+            Poll::Ready(None)
+        });
+        let batch = EncodeBody::new_server(self.codec, ready, self.encoding, <_>::default(), None);
+        let frame = match ready!({ pin!(batch).poll_frame(cx) }?).map(Frame::into_data) {
+            Some(Ok(data)) if data.len() < MIN_UNCOPIED_BYTES => Frame::data(data.to_vec().into()),
+            Some(Ok(data)) => Frame::data(data),
+            end => {
+                let end = self
+                    .status
+                    .as_ref()
+                    .map(trailers)
+                    .or(end.and_then(Result::err));
+                return Poll::Ready(end.map(Ok));
+            }
+        };
+        Poll::Ready(Some(Ok(frame)))
+    }
+
+    fn abort(&mut self, _: &Status) {
+        self.replies = None;
     }
 }

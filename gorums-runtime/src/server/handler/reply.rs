@@ -23,11 +23,11 @@ use crate::wire::{
     CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyBudget, ReplyTo, RpcStatus,
 };
 
-/// The bytes after which a sink on a node stream waits until its replies have left the queue. The
-/// replies of other calls are queued behind them.
+/// The bytes after which a sink waits for its own replies to be sent, so that one call neither
+/// delays nor crowds out the client's others.
 const MAX_QUEUED_BYTES: usize = 1024 * 1024;
 
-/// The bytes that such a sink may send in one turn, unless the queue is small. A watch would
+/// The bytes that a sink on a node stream may send in one turn, unless the queue is small. A watch would
 /// otherwise pass only one event for each large reply.
 const MAX_TURN_BYTES: usize = 16 * 1024;
 
@@ -37,10 +37,9 @@ const MAX_UNCHARGED_BYTES: usize = 1024;
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
 /// The stream ends once the handler has returned and the sink is dropped. The sink applies
-/// backpressure. Over plain gRPC, it buffers up to [`CAPACITY`](Self::CAPACITY) replies. On a node
-/// stream, it adds about 1 MiB to the [stream's reply queue](crate::server::StreamLimits::replies).
-/// At the client's [limits](crate::server::StreamLimits#memory), it takes turns with the client's
-/// other calls.
+/// backpressure: it buffers about 1 MiB, and over plain gRPC up to [`CAPACITY`](Self::CAPACITY)
+/// replies. At the client's [limits](crate::server::StreamLimits#memory), it takes turns with the
+/// client's other calls.
 pub struct ReplySink<T>(AnySink, fn(T) -> AnyMessage);
 
 /// A [`ReplySink`] of any type.
@@ -74,6 +73,8 @@ struct QueueShare {
 pub(crate) struct ResponseSink {
     replies: mpsc::Sender<BufferedReply>,
     budget: Arc<ReplyBudget>,
+    /// The call's part of the budget.
+    unread: Arc<ByteBudget>,
     max: MessageSize,
 }
 
@@ -84,7 +85,7 @@ impl<T: Message + 'static> From<AnySink> for ReplySink<T> {
 }
 
 impl<T> ReplySink<T> {
-    /// The number of replies that a plain gRPC call buffers before [`send`](Self::send) waits.
+    /// The number of small replies that a plain gRPC call buffers before [`send`](Self::send) waits.
     pub const CAPACITY: usize = 16;
 }
 
@@ -184,8 +185,10 @@ impl ResponseSink {
     /// own, because waiting for the client's would hold up the next message.
     pub(crate) fn for_failures(self) -> Self {
         const MAX_UNREAD_BYTES: usize = 8 * 1024;
+        let budget = ReplyBudget::new(&Arc::new(ByteBudget::new(usize::MAX)));
         Self {
-            budget: ReplyBudget::new(&Arc::new(ByteBudget::new(MAX_UNREAD_BYTES))),
+            unread: budget.for_call(MAX_UNREAD_BYTES),
+            budget,
             ..self
         }
     }
@@ -199,23 +202,14 @@ impl ResponseSink {
         }
         let reservation = match bytes {
             0..=MAX_UNCHARGED_BYTES => None,
-            _ => Some(reserve(&self.budget, bytes, &self.replies).await?),
+            _ => tokio::select! {
+                biased;
+                reservation = self.budget.reserve_for(&self.unread, bytes) => Some(reservation),
+                () = self.replies.closed() => return Err(cancelled()),
+            },
         };
         permit.send((Ok(reply), reservation));
         Ok(())
-    }
-}
-
-/// Waits for room in `budget`, unless the call of `replies` ends first.
-async fn reserve(
-    budget: &ReplyBudget,
-    bytes: usize,
-    replies: &mpsc::Sender<BufferedReply>,
-) -> Result<Reservation, Status> {
-    tokio::select! {
-        biased;
-        reservation = budget.reserve(bytes) => Ok(reservation),
-        () = replies.closed() => Err(cancelled()),
     }
 }
 
@@ -229,6 +223,7 @@ type BufferedReply = (Result<AnyMessage, Status>, Option<Reservation>);
 /// The replies and final status of a server-streaming plain gRPC call.
 pub(crate) struct ReplyStream {
     replies: mpsc::Receiver<BufferedReply>,
+    unread: Arc<ByteBudget>,
     context: Context,
     limit: Option<HandlerTimeout>,
     shared: Arc<ServerShared>,
@@ -247,9 +242,11 @@ impl ReplyStream {
         let (sender, replies) = mpsc::channel(ReplySink::<()>::CAPACITY);
         let quota = shared.quotas.quota(context.peer_address(), &shared.limits);
         let budget = Arc::clone(&quota.replies);
+        let unread = budget.for_call(MAX_QUEUED_BYTES);
         let handler = handle(ResponseSink {
             replies: sender.clone(),
             budget: Arc::clone(&budget),
+            unread: Arc::clone(&unread),
             max: shared.max_message_size.for_replies(context.method()),
         });
         let handler = shared.count_if_cancelled(&context, handler);
@@ -258,19 +255,31 @@ impl ReplyStream {
         // A separate task lets the handler run even while the client is not reading.
         shared.handlers.spawn(delayable(async move {
             // The handler may hold a large reply while it waits to send.
-            let has_room = is_one_way || reserve(&budget, 0, &sender).await.is_ok();
-            if has_room && let Err(status) = handler.await {
+            if !is_one_way {
+                tokio::select! {
+                    biased;
+                    _ = budget.reserve(0) => {}
+                    () = sender.closed() => return,
+                }
+            }
+            if let Err(status) = handler.await {
                 // Fails only if the call was cancelled.
                 let _ = sender.send((Err(status), None)).await;
             }
         }));
         Self {
             replies,
+            unread,
             context,
             limit: limit.map(HandlerTimeout::new),
             shared: Arc::clone(shared),
             _quota: quota,
         }
+    }
+
+    /// Returns an empty reservation in the call's account.
+    pub(crate) fn charge(&self) -> Reservation {
+        Reservation::new(&self.unread, 0)
     }
 }
 

@@ -29,12 +29,13 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 /// always has room for one.
 ///
 /// * Without room, handlers wait to start and [sinks](crate::ReplySink) wait to send, and they take
-///   turns. Over plain gRPC, this spares methods whose recent replies had up to 16 KiB, and streamed
-///   replies of up to 1 KiB. The limit on concurrent calls bounds those.
-/// * A handler that runs beside others reserves the size of its method's recent replies, for up to
-///   a second. A reply that has no reservation, or is over twice as large, fails with
-///   `ResourceExhausted` if its peer's unread replies take twice the free memory, and at least a
-///   32nd of the budget. That can happen in a method's first burst, or with slower handlers.
+///   turns. Over plain gRPC, a method with one reply does not wait if its recent replies had up to
+///   16 KiB. Nor does a sink whose call has no unread replies, or whose reply has up to 1 KiB.
+/// * A handler that runs beside others reserves the size of its method's recent replies, for twice
+///   their time, between 0.1 and 1 s. A reply that has no reservation, or is over twice as large,
+///   may exceed the limits. It fails with `ResourceExhausted` if its peer's unread replies take
+///   twice the free memory, and at least a 32nd of the budget. That can happen in a method's first
+///   burst, or with slower handlers.
 /// * If a client reads nothing for the [`stall_timeout`](Self::stall_timeout), the server closes
 ///   its stream and drops its replies.
 ///
@@ -136,7 +137,8 @@ impl StreamLimits {
     }
 
     /// Sets the total size of the unread replies of a peer (an IP address) at which its handlers and
-    /// sinks [wait](Self#memory). A small memory budget lowers it. The minimum is 1.
+    /// sinks [wait](Self#memory). A small memory budget lowers it. Only that budget bounds the
+    /// unexpectedly large replies of running handlers. The minimum is 1.
     pub fn peer_reply_bytes(mut self, bytes: usize) -> Self {
         self.peer_reply_bytes = bytes.max(1);
         self

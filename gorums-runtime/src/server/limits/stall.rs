@@ -12,7 +12,6 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
 use crate::util::{Mutex, Reservation, Unwritten};
-use crate::wire::ReplyBudget;
 
 /// Consecutive checks without progress after which a client counts as stalled.
 const STALL_CHECKS: u32 = 4;
@@ -26,15 +25,13 @@ pub(crate) trait ResponseSource: Send + 'static {
     /// is dropped.
     const MAX_CHUNK_BYTES: usize;
 
+    /// Whether the response has many messages. A single one need not wait until its chunks are
+    /// written.
+    const IS_STREAM: bool = true;
+
     /// Returns the next data, or the trailers. Called only after all earlier data has been sent, so
     /// chunks of different messages never interleave.
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame;
-
-    /// Returns whether the response is a single message, which need not wait for its chunks to be
-    /// written.
-    fn is_unary(&self) -> bool {
-        false
-    }
 
     /// Returns whether the client has reported progress since the last call. A proxy's buffers hide
     /// that from HTTP/2.
@@ -70,11 +67,12 @@ struct State<S> {
 }
 
 impl<S: ResponseSource> ChunkedBody<S> {
-    pub(crate) fn new(source: S, budget: &ReplyBudget, stall_timeout: Duration) -> Self {
+    /// Creates a body whose unsent data is charged to `reservation`.
+    pub(crate) fn new(source: S, reservation: Reservation, stall_timeout: Duration) -> Self {
         let state = Arc::new(Mutex::new(State {
             source,
             unsent: Bytes::new(),
-            reservation: budget.charge(0),
+            reservation,
             unwritten: Arc::default(),
             trailers: None,
             has_ended: false,
@@ -135,7 +133,7 @@ impl<S: ResponseSource> State<S> {
     }
 
     fn send(&self, mut chunk: Bytes) -> PolledFrame {
-        if !self.source.is_unary() {
+        if S::IS_STREAM {
             chunk = self.unwritten.count(chunk);
         }
         Poll::Ready(Some(Ok(Frame::data(chunk))))
@@ -218,7 +216,7 @@ mod tests {
         let (data, budget) = (Bytes::from(vec![7; len]), Arc::new(ByteBudget::new(1)));
         let source = OneFrame(Some(Frame::data(data.clone())));
         (
-            ChunkedBody::new(source, &ReplyBudget::new(&budget), TIMEOUT),
+            ChunkedBody::new(source, Reservation::new(&budget, 0), TIMEOUT),
             data,
             budget,
         )

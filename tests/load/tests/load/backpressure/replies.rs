@@ -137,20 +137,6 @@ async fn any_mix_of_reads_and_streams_completes_within_tight_limits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn long_polls_with_large_replies_do_not_wait_for_each_other() {
-    on_both(async |transport| {
-        let host = Host::behind(link(1000), Feed::server().memory_budget(64 * MIB));
-        let reader = Reader::connect(&host, transport).await;
-        reader.read(query(1, MIB, 0)).await.expect("it succeeds");
-        let _polls = keep_reading(&reader, 40, query(1, MIB, 3_600_000));
-        sleep(5 * SECOND).await;
-        let read = timeout(SECOND / 10, reader.read(query(1, MIB, 0))).await;
-        read.expect("it is in time").expect("it succeeds");
-    })
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn paused_downloads_hold_up_neither_small_calls_nor_other_clients() {
     let host = Host::behind(link(1000), Feed::server().memory_budget(64 * MIB));
     let reader = Reader::connect(&host, Transport::Grpc).await;
@@ -178,4 +164,65 @@ async fn paused_downloads_hold_up_neither_small_calls_nor_other_clients() {
     })
     .await;
     assert!(start.elapsed() < 10 * SECOND, "{:?}", start.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn stream_that_is_read_passes_those_that_wait_their_turn() {
+    // In the second case, the unread streams fill their address's share.
+    for (downloads, bytes, budget) in [(6, 4_000_000, 1024 * MIB), (20, MIB, 32 * MIB)] {
+        let host = Host::behind(link(1000), Feed::server().memory_budget(budget));
+        let reader = Reader::connect(&host, Transport::Grpc).await;
+        let (mut client, mut streams) = (reader.node.client(), Vec::new());
+        let events = client.watch(query(50, 2000, 100)).await;
+        for _ in 0..downloads {
+            streams.push(client.watch(query(20, bytes, 0)).await);
+        }
+        for (replies, count) in
+            std::iter::once((events, 50)).chain(streams.into_iter().zip([20; 20]))
+        {
+            let mut replies = replies.expect("it starts").into_inner();
+            for _ in 0..count {
+                let reply = timeout(SECOND, replies.message()).await;
+                assert!(reply.expect("it is in time").expect("no error").is_some());
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_polls_of_a_method_with_large_replies_hold_up_small_calls_only_briefly() {
+    on_both(async |transport| {
+        for (small_replies, max_delay) in [(0, SECOND / 5), (100, SECOND / 50)] {
+            let reader = Reader::connect(&Host::start(Feed::server()), transport).await;
+            for bytes in std::iter::once(3 * MIB).chain(vec![16; small_replies]) {
+                reader.read(query(1, bytes, 0)).await.expect("it succeeds");
+            }
+            let _polls = keep_reading(&reader, 1000, query(1, 16, 3_600_000));
+            sleep(MS).await;
+            let read = timeout(max_delay, reader.read(query(1, 16, 0))).await;
+            read.expect("it is in time").expect("it succeeds");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_handlers_with_large_replies_wait_for_each_other() {
+    on_both(async |transport| {
+        let host = Host::behind(link(1000), Feed::server().memory_budget(16 * MIB));
+        let (reader, read) = (Reader::connect(&host, transport).await, query(1, MIB, 400));
+        reader.read(read).await.expect("it succeeds");
+        let reads = try_join_all((0..100).map(|_| reader.read(read)));
+        soon("the reads", reads).await.expect("none fails");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn aged_connection_stays_open_while_its_client_receives_buffered_replies() {
+    let server = Feed::server().grace(SECOND / 2).max_connection_age(SECOND);
+    let host = Host::behind(link(8).with_buffer(4 * MIB), server);
+    let reader = Reader::connect(&host, Transport::Grpc).await;
+    let reads = try_join_all((0..16).map(|_| reader.read(query(1, MIB / 8, 1500))));
+    reads.await.expect("none fails");
 }
