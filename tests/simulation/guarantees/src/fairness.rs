@@ -15,7 +15,7 @@ use crate::world::World;
 
 /// The reads in flight, and the number of times that each is repeated.
 const READERS: usize = 16;
-const ROUNDS: usize = 6;
+const ROUNDS: usize = 8;
 
 /// Together, the reads exceed what HTTP/2 and the socket buffer.
 const READ_BYTES: usize = 160 * 1024;
@@ -53,7 +53,7 @@ pub(crate) async fn watch_beside_reads(world: &Arc<World>) {
     }));
     let watch = async {
         count.changed().await.unwrap();
-        call(Kind::ReplyStream, 5, 8).await;
+        call(Kind::ReplyStream, 3, 8).await;
         *count.borrow()
     };
     let (_, passed_by) = tokio::join!(reads, watch);
