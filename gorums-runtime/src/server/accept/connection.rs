@@ -47,9 +47,8 @@ pub(crate) struct ServerConnection {
     /// Expires when a write has been blocked for the stall timeout. `None` while no write is
     /// blocked.
     stalled: Option<DeadlineTimer>,
-    /// Ends the lingering close, and the time until which input restarts that timer. `None` until
-    /// the write half is shut down.
-    linger: Option<(DeadlineTimer, Deadline)>,
+    /// Bounds the lingering close. `None` until the write half is shut down.
+    linger: Option<DeadlineTimer>,
     /// Counts against the server's connection limit. `None` for in-process connections.
     _permit: Option<OwnedSemaphorePermit>,
 }
@@ -67,13 +66,13 @@ pub(crate) struct ClosePolicy {
     pub(crate) memory: Arc<MemoryBudget>,
     /// Max duration of the TLS and HTTP/2 handshakes.
     pub(crate) handshake_timeout: Duration,
-    /// Max time that a write may stay blocked.
+    /// Max time that a write may stay blocked, or its bytes in the socket of a closed connection.
     pub(crate) stall_timeout: Duration,
     /// `None` if pings are off, or hyper enforces their timeout.
     pub(crate) keep_alive: Option<KeepAlive>,
     /// How long a client behind a proxy may be silent.
     pub(crate) silence_timeout: Option<Duration>,
-    /// How long clients may stay on a connection after its GOAWAY, and how long a close lingers.
+    /// How long clients may stay on a connection after its GOAWAY.
     pub(crate) grace: Duration,
     /// `None` leaves h2's settings as they are.
     pub(crate) announced: Option<Announced>,
@@ -168,7 +167,7 @@ impl ServerConnection {
         let is_over = self
             .linger
             .as_mut()
-            .is_none_or(|(timer, _)| timer.poll_unpin(cx).is_ready());
+            .is_none_or(|it| it.poll_unpin(cx).is_ready());
         if is_over || self.poll_open(cx).is_err() {
             return Poll::Ready(());
         }
@@ -176,10 +175,6 @@ impl ServerConnection {
         let mut discarded = ReadBuf::new(&mut discarded);
         match ready!(Pin::new(&mut self.connection).poll_read(cx, &mut discarded)) {
             Ok(()) if !discarded.filled().is_empty() => {
-                // The client may still be receiving replies from the socket's buffer.
-                if let Some((timer, _)) = self.linger.as_mut().filter(|it| !it.1.has_passed()) {
-                    *timer = after(self.policy.grace);
-                }
                 // One read per poll, so that a client that floods the connection cannot occupy the
                 // thread.
                 cx.waker().wake_by_ref();
@@ -285,9 +280,8 @@ impl AsyncWrite for ServerConnection {
         if self.linger.is_none() {
             ready!(self.poll_write_with(cx, |connection, cx| connection.poll_shutdown(cx)))?;
             // Before the handshake is complete, there are no replies to protect.
-            let last_restart = Deadline::after(Some(self.policy.stall_timeout));
-            let linger = || (after(self.policy.grace), last_restart);
-            self.linger = self.handshake.is_none().then(linger);
+            let linger = self.policy.grace.max(self.policy.stall_timeout);
+            self.linger = self.handshake.is_none().then(|| after(linger));
         }
         self.poll_linger(cx).map(Ok)
     }

@@ -398,15 +398,25 @@ impl Checker<'_> {
     /// Returns whether the effects of `disruption` on `node` had ended when `call` started.
     fn has_recovered(&self, call: &Call, node: NodeId, disruption: &Disruption) -> bool {
         let settled = self.after(disruption.ended, 2 * MAX_BACKOFF);
-        let is_confirmed = |node| self.has_replied_since(settled, call, node);
+        let route = |call: &Call| {
+            let is_upload = call.plan.kind == Kind::Upload;
+            (call.process, call.is_reverse, call.plan.lane, is_upload)
+        };
+        let shares_connection = |other: &Call| route(other) == route(call);
+        let is_confirmed = |node| self.has_replied_since(settled, call, node, shares_connection);
         if call.started <= settled {
             false
-        } else if disruption.cause == Cause::StaleDns && !call.is_reverse {
-            // A connection to the wrong server lasts until a call reveals it, and can fail the
-            // calls to that server too.
-            let is_misrouted = !(1..=self.scenario.servers).all(|id| is_confirmed(id.into()));
+        } else if disruption.cause == Cause::StaleDns {
+            // A connection to the wrong server lasts until a call of the client reveals it, and
+            // can fail the calls to that server too. Its reverse calls end with it.
+            let forward = |other: &Call| !other.is_reverse;
+            let is_found = |id: NodeId| match call.is_reverse {
+                true => is_confirmed(node) && self.has_replied_since(settled, call, id, forward),
+                false => is_confirmed(id),
+            };
+            let is_misrouted = !(1..=self.scenario.servers).all(|id| is_found(id.into()));
             !Exception::SharedServer.waives(Ends, is_misrouted)
-        } else if disruption.cause == Cause::StaleDns || self.scenario.mode == Mode::Real {
+        } else if self.scenario.mode == Mode::Real {
             // Real time has no upper bounds, so only a reply proves the recovery.
             is_confirmed(node)
         } else {
@@ -414,19 +424,21 @@ impl Checker<'_> {
         }
     }
 
-    /// Returns whether the right process has answered a call to `node` between `since` and the
-    /// start of `call`, on the connection that `call` uses.
-    fn has_replied_since(&self, since: Duration, call: &Call, node: NodeId) -> bool {
-        let route = |call: &Call| {
-            let is_upload = call.plan.kind == Kind::Upload;
-            (call.process, call.is_reverse, call.plan.lane, is_upload)
-        };
-        let is_from_node = |&(from, run): &(NodeId, usize)| {
-            let host = self.history.processes[self.history.runs[run].process].host;
-            from == node && (call.is_reverse || host == Host::Server(node.get()))
-        };
+    /// Returns whether the right process has answered a call to `node` that `counts`, between
+    /// `since` and the start of `call`.
+    fn has_replied_since(
+        &self,
+        since: Duration,
+        call: &Call,
+        node: NodeId,
+        counts: impl Fn(&Call) -> bool,
+    ) -> bool {
         self.history.calls.iter().any(|other| {
-            route(other) == route(call)
+            let is_from_node = |&(from, run): &(NodeId, usize)| {
+                let host = self.history.processes[self.history.runs[run].process].host;
+                from == node && (other.is_reverse || host == Host::Server(node.get()))
+            };
+            counts(other)
                 && other.started > since
                 && other.ended() < call.started
                 && other.replies.iter().any(is_from_node)
