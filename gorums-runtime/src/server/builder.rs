@@ -255,7 +255,7 @@ impl Server {
     }
 
     /// Sets how long shutdown waits for calls in flight before it closes their connections. The
-    /// default is 10 s.
+    /// default is 10 s. Behind a proxy, it also waits for the server's calls to its clients.
     pub fn grace(mut self, grace: Duration) -> Self {
         self.grace = grace;
         self

@@ -35,7 +35,8 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// calls fail. This function sets:
 ///
 /// * 16,384 such cancelled calls per connection, instead of 20;
-/// * 4096 calls in flight and 65,536 resets for protocol errors per connection, instead of no limit;
+/// * 4096 calls in flight and 65,536 resets for protocol errors per connection, instead of no
+///   limit;
 /// * frames of up to 128 KiB, instead of 16 KiB;
 /// * [flow control windows](crate::Server::window_size) of 20 MiB per stream and 480 MiB per
 ///   connection, instead of 1 MiB each;

@@ -1,8 +1,8 @@
 //! Backpressure for replies, on both transports.
 //!
-//! While a client has no room for more unread replies, its handlers wait to start and its sinks wait
-//! to send, and they take turns. A handler that has started cannot wait, so it reserves room for the
-//! reply that its method is expected to make.
+//! While a client has no room for more unread replies, its handlers wait to start and its sinks
+//! wait to send, and they take turns. A handler that has started cannot wait, so it reserves room
+//! for the reply that its method is expected to make.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -62,10 +62,16 @@ impl ReplyBudget {
     /// memory lasts, a call without unread replies need not wait for the others.
     pub(crate) async fn reserve_for(&self, call: &Arc<ByteBudget>, bytes: usize) -> Reservation {
         call.wait_for_capacity().await;
+        let may_pass = async {
+            // Every reply that is read wakes the waiters of the address, so keep those few.
+            call.wait_until(|| call.bytes() == 0).await;
+            let may_pass = || call.bytes() == 0 && self.address.may_overdraw();
+            self.address.wait_until(may_pass).await;
+        };
         tokio::select! {
             biased;
             _ = self.reserve(0) => {}
-            () = call.wait_until(|| call.bytes() == 0 && self.address.may_overdraw()) => {}
+            () = may_pass => {}
         }
         Reservation::new(call, bytes)
     }

@@ -704,7 +704,8 @@ impl ManagerBuilder {
     ///
     /// If a node exceeds the limit, the call fails at that node with `ResourceExhausted`. Its
     /// earlier replies still count. A node stream cannot make one call's handler wait, so download
-    /// through the tonic client of [`Node::channel`](crate::Node::channel) if the reader may be slow.
+    /// through the tonic client of [`Node::channel`](crate::Node::channel) if the reader may be
+    /// slow.
     pub fn reply_limit(mut self, replies: usize, bytes: usize) -> Self {
         self.messages.reply_limit = Capacity {
             messages: replies,

@@ -1,21 +1,21 @@
 //! The layer between h2 and the socket: flow control that adapts to the link and to a server's free
 //! memory, and keepalive timeouts.
 //!
-//! hyper 1 and tonic 0.14 offer only fixed windows, so h2 gets large ones that the peer never learns
-//! of. [`Http2Io`] passes all bytes through a [`Filter`], which works in three steps:
+//! hyper 1 and tonic 0.14 offer only fixed windows, so h2 gets large ones that the peer never
+//! learns of. [`Http2Io`] passes all bytes through a [`Filter`], which works in three steps:
 //!
 //! 1. On a read, it counts DATA against the connection's window in the [`pacer`]. A server also
 //!    counts it against the request's window in [`streams`], until the [`body`] reports it as read.
 //! 2. On a write, it drops h2's WINDOW_UPDATE frames for those windows.
-//! 3. On a flush, it inserts its own WINDOW_UPDATE frames, and any SETTINGS frame that throttles the
-//!    streams or measures the round trip. h2 does not see the acknowledgement.
+//! 3. On a flush, it inserts its own WINDOW_UPDATE frames, and any SETTINGS frame that throttles
+//!    the streams or measures the round trip. h2 does not see the acknowledgement.
 //!
 //! For example, a client uploads over a link of 100 MB/s with a round trip of 100 ms. The server
-//! grants 1 MiB and receives it within one round trip, so it grants 3 MiB, then 9, then 27. The link
-//! is now the limit, and the window stays at three times its 10 MB per round trip. If the handler
-//! stops reading, the request's window of 20 MiB closes. If enough such requests use up the
-//! connection's share of the memory, the server throttles it: streams start with 1 KiB, and get more
-//! only while they are read.
+//! grants 1 MiB and receives it within one round trip, so it grants 3 MiB, then 9, then 27. The
+//! link is now the limit, and the window stays at three times its 10 MB per round trip. If the
+//! handler stops reading, the request's window of 20 MiB closes. If enough such requests use up the
+//! connection's share of the memory, the server throttles it: streams start with 1 KiB, and get
+//! more only while they are read.
 
 mod body;
 mod connection;

@@ -23,7 +23,8 @@ use crate::server::request::encoding_of;
 use crate::util::Reservation;
 use crate::wire::MAX_SMALL_REPLY_BYTES;
 
-/// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB for a connection whose window is closed.
+/// With 4096 concurrent calls, HTTP/2 holds at most 128 MiB for a connection whose window is
+/// closed.
 const MAX_CHUNK_BYTES: usize = 32 * 1024;
 
 /// The size below which a batch is copied out of tonic's buffer of 8 KiB.

@@ -27,11 +27,12 @@ use crate::wire::{
 /// delays nor crowds out the client's others.
 const MAX_QUEUED_BYTES: usize = 1024 * 1024;
 
-/// The bytes that a sink on a node stream may send in one turn, unless the queue is small. A watch would
-/// otherwise pass only one event for each large reply.
+/// The bytes that a sink on a node stream may send in one turn, unless the queue is small. A watch
+/// would otherwise pass only one event for each large reply.
 const MAX_TURN_BYTES: usize = 16 * 1024;
 
-/// The size up to which [`ReplySink::CAPACITY`] bounds the replies of a plain gRPC call well enough.
+/// The size up to which [`ReplySink::CAPACITY`] bounds the replies of a plain gRPC call well
+/// enough.
 const MAX_UNCHARGED_BYTES: usize = 1024;
 
 /// The sender for the replies of a method that `returns (stream ...)`.
@@ -62,7 +63,8 @@ pub(crate) struct StreamSink {
 /// A sink's part of its stream's reply queue.
 #[derive(Clone, Copy, Default)]
 struct QueueShare {
-    /// The bytes queued since the sink last waited for them to leave, and the position of their end.
+    /// The bytes queued since the sink last waited for them to leave, and the position of their
+    /// end.
     queued: usize,
     end: u64,
     /// The bytes that are left of the sink's last turn.
@@ -85,7 +87,8 @@ impl<T: Message + 'static> From<AnySink> for ReplySink<T> {
 }
 
 impl<T> ReplySink<T> {
-    /// The number of small replies that a plain gRPC call buffers before [`send`](Self::send) waits.
+    /// The number of small replies that a plain gRPC call buffers before [`send`](Self::send)
+    /// waits.
     pub const CAPACITY: usize = 16;
 }
 
@@ -252,13 +255,14 @@ impl ReplyStream {
         let handler = shared.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);
         let is_one_way = context.is_one_way();
+        let call = Arc::clone(&unread);
         // A separate task lets the handler run even while the client is not reading.
         shared.handlers.spawn(delayable(async move {
             // The handler may hold a large reply while it waits to send.
             if !is_one_way {
                 tokio::select! {
                     biased;
-                    _ = budget.reserve(0) => {}
+                    _ = budget.reserve_for(&call, 0) => {}
                     () = sender.closed() => return,
                 }
             }

@@ -30,7 +30,7 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 ///
 /// * Without room, handlers wait to start and [sinks](crate::ReplySink) wait to send, and they take
 ///   turns. Over plain gRPC, a method with one reply does not wait if its recent replies had up to
-///   16 KiB. Nor does a sink whose call has no unread replies, or whose reply has up to 1 KiB.
+///   16 KiB. Nor does a reply stream that has no unread replies, or its replies of up to 1 KiB.
 /// * A handler that runs beside others reserves the size of its method's recent replies, for twice
 ///   their time, between 0.1 and 1 s. A reply that has no reservation, or is over twice as large,
 ///   may exceed the limits. It fails with `ResourceExhausted` if its peer's unread replies take
@@ -136,9 +136,12 @@ impl StreamLimits {
         self
     }
 
-    /// Sets the total size of the unread replies of a peer (an IP address) at which its handlers and
-    /// sinks [wait](Self#memory). A small memory budget lowers it. Only that budget bounds the
+    /// Sets the total size of the unread replies of a peer (an IP address) at which its handlers
+    /// and sinks [wait](Self#memory). A small memory budget lowers it. Only that budget bounds the
     /// unexpectedly large replies of running handlers. The minimum is 1.
+    ///
+    /// Reservations count too, so raise it for hundreds of slow handlers whose replies are
+    /// sometimes large.
     pub fn peer_reply_bytes(mut self, bytes: usize) -> Self {
         self.peer_reply_bytes = bytes.max(1);
         self

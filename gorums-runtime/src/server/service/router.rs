@@ -106,8 +106,8 @@ impl Router {
     /// The budget covers flow control windows, unread and queued requests, the requests of running
     /// handlers, and unread replies. Messages count with their encoded size. One stream or
     /// connection may fill about 60 % of the budget, and less as others fill it too. Its client
-    /// then waits, except that each may hold one more message, so that it always makes progress. Replies
-    /// [wait too](StreamLimits#memory).
+    /// then waits, except that each may hold one more message, so that it always makes progress.
+    /// Replies [wait too](StreamLimits#memory).
     ///
     /// If handlers wait for later requests of their own client, the budget must have room for all
     /// of those requests.

@@ -190,6 +190,23 @@ async fn stream_that_is_read_passes_those_that_wait_their_turn() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn streams_that_are_merged_start_beside_the_unread_ones() {
+    let host = Host::behind(link(1000), Feed::server().memory_budget(64 * MIB));
+    let reader = Reader::connect(&host, Transport::Grpc).await;
+    let (mut client, mut streams) = (reader.node.client(), Vec::new());
+    for _ in 0..8 {
+        let replies = client.watch(query(3, 4_000_000, 0)).await;
+        streams.push(replies.expect("it starts").into_inner());
+    }
+    for _ in 0..3 {
+        for replies in &mut streams {
+            let reply = timeout(SECOND, replies.message()).await;
+            assert!(reply.expect("it is in time").expect("no error").is_some());
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn long_polls_of_a_method_with_large_replies_hold_up_small_calls_only_briefly() {
     on_both(async |transport| {
         for (small_replies, max_delay) in [(0, SECOND / 5), (100, SECOND / 50)] {

@@ -182,8 +182,8 @@ async fn idle_upload_does_not_prolong_a_throttle() {
     assert!(start.elapsed() < SECOND / 15, "one round trip");
 }
 
-/// Returns the share of a link of `bytes_per_second` that calls with `request` use, once the windows
-/// have had time to grow.
+/// Returns the share of a link of `bytes_per_second` that calls with `request` use, once the
+/// windows have had time to grow.
 async fn share(node: &CourierNode, request: Parcel, bytes_per_second: usize) -> f64 {
     let ended = &Cell::new(0);
     // Calls of equal size would end together, and leave the link idle.
