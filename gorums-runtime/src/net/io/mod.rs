@@ -32,9 +32,10 @@ pub(crate) type BoxedConnection = Pin<Box<dyn Connection>>;
 
 /// Keeps the messages for a slow peer in the send queue, where they can be cancelled, instead of in
 /// a socket buffer of several megabytes. This does not limit the bytes in flight.
+/// A lower limit costs concurrent calls of 64 KiB some 3 % of their throughput.
 #[cfg(target_os = "linux")]
 pub(crate) fn limit_unsent_bytes(socket: &tokio::net::TcpStream) {
-    const MAX_UNSENT_BYTES: u32 = 64 * 1024;
+    const MAX_UNSENT_BYTES: u32 = 256 * 1024;
     // The connection also works without this option.
     let _ = socket2::SockRef::from(socket).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
 }
