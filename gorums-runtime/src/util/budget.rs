@@ -213,6 +213,11 @@ impl ByteBudget {
         memory.warnings.lock().record().map(|_| memory.limit)
     }
 
+    /// Returns whether the account holds less than `factor` times its own limit.
+    pub(crate) fn is_within(&self, factor: usize) -> bool {
+        self.bytes() < self.limit.saturating_mul(factor)
+    }
+
     /// Returns whether a reply that cannot wait may be added, even if the account is full.
     pub(crate) fn may_overdraw(&self) -> bool {
         (self.memory.as_ref()).is_none_or(|(memory, _)| self.bytes() < memory.max_overdraft())

@@ -24,6 +24,9 @@ pub(crate) const MAX_SMALL_REPLY_BYTES: usize = 16 * 1024;
 const MIN_HOLD_UP: Duration = Duration::from_millis(100);
 const MAX_HOLD_UP: Duration = Duration::from_secs(1);
 
+/// The multiple of its peer's limit up to which a call without unread replies passes the others.
+const MAX_SHARES: usize = 3;
+
 /// The limits of a queue.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Capacity {
@@ -65,7 +68,8 @@ impl ReplyBudget {
         let may_pass = async {
             // Every reply that is read wakes the waiters of the address, so keep those few.
             call.wait_until(|| call.bytes() == 0).await;
-            let may_pass = || call.bytes() == 0 && self.address.may_overdraw();
+            let has_memory = || self.address.is_within(MAX_SHARES) && self.address.may_overdraw();
+            let may_pass = || call.bytes() == 0 && has_memory();
             self.address.wait_until(may_pass).await;
         };
         tokio::select! {

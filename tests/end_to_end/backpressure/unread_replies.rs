@@ -370,11 +370,13 @@ async fn unread_grpc_responses_are_bounded_per_peer() {
     let (_manager, channel) = host.channel().await;
     let mut client = NumberedClient::new(channel);
     let mut unread = Vec::new();
-    for _ in 0..8 {
+    for _ in 0..16 {
         let replies = client.watch(sized(ONE_LARGE_REPLY, 3 * MIB)).await;
         unread.push(replies.expect("a response").into_inner());
     }
-    assert_eq!(cluster.began_at(1).len(), 4);
+    // A stream without unread replies starts below three times the limit.
+    let began = cluster.began_at(1).len();
+    assert!((10..=11).contains(&began), "{began}");
     for mut replies in unread {
         let reply = soon("a reply", replies.message()).await;
         assert!(reply.expect("no error").is_some());

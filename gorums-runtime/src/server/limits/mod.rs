@@ -140,6 +140,7 @@ impl StreamLimits {
     /// and sinks [wait](Self#memory). A small memory budget lowers it. Only that budget bounds the
     /// unexpectedly large replies of running handlers. The minimum is 1.
     ///
+    /// Plain gRPC reply streams without unread replies wait only at three times this size.
     /// Reservations count too, so raise it for hundreds of slow handlers whose replies are
     /// sometimes large.
     pub fn peer_reply_bytes(mut self, bytes: usize) -> Self {
