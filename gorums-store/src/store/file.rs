@@ -103,7 +103,11 @@ impl Backend for File {
 }
 
 fn open_database(storage: impl StorageBackend) -> Result<Database, BoxError> {
-    Ok(Database::builder().create_with_backend(Guard::new(storage)?)?)
+    // Replicas load their state once, so the cache serves only the pages that commits modify.
+    const CACHE_BYTES: usize = 16 * 1024 * 1024;
+    let mut builder = Database::builder();
+    builder.set_cache_size(CACHE_BYTES);
+    Ok(builder.create_with_backend(Guard::new(storage)?)?)
 }
 
 /// Opens a file with an exclusive lock. On Linux, the first reads come from the disk.
