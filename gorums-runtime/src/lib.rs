@@ -58,6 +58,7 @@
 //! | [`server`] | routers, limits, a semaphore for overload, bound and running servers |
 //! | [`interceptors`] | middleware for clients and servers |
 //! | `metrics` | counters, gauges and histograms, with the feature of that name |
+//! | [`status`] | snapshots of the nodes, and a report on the whole cluster |
 //! | [`telemetry`] | the spans and events of calls |
 //! | [`facts`] | statements about a replica's state, which the fault simulator checks |
 //! | [`testing`] | in-memory replicas, and results for mocks to return |
@@ -96,6 +97,7 @@ mod wire;
 pub mod guide;
 pub mod interceptors;
 pub mod server;
+pub mod status;
 pub mod testing;
 
 #[doc(inline)]

@@ -15,17 +15,21 @@ use gorums_runtime::{
 };
 use tests::authority::Authority;
 use tests::courier::{Courier, Host, MIB, parcel};
+use tests::faulty::{FAULTS, FaultyNetwork, list};
 use tests::generated::courier::Task;
+use tests::generated::courier::courier_gorums::CourierNode;
 use tests::member::{Member, members, register};
 use tests::network::Network;
 use tests::numbered::Wish;
 use tests::numbered_replica::{self, request, wish};
-use tests::on_both;
 use tests::register::ReadRequest;
 use tests::register::register_gorums::RegisterConfiguration;
 use tests::register::register_gorums::methods::{Read, Write};
 use tests::replica::{Behaviour, Cluster, Gate};
 use tests::spec::{Count, state};
+use tests::{MS, SECOND, on_both};
+use tokio::time::sleep;
+use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
@@ -831,5 +835,129 @@ async fn events_escape_the_text_of_peers() {
         "handler_panicked error",
     ] {
         assert!(escaped.iter().any(|it| it == expected), "{escaped:?}");
+    }
+}
+
+impl Recorder {
+    /// Takes the events about problems and their end.
+    fn take_problems(&self) -> Vec<Entry> {
+        let mut events = self.events();
+        self.clear();
+        events.retain(|it| it.level <= Level::WARN || it.name == "peer_recovered");
+        events
+    }
+}
+
+fn messages(events: &[Entry]) -> Vec<&str> {
+    events.iter().map(|it| &*it.name).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn unreachable_member_is_reported_once_a_minute_until_it_recovers() {
+    for (fault, cause) in FAULTS {
+        let (recorder, _guard) = Recorder::listen();
+        let (network, mut members) = (FaultyNetwork::default(), Vec::new());
+        for id in 1..=3 {
+            members.push(network.start(id, list(3), |_, it| it.into()).await);
+        }
+        let problems = || {
+            let mut events = recorder.take_problems();
+            // Member 2 sees two streams of member 1 if it also answers for 3.
+            events.retain(|it| it.name != "node_id_claimed_again");
+            events
+        };
+        sleep(SECOND).await;
+        network.set_between(1, 3, Some(fault));
+        sleep(30 * SECOND).await;
+        let events = problems();
+        assert_eq!(messages(&events), ["peer_unreachable"], "{fault:?}");
+        assert_eq!(events[0].fields["gorums.node.id"], "3");
+        assert_eq!(events[0].fields["server.address"], "10.0.0.3:4000");
+        sleep(60 * SECOND).await;
+        let events = problems();
+        assert_eq!(messages(&events), ["peer_unreachable"], "{fault:?}");
+        assert!(
+            events[0].fields["error"].contains(cause),
+            "{fault:?}: {events:?}"
+        );
+        network.set_between(1, 3, None);
+        sleep(300 * SECOND).await;
+        assert_eq!(messages(&problems()), ["peer_recovered"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn oversized_messages_are_reported_whichever_side_refuses_them() {
+    for (bytes, is_one_way, side) in [
+        (5 * MIB, true, "client's"),
+        (2 * MIB, true, "server's"),
+        (2 * MIB, false, "server's"),
+    ] {
+        let (recorder, _guard) = Recorder::listen();
+        let network = FaultyNetwork::default();
+        let (system, running) = network.start(1, list(2), |_, it| it.into()).await;
+        let limited = |_: &_, it| Server::new(it).max_message_size(MIB);
+        let _other = network.start(2, list(2), limited).await;
+        sleep(SECOND).await;
+        let node = system.others().expect("a peer").nodes().next().cloned();
+        let node = CourierNode::new(node.expect("a peer"));
+        let send = async || match is_one_way {
+            true => drop(node.post(parcel(Task::Answer, bytes)).await),
+            false => drop(node.call(parcel(Task::Answer, bytes)).await),
+        };
+        for _ in 0..3 {
+            send().await;
+        }
+        sleep(120 * SECOND).await;
+        // A refusal just before the stop is not missed.
+        send().await;
+        running.stop().await.expect("it stops");
+        let events = recorder.take_problems();
+        let expected = ["message_refused", "peer_recovered", "message_refused"];
+        assert_eq!(messages(&events), expected);
+        assert_eq!(events[0].fields["gorums.node.id"], "2");
+        assert!(events[0].fields["error"].contains(side), "{events:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn healthy_members_start_restart_and_stop_without_a_warning() {
+    for seed in 0..5 {
+        let (recorder, _guard) = Recorder::listen();
+        let (network, mut rng) = (FaultyNetwork::default(), fastrand::Rng::with_seed(seed));
+        let start = async |id| {
+            let (system, running) = network.start(id, list(3), |_, it| it.into()).await;
+            let heartbeats = AbortOnDropHandle::new(tokio::spawn(async move {
+                loop {
+                    for node in system.configuration().nodes() {
+                        let post = CourierNode::new(node.clone()).post(parcel(Task::Work, 10));
+                        post.detach();
+                    }
+                    sleep(100 * MS).await;
+                }
+            }));
+            (running, heartbeats)
+        };
+        let mut members = Vec::new();
+        for id in 1..=3 {
+            members.push(start(id).await);
+            sleep(rng.u32(..1000) * MS).await;
+        }
+        sleep(5 * SECOND).await;
+        members.remove(0).0.stop().await.expect("it stops");
+        sleep(rng.u32(..1000) * MS).await;
+        members.push(start(1).await);
+        sleep(6 * SECOND).await;
+        let stops = members.into_iter().map(|(running, heartbeats)| {
+            let delay = rng.u32(..3) * rng.u32(..500) * MS;
+            async move {
+                sleep(delay).await;
+                running.stop().await.expect("it stops");
+                drop(heartbeats);
+            }
+        });
+        futures::future::join_all(stops).await;
+        let events = recorder.take_problems();
+        assert!(events.is_empty(), "seed {seed}: {events:?}");
     }
 }

@@ -6,10 +6,12 @@ use std::time::Duration;
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::Transport;
 use gorums_runtime::errors::{NodeError, NodeErrors};
+use tokio::task::unconstrained;
 
 pub mod authority;
 pub mod courier;
 pub mod disk_replica;
+pub mod faulty;
 pub mod feed;
 pub mod generated;
 pub mod golden;
@@ -40,7 +42,7 @@ pub const SECOND: Duration = Duration::from_secs(1);
 
 /// Takes the errors that have been reported so far.
 pub fn reported(errors: &mut NodeErrors) -> Vec<NodeError> {
-    std::iter::from_fn(|| errors.next().now_or_never().flatten()).collect()
+    std::iter::from_fn(|| unconstrained(errors.next()).now_or_never().flatten()).collect()
 }
 
 /// Runs all other tasks until they are idle, which is when a paused clock advances.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::method::MethodDescriptor;
 
@@ -136,6 +136,11 @@ impl MessageSize {
         Status::out_of_range(format!(
             "the {kind} has {bytes} bytes, more than the {side}'s max_message_size of {max_bytes}; raise that option at the {side}"
         ))
+    }
+
+    /// Returns whether `status` is the error for an oversized message, from either side.
+    pub(crate) fn is_exceeded(status: &Status) -> bool {
+        status.code() == Code::OutOfRange && status.message().contains(" bytes, more than the ")
     }
 
     /// If `status` is tonic's error for this limit, replaces it with one that names the option and

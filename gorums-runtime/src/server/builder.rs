@@ -418,15 +418,16 @@ fn with_reflection(router: Router, descriptor_sets: &[Vec<u8>]) -> Result<Router
         #[cfg(feature = "health")]
         let builder =
             builder.register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
-        let builder = descriptor_sets.iter().fold(builder, |builder, set| {
-            builder.register_encoded_file_descriptor_set(set)
-        });
+        let sets = descriptor_sets
+            .iter()
+            .map(Vec::as_slice)
+            .chain(router.descriptor_sets());
+        let builder = sets.fold(builder, Builder::register_encoded_file_descriptor_set);
         // A descriptor set may have services that are not served.
         let names = served.iter().copied();
         names.fold(builder, Builder::with_service_name)
     };
     // Clients of both versions are in use.
-    Ok(router
-        .add_service(builder().build_v1()?)
-        .add_service(builder().build_v1alpha()?))
+    let (v1, v1alpha) = (builder().build_v1()?, builder().build_v1alpha()?);
+    Ok(router.add_service(v1).add_service(v1alpha))
 }

@@ -33,8 +33,9 @@ use crate::observe::telemetry;
 use crate::rpc::NodeId;
 use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
-use crate::server::service::Servable;
+use crate::server::service::{ReplicaServer, Servable};
 use crate::server::{Server, ServerError, ended};
+use crate::status::{self, MemberWarnings, StatusService};
 use crate::util::{Mutex, debug_fields, delayable};
 
 /// One member of a cluster whose members call each other. It combines a [`Manager`] and a
@@ -48,7 +49,8 @@ use crate::util::{Mutex, debug_fields, delayable};
 ///   `Unavailable`.
 /// * **Connectivity** is separate. Members may start in any order; the system connects and
 ///   reconnects in the background. [`connectivity`](Self::connectivity) reports the state and its
-///   changes.
+///   changes. A member that stays unreachable or refuses messages causes a
+///   [warning](crate::telemetry#events).
 /// * **Identity**: members send their ids in requests and responses. A handler gets the caller's id
 ///   from [`Context::peer`](crate::Context::peer). A server that responds with an unexpected id is
 ///   rejected. Ids are authenticated only with `SystemBuilder::tls`. If two processes claim one id,
@@ -154,6 +156,16 @@ impl System {
     /// Returns the members' [`Connectivity`]. This process counts as connected once it serves.
     pub fn connectivity(&self) -> Connectivity {
         self.0.manager.connectivity()
+    }
+
+    /// Returns a service that answers [`ClusterStatus::query`](crate::status::ClusterStatus::query)
+    /// with this member's [snapshot](Manager::status). Add it with
+    /// [`Router::add_replica`](crate::server::Router::add_replica).
+    ///
+    /// It shows the members' addresses and latest errors to every caller that the server's TLS and
+    /// interceptors admit.
+    pub fn status_service(&self) -> ReplicaServer<StatusService> {
+        status::service(self.id(), self.manager().clone())
     }
 
     /// Returns the connected [`Clients`] that accept calls from this process.
@@ -404,8 +416,9 @@ impl RunningSystem {
                 stopped.cancel();
                 served
             };
+            let mut warnings = MemberWarnings::new(closing.clone());
             let answered = async {
-                stopped.cancelled().await;
+                stopped.run_until_cancelled(warnings.run()).await;
                 let stopped_at = Instant::now();
                 drop(logger);
                 // Reverse calls get the same grace period as the server's calls.
@@ -417,9 +430,10 @@ impl RunningSystem {
             let (served, stopped_at) = futures::join!(served, answered);
             // The manager closes last, because running handlers may still call their peers.
             let remaining = grace.saturating_sub(stopped_at.elapsed());
-            if let Err(error) = closing.shutdown(remaining).await {
+            if let Err(error) = closing.shutdown_member(remaining).await {
                 telemetry::shutdown_incomplete(&error.to_string());
             }
+            warnings.finish();
             served
         };
         Self {
@@ -440,7 +454,7 @@ impl RunningSystem {
     /// Stops the system. It accepts no more calls. Handlers that are running may still call their
     /// peers, for at most the server's [`grace`](Server::grace). The rest of that time goes to
     /// [`Manager::shutdown`], so that stragglers and one-way messages reach the other members; the
-    /// event `shutdown_incomplete` reports any that may not have. Then all connections are closed,
+    /// event `shutdown_incomplete` reports any that the time cuts off. Then all connections are closed,
     /// in both directions.
     ///
     /// # Errors

@@ -72,6 +72,11 @@ impl MemoryBudget {
         self.limit
     }
 
+    #[cfg(feature = "metrics")]
+    pub(crate) fn used(&self) -> usize {
+        self.used.load(SeqCst)
+    }
+
     /// Returns an account that only this budget limits.
     pub(crate) fn account(self: &Arc<Self>, purpose: Purpose) -> Arc<ByteBudget> {
         Arc::new(ByteBudget::new(usize::MAX).within(self, purpose))

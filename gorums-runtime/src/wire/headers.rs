@@ -22,7 +22,7 @@ pub(crate) const LANES: &str = "gorums-lanes";
 /// The header that ties a lane to its process. It carries the client id of the default lane.
 pub(crate) const LANE_OF: &str = "gorums-lane-of";
 
-/// The method of a barrier: an empty request whose reply confirms the one-way messages before it.
+/// The method of a barrier: an empty request that is answered in order.
 pub(crate) static FLUSH: MethodDescriptor = MethodDescriptor::new("/stream.Gorums/Flush");
 
 /// The name of [`FLUSH`] in a message.
@@ -37,6 +37,10 @@ pub(super) const EXTENSIONS: &str = "gorums-ext";
 
 /// The header that announces support for credit, and the metadata key of its messages.
 pub(crate) const CREDIT: &str = "gorums-credit";
+
+/// The header that announces support for receipts, and the metadata key of their messages. On the
+/// refusal of a one-way message, the key says that no receipt counts that message.
+pub(crate) const RECEIPTS: &str = "gorums-receipts";
 
 /// The header that lists the payload encodings that its sender accepts, separated by commas.
 pub(super) const ACCEPT_ENCODING: &str = "gorums-accept-encoding";
@@ -74,8 +78,13 @@ pub(crate) const GOAWAY: &str = "gorums-goaway";
 pub(crate) const BLOCKED_NOTICE: &str = "gorums-held-turn";
 
 /// The header that makes a plain gRPC stream of one-way messages report failures. If both ends send
-/// it, the response has a `google.rpc.Status` for each failed message instead of one reply.
+/// it, the response has a `google.rpc.Status` for each failed message instead of one reply. If
+/// the client sends the value 2, it also has an OK status with the number of handled messages.
 pub(crate) const FAILURES: &str = "gorums-failures";
+
+/// The messages with which a draining stream rejects requests. Neither indicates a fault.
+pub(crate) const SHUTTING_DOWN: &str = "the server is shutting down";
+pub(crate) const AGED: &str = "the stream was closed after a GOAWAY";
 
 /// The part of the protocol that the other end of a stream supports. Each includes the ones before
 /// it.
@@ -84,22 +93,24 @@ pub(crate) enum Support {
     Base,
     Extensions,
     Credit,
+    Receipts,
 }
 
 impl Support {
+    const HEADERS: [(&str, Self); 3] = [
+        (EXTENSIONS, Self::Extensions),
+        (CREDIT, Self::Credit),
+        (RECEIPTS, Self::Receipts),
+    ];
+
     pub(crate) fn of(headers: &HeaderMap) -> Self {
-        match (
-            headers.contains_key(EXTENSIONS),
-            headers.contains_key(CREDIT),
-        ) {
-            (false, _) => Self::Base,
-            (true, false) => Self::Extensions,
-            (true, true) => Self::Credit,
-        }
+        let announced = Self::HEADERS.into_iter();
+        let announced = announced.take_while(|(name, _)| headers.contains_key(*name));
+        announced.last().map_or(Self::Base, |(_, level)| level)
     }
 
     pub(crate) fn announce(self, headers: &mut HeaderMap) {
-        for (name, level) in [(EXTENSIONS, Self::Extensions), (CREDIT, Self::Credit)] {
+        for (name, level) in Self::HEADERS {
             if self >= level {
                 headers.insert(name, HeaderValue::from_static("1"));
             }

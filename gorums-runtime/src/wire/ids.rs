@@ -47,15 +47,15 @@ impl CallId {
         call_id & NESTED != 0
     }
 
+    /// Returns whether this id from the wire belongs to a one-way call.
+    #[inline]
+    pub(crate) fn is_one_way(call_id: u64) -> bool {
+        call_id & ONE_WAY.get() != 0
+    }
+
     /// Marks the call as a reverse call.
     pub(crate) fn reverse(self) -> Self {
         Self(self.0 | FROM_SERVER)
-    }
-
-    /// Returns the index of a one-way call, or `None` for other calls.
-    pub(crate) fn one_way_index(self) -> Option<u64> {
-        let call_id = self.get() & !FROM_SERVER;
-        (call_id >> 62 == 1).then_some(call_id & !ONE_WAY.get())
     }
 
     pub(crate) fn get(self) -> u64 {
@@ -156,12 +156,11 @@ mod tests {
     fn flag_bits_identify_call_kind() {
         for index in [0, 1, 1 << 40] {
             let call_id = CallId::one_way(index);
-            assert_eq!(call_id.one_way_index(), Some(index));
-            assert_eq!(call_id.reverse().one_way_index(), Some(index));
+            assert!(CallId::is_one_way(call_id.get()));
+            assert!(CallId::is_one_way(call_id.reverse().get()));
         }
         for call_id in [1, 2, 1 << 24 | 1, 1 << 63 | 1] {
-            let call_id = CallId::received(call_id).expect("it is not 0");
-            assert_eq!(call_id.one_way_index(), None);
+            assert!(!CallId::is_one_way(call_id));
         }
         assert_eq!(CallId::received(0), None);
         assert!(CallId::is_nested(CallId::call(7).nested().get()));

@@ -1,4 +1,4 @@
-//! A file's metadata, and the rules that detect lost state from it. `proto/store.proto` describes
+//! A file's metadata, and the rules that detect lost state from it. `proto/gorums_store.proto` describes
 //! the fields.
 
 use std::path::Path;

@@ -51,7 +51,8 @@ impl Store {
     /// Returns the service that answers the other members' checks. Serve it with the replica's own
     /// services.
     pub fn service(&self) -> MembersReplicaServer {
-        MembersReplicaServer::new(self.clone())
+        let descriptors = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
+        MembersReplicaServer::new(self.clone()).descriptor_set(&descriptors[..])
     }
 
     /// Checks this member's state with all reachable members, and then lets commits complete.

@@ -28,6 +28,8 @@ async fn removing_a_node_reports_its_queued_and_unconfirmed_messages() {
             let cluster = Cluster::answering(transport, 1);
             let manager = cluster.network.manager(1).connect().await.unwrap();
             let mut errors = manager.node_errors();
+            // The node must not confirm the message.
+            cluster.network.hang(1);
             if is_sent {
                 multicast(&manager).await.unwrap();
             } else {

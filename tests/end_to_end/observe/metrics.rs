@@ -2,7 +2,9 @@
 
 use gorums_runtime::metrics::{Description, Kind, Metrics, Value};
 use gorums_runtime::server::{Clients, StreamLimits};
-use gorums_runtime::{Backoff, CallOptions, ManagerBuilder, Transport};
+use gorums_runtime::{Backoff, CallOptions, ManagerBuilder, Server, Transport};
+use tests::courier::{Courier, Host, MIB, parcel};
+use tests::generated::courier::Task;
 use tests::network::Network;
 use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
@@ -425,4 +427,23 @@ fn the_documentation_lists_all_metrics_in_their_order() {
         )
     });
     assert_eq!(documented(), all.collect::<Vec<_>>());
+}
+
+#[tokio::test(start_paused = true)]
+async fn memory_gauge_follows_the_requests_that_a_server_holds() {
+    let (metrics, courier) = (Metrics::new(), Courier::default());
+    let server = Server::new(courier.router()).metrics(&metrics);
+    let (_manager, node) = Host::start(server.memory_budget(64 * MIB))
+        .client(|it| it)
+        .await;
+    let gauge =
+        |name: &str| total(&metrics, &format!("gorums.server.memory.{name}"), &[]) as usize / MIB;
+    let calls = [(); 8].map(|()| node.call(parcel(Task::Release, MIB)).start());
+    tokio::time::sleep(SECOND).await;
+    let held = gauge("size");
+    assert!(held >= 8, "{held}");
+    assert_eq!(gauge("size.limit"), 64);
+    courier.gate.open();
+    futures::future::try_join_all(calls).await.expect("replies");
+    assert!(gauge("size") <= held - 8);
 }

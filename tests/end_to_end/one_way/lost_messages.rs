@@ -81,6 +81,7 @@ async fn broken_stream_reports_the_number_of_unconfirmed_messages() {
             .multicast_stream(request(1))
             .await
             .expect("accepted");
+        tokio::time::sleep(tests::SECOND).await;
         cluster.network.hang(1);
         service
             .multicast_stream(request(2))
@@ -89,7 +90,7 @@ async fn broken_stream_reports_the_number_of_unconfirmed_messages() {
         cluster.network.kill(1);
         settle().await;
         let loss = reported(&mut errors)[0].to_string();
-        assert!(loss.contains("up to 2 one-way messages"), "{loss}");
+        assert!(loss.contains("up to 1 one-way messages"), "{loss}");
     })
     .await;
 }

@@ -6,3 +6,4 @@ mod handlers;
 mod lost_messages;
 mod many_messages;
 mod multicast_stream;
+mod receipts;

@@ -65,7 +65,12 @@ async fn plain_grpc_response_without_a_status_is_an_error() {
     let numbered = NumberedConfiguration::new(manager.configuration());
     let sent = numbered.multicast_stream(request(3)).await;
     sent.expect("it is sent");
-    manager.shutdown(SECOND).await.expect_err("no status");
+    let mut errors = manager.node_errors();
+    manager
+        .shutdown(SECOND)
+        .await
+        .expect("a receipt confirms the message");
+    assert_eq!(tests::reported(&mut errors).len(), 1, "no status");
 }
 
 #[tokio::test(start_paused = true)]

@@ -480,3 +480,61 @@ async fn invalid_descriptor_set_is_an_error() {
         .expect_err("no descriptors");
     assert!(matches!(error, ServerError::DescriptorSet(_)), "{error}");
 }
+
+#[tokio::test]
+async fn reflection_describes_the_services_of_libraries() {
+    use gorums_runtime::prost_types::FileDescriptorProto;
+    use gorums_store::{Owner, Store};
+    use prost::Message;
+    use tonic_reflection::pb::v1::ServerReflectionRequest;
+    use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
+    use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
+    use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
+
+    let dir = tempfile::tempdir().expect("a directory");
+    let owner = Owner {
+        system: "test",
+        member: 1,
+        founders: Vec::new(),
+        replacement: "",
+    };
+    let store = Store::open(dir.path().join("1.redb"), owner).expect("a new file");
+    let system = gorums_runtime::System::builder(1, [(1, "127.0.0.1:1")]).listen("127.0.0.1:0");
+    let system = system.bind().await.expect("a free port");
+    let router = Router::from(store.service()).add_replica(system.status_service());
+    let server = Server::new(router).reflection([]).bind("127.0.0.1:0").await;
+    let server = server.expect("a free port").start();
+    let mut reflection = ServerReflectionClient::new(channel(&server).await);
+    let mut describe = async |request| {
+        let request = ServerReflectionRequest {
+            host: String::new(),
+            message_request: Some(request),
+        };
+        let replies = reflection.server_reflection_info(tokio_stream::iter([request]));
+        let reply = replies
+            .await
+            .expect("a stream")
+            .into_inner()
+            .message()
+            .await;
+        match reply
+            .expect("a known name")
+            .and_then(|it| it.message_response)
+        {
+            Some(MessageResponse::FileDescriptorResponse(it)) => {
+                FileDescriptorProto::decode(&*it.file_descriptor_proto[0]).expect("a file")
+            }
+            other => panic!("no file: {other:?}"),
+        }
+    };
+    for service in ["store.Members", "gorums.status.Member"] {
+        let file = describe(MessageRequest::FileContainingSymbol(service.into())).await;
+        let fields = file.message_type.iter().flat_map(|it| &it.field);
+        for name in fields.filter_map(|it| it.type_name.as_deref()) {
+            describe(MessageRequest::FileContainingSymbol(name[1..].into())).await;
+        }
+        for import in file.dependency {
+            describe(MessageRequest::FileByFilename(import)).await;
+        }
+    }
+}

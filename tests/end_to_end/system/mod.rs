@@ -7,5 +7,6 @@ mod membership;
 mod multicast;
 mod nested;
 mod simulated_client;
+mod status;
 mod stop;
 mod tls;

@@ -85,7 +85,7 @@ impl PendingSend {
                 cancel: Some(CancelHandle::Queued(call_id, queue, deadline.timer())),
             },
             Err(status) => {
-                let status = node.info().fail(start, status);
+                let status = node.info().fail_one_way(start, status);
                 Self::refused(node, status)
             }
         }
@@ -183,16 +183,16 @@ impl PendingSend {
         let sent = match (ready!(sent), &self.cancel) {
             // A queued request has no task that would have recorded the failure.
             (Ok(Err(status)), Some(CancelHandle::Queued(..))) => {
-                Err(info.fail(self.start, info.explain(status)))
+                Err(info.fail_one_way(self.start, info.explain(status)))
             }
             (Ok(sent), _) => sent,
             (Err(_), Some(CancelHandle::Queued(_, _, DeadlineTimer::Never))) => {
                 let ended = Status::unavailable("the stream to the node has ended");
-                Err(info.fail(self.start, ended))
+                Err(info.fail_one_way(self.start, ended))
             }
             // Only the deadline can dequeue a request that is still being awaited.
             (Err(_), Some(CancelHandle::Queued(..))) => {
-                Err(info.fail(self.start, Deadline::exceeded()))
+                Err(info.fail_one_way(self.start, Deadline::exceeded()))
             }
             (Err(_), _) => Err(info.ended()),
         };
@@ -208,7 +208,7 @@ impl PendingSend {
             let status = self.node.one_way_dropped();
             self.node.health().meter().drop_call();
             self.node.info().record_loss(1);
-            self.node.fail(self.start, status);
+            self.node.info().fail_one_way(self.start, status);
             return;
         }
         match &self.cancel {
@@ -272,7 +272,8 @@ impl Drop for Detached {
             sending.node.info().record_loss(1);
             sending
                 .node
-                .fail(sending.start, sending.node.info().ended());
+                .info()
+                .fail_one_way(sending.start, sending.node.info().ended());
         }
     }
 }
@@ -291,7 +292,7 @@ impl UnconfirmedCall {
     fn end(&mut self, outcome: Result<(), Status>) {
         if let (Some(notifier), Err(status)) = (self.notifier.take(), outcome) {
             let info = self.node.info();
-            let is_reported = notifier.complete(Err(info.fail(self.start, status)));
+            let is_reported = notifier.complete(Err(info.fail_one_way(self.start, status)));
             if !is_reported {
                 info.record_loss(1);
             }

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use tonic::Status;
 use tonic::body::Body;
 use tonic::client::GrpcService;
+use tonic::{Code, Status};
 
 use super::headers::RequestHead;
 use super::response::{replies, reply};
@@ -43,9 +43,19 @@ pub(crate) struct MessageStreams {
 struct MessageStream {
     head: Arc<RequestHead>,
     queue: Arc<Queue>,
-    /// The number of messages enqueued. The node confirms them all at once, by its answer.
-    messages: AtomicUsize,
+    /// The number of messages that the node has reported as handled or failed. Its final answer
+    /// confirms the others.
+    settled: AtomicUsize,
     ended: CancellationToken,
+}
+
+impl MessageStream {
+    /// Returns the numbers of unconfirmed messages that have been sent, and that are still queued.
+    fn unconfirmed(&self) -> (usize, usize) {
+        let (sent, queued) = self.queue.one_way();
+        let settled = self.settled.load(Ordering::Relaxed);
+        (sent.saturating_sub(settled), queued)
+    }
 }
 
 impl MessageStreams {
@@ -78,15 +88,12 @@ impl MessageStreams {
             .rposition(|stream| stream.head.has_same_handler(&head))
         {
             let stream = &streams[index];
-            // Counted first, so that a concurrent failure cannot miss the message.
-            stream.messages.fetch_add(1, Ordering::Relaxed);
             if let Some(had_capacity) = stream.queue.push_one_way(frame, call_id, notifier.clone())
             {
                 let queue = Arc::clone(&stream.queue);
                 streams[index..].rotate_left(1);
                 return Ok((queue, had_capacity));
             }
-            stream.messages.fetch_sub(1, Ordering::Relaxed);
             previous = Some(stream.ended.clone());
         }
 
@@ -104,7 +111,7 @@ impl MessageStreams {
         let stream = Arc::new(MessageStream {
             head,
             queue: Arc::clone(&queue),
-            messages: AtomicUsize::new(1),
+            settled: AtomicUsize::new(0),
             ended: CancellationToken::new(),
         });
         streams.push(Arc::clone(&stream));
@@ -131,13 +138,14 @@ impl MessageStreams {
         }
     }
 
-    /// Returns the number of messages on streams that have not ended.
+    /// Returns the number of unconfirmed messages on streams that have not ended.
     pub(crate) fn unconfirmed(&self) -> usize {
         let streams = self.streams.lock();
         streams
             .iter()
             .filter(|stream| !stream.ended.is_cancelled())
-            .map(|stream| stream.messages.load(Ordering::Relaxed))
+            .map(|stream| stream.unconfirmed())
+            .map(|(sent, queued)| sent + queued)
             .sum()
     }
 }
@@ -182,15 +190,24 @@ impl StreamTask {
         if !response.headers().contains_key(FAILURES) {
             return reply(response, head).await.map(drop);
         }
-        let (mut failures, mut failed) = (replies(response, head).await?, 0);
-        while let Some(failure) = failures.message().await? {
-            failed += 1;
-            match RpcStatus::decode_status(&failure) {
-                Ok(status) if failed <= self.stream.messages.load(Ordering::Relaxed) => {
-                    self.info.record_loss(1);
-                    self.info.fail(Instant::now(), status);
-                }
-                _ => return Err(Status::internal("the node sent an invalid failure report")),
+        let invalid = || Status::internal("the node sent an invalid failure report");
+        let (mut reports, mut handled, mut failed) = (replies(response, head).await?, 0, 0);
+        while let Some(report) = reports.message().await? {
+            let status = RpcStatus::decode_status(&report).map_err(|_| invalid())?;
+            let is_failure = status.code() != Code::Ok;
+            if is_failure {
+                failed += 1;
+            } else {
+                handled = status.message().parse().map_err(|_| invalid())?;
+            }
+            let settled = usize::saturating_add(handled, failed);
+            if settled > queue.one_way().0 {
+                return Err(invalid());
+            }
+            self.stream.settled.store(settled, Ordering::Relaxed);
+            if is_failure {
+                self.info.record_loss(1);
+                self.info.record_refusal(status);
             }
         }
         Ok(())
@@ -205,12 +222,13 @@ impl StreamTask {
         } = self;
         let status = info.explain(status);
         stream.queue.close();
-        if stream.queue.was_polled() {
-            info.report_loss(stream.messages.load(Ordering::Relaxed), &status);
-        }
         // The sender of a queued message reports the failure itself.
-        if !stream.queue.fail(&status) && !info.is_closed() {
-            info.fail(*start, status);
+        let is_reported = stream.queue.fail(&status);
+        if let (sent @ 1.., _) = stream.unconfirmed() {
+            info.report_loss(sent, &status);
+        }
+        if !is_reported && !info.is_closed() {
+            info.fail_one_way(*start, status);
         }
         stream.ended.cancel();
     }

@@ -71,9 +71,10 @@ impl RequestHead {
         }
     }
 
-    /// Asks the server to report each failed message of a message stream.
+    /// Asks the server to report each failed message of a message stream, and the number of
+    /// handled ones.
     pub(super) fn request_failures(&mut self) {
-        self.headers.insert(FAILURES, HeaderValue::from_static("1"));
+        self.headers.insert(FAILURES, HeaderValue::from_static("2"));
     }
 
     /// Checks the headers against the size limit.

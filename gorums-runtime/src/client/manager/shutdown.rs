@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 
 use super::Manager;
+use crate::client::configuration::Configuration;
 use crate::client::node::Node;
 use crate::rpc::NodeId;
 use crate::util::debug_is_text;
@@ -54,30 +55,43 @@ impl Manager {
         }
         let _close = CloseOnDrop(self);
         let nodes = self.configuration();
-        for node in nodes.nodes() {
-            node.info().drain.begin();
-            for lane in node.lanes() {
-                lane.stream.track_calls();
-            }
-        }
-        let drained = nodes
-            .nodes()
-            .map(|node| node.tasks().closed().run_until_cancelled(drain(node)));
-        // The counts below tell whether it timed out.
-        let _ = tokio::time::timeout(timeout, join_all(drained)).await;
+        drain_all(&nodes, timeout).await;
         let closing = self.pool.unconfirmed_on_removed();
         let lost = self.dialer.lost_messages();
         let of_current: usize = nodes.nodes().map(lost_messages).sum();
-        let error = ShutdownError {
-            nodes: nodes.nodes().filter_map(Unfinished::at).collect(),
-            removed: closing + lost.saturating_sub(of_current),
-        };
-        if error.nodes.is_empty() && error.removed == 0 {
-            Ok(())
-        } else {
-            Err(error)
+        ShutdownError::check(
+            &nodes,
+            lost_messages,
+            closing + lost.saturating_sub(of_current),
+        )
+    }
+
+    /// Like [`shutdown`](Self::shutdown), but fails only for the requests that the timeout cuts off.
+    /// Members lose messages whenever one of them stops.
+    pub(crate) async fn shutdown_member(&self, timeout: Duration) -> Result<(), ShutdownError> {
+        let _close = CloseOnDrop(self);
+        let nodes = self.configuration();
+        if self.dialer.tasks.is_closed() || drain_all(&nodes, timeout).await {
+            return Ok(());
+        }
+        ShutdownError::check(&nodes, |_| 0, 0)
+    }
+}
+
+/// Waits for the requests in flight. Returns `false` at the timeout.
+async fn drain_all(nodes: &Configuration, timeout: Duration) -> bool {
+    for node in nodes.nodes() {
+        node.info().drain.begin();
+        for lane in node.lanes() {
+            lane.stream.track_calls();
         }
     }
+    let drained = nodes
+        .nodes()
+        .map(|node| node.tasks().closed().run_until_cancelled(drain(node)));
+    tokio::time::timeout(timeout, join_all(drained))
+        .await
+        .is_ok()
 }
 
 fn lost_messages(node: &Node) -> usize {
@@ -129,9 +143,9 @@ struct Unfinished {
 }
 
 impl Unfinished {
-    fn at(node: &Node) -> Option<Self> {
+    fn at(node: &Node, lost: usize) -> Option<Self> {
         let calls = node.info().drain.calls();
-        let one_way = node.unconfirmed_messages() + lost_messages(node);
+        let one_way = node.unconfirmed_messages() + lost;
         (calls + one_way > 0).then(|| Self {
             node: node.id(),
             calls,
@@ -141,6 +155,15 @@ impl Unfinished {
 }
 
 impl ShutdownError {
+    fn check(nodes: &Configuration, lost: fn(&Node) -> usize, removed: usize) -> Result<(), Self> {
+        let nodes = nodes.nodes().filter_map(|it| Unfinished::at(it, lost(it)));
+        let nodes: Vec<_> = nodes.collect();
+        if nodes.is_empty() && removed == 0 {
+            return Ok(());
+        }
+        Err(Self { nodes, removed })
+    }
+
     /// Returns the number of unanswered calls, summed over all nodes.
     pub fn calls(&self) -> usize {
         self.nodes.iter().map(|node| node.calls).sum()

@@ -116,14 +116,7 @@ impl Connectivity {
     /// Returns the state of each node, in the order of their ids.
     pub fn nodes(&self) -> Vec<NodeConnectivity> {
         let table = self.table.borrow();
-        let state = |(&node_id, row): (&NodeId, &Row)| NodeConnectivity {
-            node_id,
-            address: row.address.to_string(),
-            is_connected: row.is_connected,
-            since: row.since,
-            last_failure: row.last_failure.clone(),
-        };
-        table.rows.iter().map(state).collect()
+        table.rows.iter().map(|(&id, row)| row.state(id)).collect()
     }
 
     /// Returns the ids of the nodes that are connected now.
@@ -358,6 +351,18 @@ struct Row {
     last_failure: Option<Status>,
 }
 
+impl Row {
+    fn state(&self, node_id: NodeId) -> NodeConnectivity {
+        NodeConnectivity {
+            node_id,
+            address: self.address.to_string(),
+            is_connected: self.is_connected,
+            since: self.since,
+            last_failure: self.last_failure.clone(),
+        }
+    }
+}
+
 impl Connections {
     /// Creates the table for a manager's nodes.
     pub(crate) fn of_manager() -> Self {
@@ -442,11 +447,11 @@ impl ConnectionRow {
         });
     }
 
-    #[cfg(feature = "metrics")]
-    pub(crate) fn is_connected(&self) -> bool {
+    /// Returns the node's state, unless it has been removed.
+    pub(crate) fn get(&self) -> Option<NodeConnectivity> {
         let table = self.connections.0.borrow();
         let row = table.rows.get(&self.id).filter(|row| self.is(row));
-        row.is_some_and(|row| row.is_connected)
+        row.map(|row| row.state(self.id))
     }
 
     /// Updates the node's address.

@@ -109,7 +109,7 @@ impl fmt::Display for NodeError {
 }
 
 /// Formats a status as `Unavailable: connection refused`.
-struct Cause<'a>(&'a Status);
+pub(crate) struct Cause<'a>(pub(crate) &'a Status);
 
 impl fmt::Display for Cause<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

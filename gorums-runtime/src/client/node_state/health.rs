@@ -10,7 +10,7 @@ use tonic::{Code, Status};
 use crate::observe::metrics::NodeMeter;
 use crate::observe::telemetry;
 use crate::rpc::MethodDescriptor;
-use crate::rpc::status::may_be_handled;
+use crate::rpc::status::{bounded, may_be_handled};
 use crate::util::{Mutex, TokenBucket};
 
 /// The weight of a new sample in the latency average, as in Gorums for Go after v0.11.0.
@@ -48,6 +48,8 @@ pub(crate) struct Health {
     has_details: AtomicBool,
     details: Mutex<Details>,
     last_error: Mutex<Option<LastError>>,
+    /// The latest refusal since the node connected, and its time.
+    refusal: Mutex<Option<(Status, Instant)>>,
     /// The number of one-way messages that may have been lost.
     lost_messages: AtomicU64,
     /// `None` if retries are unlimited.
@@ -159,6 +161,7 @@ impl Health {
             has_details: AtomicBool::new(false),
             details: Mutex::default(),
             last_error: Mutex::new(None),
+            refusal: Mutex::new(None),
             lost_messages: AtomicU64::new(0),
             retry_budget,
             meter,
@@ -369,6 +372,16 @@ impl Health {
 
     pub(crate) fn last_error(&self) -> Option<LastError> {
         self.last_error.lock().clone()
+    }
+
+    pub(super) fn set_refusal(&self, status: Option<&Status>) {
+        *self.refusal.lock() = status.map(|it| (bounded(it.clone()), Instant::now()));
+    }
+
+    pub(crate) fn refusal(&self) -> Option<LastError> {
+        let (status, at) = self.refusal.lock().clone()?;
+        let at = SystemTime::now().checked_sub(at.elapsed())?;
+        Some(LastError { status, at })
     }
 
     pub(super) fn record_loss(&self, messages: usize) {

@@ -12,7 +12,7 @@ pub use connectivity::{
 };
 pub(crate) use connectivity::{Connections, DISCONNECTED, REMOVED};
 pub(crate) use drain::DrainToken;
-pub(crate) use error::{Listed, Reports};
+pub(crate) use error::{Cause, Listed, Reports};
 pub use error::{NodeError, NodeErrors};
 pub use health::LastError;
 pub(crate) use health::{Attempt, Health, Latency, Scrutiny, Standing};
@@ -29,8 +29,9 @@ use self::drain::Drain;
 use crate::client::options::ManagerOptions;
 use crate::observe::telemetry;
 use crate::rpc::status::bounded;
-use crate::rpc::{NodeAddress, NodeId, Transport};
+use crate::rpc::{MessageSize, NodeAddress, NodeId, Transport};
 use crate::util::{RwLock, Tasks};
+use crate::wire::{AGED, SHUTTING_DOWN};
 
 /// The state that a node shares with its connections and streams.
 #[derive(Debug)]
@@ -89,6 +90,12 @@ impl NodeInfo {
         *self.address.write() = Arc::new(address);
     }
 
+    /// Marks the node as connected. Earlier refusals may have come from another process.
+    pub(crate) fn connect(&self) {
+        self.health.set_refusal(None);
+        self.connection.open();
+    }
+
     /// Records a reply, with its latency if that was measured.
     #[inline]
     pub(crate) fn record_reply(
@@ -111,6 +118,14 @@ impl NodeInfo {
             return status;
         }
         self.health.record_failure(attempt, &status);
+        // Other codes are too common as a handler's ordinary answer.
+        if matches!(
+            status.code(),
+            Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied
+        ) || MessageSize::is_exceeded(&status)
+        {
+            self.health.set_refusal(Some(&status));
+        }
         self.report(attempt.sent_at, self.explain(status))
     }
 
@@ -127,6 +142,27 @@ impl NodeInfo {
             self.health.demote(None);
         }
         self.report(sent, self.explain(status))
+    }
+
+    /// Records and reports that a one-way message could not be sent. Returns the status for its
+    /// caller.
+    pub(crate) fn fail_one_way(&self, sent: Instant, status: Status) -> Status {
+        if !matches!(
+            status.code(),
+            Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled
+        ) {
+            self.health.set_refusal(Some(&status));
+        }
+        self.fail(sent, status)
+    }
+
+    /// Records and reports the node's error reply to a one-way message.
+    pub(crate) fn record_refusal(&self, status: Status) {
+        if status.code() == Code::Unavailable && ![SHUTTING_DOWN, AGED].contains(&status.message())
+        {
+            self.health.set_refusal(Some(&status));
+        }
+        self.fail_one_way(Instant::now(), status);
     }
 
     /// Counts one-way messages that may be lost, although their sender saw no error.

@@ -56,7 +56,7 @@ impl ManagerOptions {
             reply_limit: DEFAULT_REPLY_LIMIT,
             stream_keep_alive: Some(Self::STREAM_KEEP_ALIVE),
             is_legacy: false,
-            support: Support::Credit,
+            support: Support::Receipts,
             send_compressed: None,
             accept_compressed: Vec::new(),
             interceptors: ClientInterceptors::default(),

@@ -1,8 +1,8 @@
 //! Confirmation of one-way messages at shutdown.
 //!
-//! A server dispatches requests in order, so any reply confirms the messages before its request.
-//! The client therefore sends an empty request as a barrier. A half-close would wait for calls with
-//! streamed replies and for reverse calls, too.
+//! The client sends an empty request as a barrier, and a pending receipt travels with its reply. For
+//! a server without receipts, the reply itself is the confirmation, because requests are dispatched
+//! in order. A half-close would wait for calls with streamed replies and for reverse calls, too.
 //!
 //! The barrier also announces an orderly exit, after which the server lets running one-way handlers
 //! finish.
@@ -29,7 +29,7 @@ const MAX_FAREWELL_WAIT: Duration = Duration::from_secs(1);
 impl Driver {
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
     pub(super) async fn flush(self: &Arc<Self>) {
-        let has_sent = || self.state.lock().has_sent_one_way();
+        let has_sent = || self.state.lock().unacked().has_sent_one_way();
         let is_confirmed = || self.state.lock().unconfirmed() == 0;
         if self.info.messages.is_legacy && (has_sent() || !is_confirmed()) {
             // A Go server drops its unsent replies at a half-close.
@@ -39,14 +39,23 @@ impl Driver {
         if has_sent() && is_confirmed() {
             let _ = timeout(MAX_FAREWELL_WAIT, self.barrier()).await;
         }
-        // A barrier confirms nothing if GOAWAY moves it to the next stream.
-        while !is_confirmed() && self.barrier().await.is_ok() {}
+        // A barrier confirms nothing if GOAWAY moves it to the next stream, or if a message is
+        // still in an interceptor.
+        while !is_confirmed() {
+            let answered = self.barrier().await;
+            let settled = self.settled.notified();
+            if self.state.lock().unacked().has_receipts() && !is_confirmed() {
+                settled.await;
+            } else if answered.is_err() {
+                break;
+            }
+        }
         loop {
-            let drained = self.drained.notified();
+            let settled = self.settled.notified();
             if self.state.lock().unconfirmed_on_draining() == 0 {
                 return;
             }
-            drained.await;
+            settled.await;
         }
     }
 

@@ -44,7 +44,7 @@ impl DrainingStream {
     /// Ends the stream's request body. Returns how many one-way messages may be lost.
     pub(super) fn end(mut self) -> u64 {
         self.queue.close();
-        self.unacked.end_stream()
+        self.unacked.one_way(0)
     }
 
     /// Returns `Ready` when no request is in flight.

@@ -102,21 +102,22 @@ impl NodeStream {
 
     /// Delivers a reply that arrived on the reverse stream.
     pub(crate) fn deliver(&self, reply: &StreamMessage<'_>) {
+        let mut state = self.0.state.lock();
+        let (stream, opened) = (state.queue().stream(), state.queue().opened());
         if let Some(grant) = Grant::decode(reply) {
-            let mut state = self.0.state.lock();
-            let stream = state.queue().stream();
             return state.grant(stream, grant);
         }
+        drop(state);
         let at = Instant::now();
         let arrival = Arrival {
-            opened: self.0.state.lock().queue().opened().unwrap_or(at),
+            opened: opened.unwrap_or(at),
             at,
             is_first: true,
             measures_each: false,
             server: None,
         };
         let mut woken = Vec::new();
-        self.0.deliver(reply, &arrival, &mut woken);
+        self.0.deliver(stream, reply, &arrival, &mut woken);
         woken.into_iter().for_each(Waker::wake);
     }
 
@@ -173,7 +174,6 @@ impl NodeStream {
     }
 
     /// Returns the number of queued messages and their size in bytes.
-    #[cfg(feature = "metrics")]
     pub(crate) fn depth(&self) -> (usize, usize) {
         let state = self.0.state.lock();
         (state.queue().len(), state.queue().bytes())

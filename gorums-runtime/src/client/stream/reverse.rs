@@ -178,7 +178,7 @@ impl ReverseCalls {
     /// Records what the node supports. The queue must take all requests that have credit.
     pub(super) fn set_support(&mut self, support: Support) {
         self.support = support;
-        if support == Support::Credit {
+        if support >= Support::Credit {
             let window = Window::NODE_STREAM.stream() as usize;
             let Capacity { messages, bytes } = &mut self.capacity;
             *messages = messages.saturating_add(window / REQUEST_COST_BYTES);

@@ -1,8 +1,8 @@
-//! Accounting of sent data that the node has not yet acknowledged with a reply.
+//! Accounting of sent data that the node has not yet acknowledged.
 
 use tonic::Code;
 
-use crate::wire::{CallId, StreamMessage};
+use crate::wire::{CallId, Receipt, StreamMessage};
 
 /// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and closes
 /// the connection when the total is too high.
@@ -21,6 +21,13 @@ pub(super) struct Unacked {
     read: Sent,
     /// An unanswered request, and the totals that its reply will acknowledge.
     probe: Option<(CallId, Sent)>,
+    /// The number of one-way messages that have left the queue.
+    taken: u64,
+    /// The latest totals of a node that sends receipts. Its replies confirm no one-way message.
+    receipt: Option<Receipt>,
+    /// The number of error replies to one-way messages, and of those that no receipt counts.
+    failures: u64,
+    refused: u64,
 }
 
 /// Running totals of one stream.
@@ -28,7 +35,7 @@ pub(super) struct Unacked {
 struct Sent {
     /// h2's charge for small frames, in bytes.
     overhead: u64,
-    /// The number of one-way messages.
+    /// The number of enqueued one-way messages.
     one_way: u64,
 }
 
@@ -57,6 +64,52 @@ impl RequestEnd {
 impl Unacked {
     pub(super) fn add_one_way(&mut self) {
         self.sent.one_way += 1;
+    }
+
+    /// Records that this many one-way messages have left the queue.
+    #[inline]
+    pub(super) fn take_one_way(&mut self, messages: usize) {
+        self.taken += messages as u64;
+    }
+
+    pub(super) fn expect_receipts(&mut self) {
+        self.receipt.get_or_insert_default();
+    }
+
+    pub(super) fn has_receipts(&self) -> bool {
+        self.receipt.is_some()
+    }
+
+    /// Records a receipt, and returns the number of newly lost messages. A node cannot take back a
+    /// count, or count more messages than it was sent.
+    pub(super) fn add_receipt(&mut self, new: Receipt) -> u64 {
+        let (old, max) = (self.receipt.unwrap_or_default(), self.taken - self.refused);
+        let settled = new.settled.min(max).max(old.settled);
+        let lost = new.lost.min(settled).max(old.lost);
+        self.receipt = Some(Receipt::new(settled, lost));
+        lost - old.lost
+    }
+
+    /// Records an error reply to a one-way message, and returns the number of newly lost messages.
+    /// Returns `None` if there are more errors than messages.
+    pub(super) fn add_failure(&mut self, is_outside_receipts: bool) -> Option<u64> {
+        if self.failures == self.taken {
+            return None;
+        }
+        self.failures += 1;
+        let is_uncounted = is_outside_receipts || !self.has_receipts();
+        let lost = u64::from(is_uncounted && self.unsettled() > 0);
+        self.refused += lost;
+        Some(lost)
+    }
+
+    fn unsettled(&self) -> u64 {
+        self.taken - self.refused - self.receipt.unwrap_or_default().settled
+    }
+
+    /// Records that the node has answered a half-close with OK.
+    pub(super) fn complete(&mut self) {
+        self.read = self.sent;
     }
 
     /// Records an enqueued request, and makes it the probe if one is needed.
@@ -100,7 +153,7 @@ impl Unacked {
     pub(super) fn start_drain(&mut self, unsent: impl Iterator<Item = CallId>) -> Self {
         let mut draining = std::mem::take(self);
         for call_id in unsent {
-            if call_id.one_way_index().is_some() {
+            if CallId::is_one_way(call_id.get()) {
                 self.add_one_way();
             }
             // Its reply will not acknowledge anything on the draining stream.
@@ -110,10 +163,15 @@ impl Unacked {
         draining
     }
 
-    /// Returns the number of one-way messages that the node has not confirmed.
-    pub(super) fn one_way(&self) -> u64 {
+    /// Returns the number of one-way messages that were sent, and are neither confirmed nor counted
+    /// as lost. `queued` others are not sent yet.
+    pub(super) fn one_way(&self, queued: usize) -> u64 {
+        if self.has_receipts() {
+            return self.unsettled();
+        }
         // A faulty node can answer a request before it is sent.
-        self.sent.one_way.saturating_sub(self.read.one_way)
+        let unread = (self.sent.one_way).saturating_sub(self.read.one_way + queued as u64);
+        unread.min(self.unsettled())
     }
 
     pub(super) fn has_sent_one_way(&self) -> bool {
@@ -123,12 +181,5 @@ impl Unacked {
     /// Makes the next request the probe, so that its reply confirms all messages before it.
     pub(super) fn reset_probe(&mut self) {
         self.probe = None;
-    }
-
-    /// Resets the accounting at the end of a stream. Returns how many one-way messages may be lost.
-    pub(super) fn end_stream(&mut self) -> u64 {
-        let lost = self.one_way();
-        *self = Self::default();
-        lost
     }
 }

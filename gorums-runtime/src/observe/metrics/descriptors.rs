@@ -108,6 +108,10 @@ catalogue! {
         "Open node streams";
     SERVER_UNREAD: Gauge "gorums.server.unread.size" "By" &[],
         "Bytes of replies that clients have not read, or that running handlers have reserved";
+    SERVER_MEMORY: Gauge "gorums.server.memory.size" "By" &[],
+        "Bytes charged to the memory budget";
+    SERVER_MEMORY_LIMIT: Gauge "gorums.server.memory.size.limit" "By" &[],
+        "Size of the memory budget";
 }
 
 #[cfg(test)]

@@ -123,6 +123,34 @@ pub(crate) fn peer_lost(id: NodeId, address: &str, reason: &Status) {
     );
 }
 
+/// Warns that a member has been down for some time. `cause` must be escaped.
+pub(crate) fn peer_unreachable(id: NodeId, address: &str, cause: &str) {
+    tracing::warn!(
+        target: TARGET,
+        { gorums.node.id = id.get(), server.address = &*escape(address), error = cause },
+        "peer_unreachable"
+    );
+}
+
+/// Warns that a message to a member was refused. `cause` must be escaped.
+pub(crate) fn peer_refuses(id: NodeId, address: &str, cause: &str) {
+    tracing::warn!(
+        target: TARGET,
+        { gorums.node.id = id.get(), server.address = &*escape(address), error = cause },
+        "message_refused"
+    );
+}
+
+/// Logs the end of a problem that one of the two warnings above has reported.
+pub(crate) fn peer_recovered(id: NodeId, address: &str) {
+    tracing::info!(
+        name: "peer_recovered",
+        target: TARGET,
+        { gorums.node.id = id.get(), server.address = &*escape(address) },
+        "peer_recovered"
+    );
+}
+
 /// Warns that a system stopped with unfinished requests to its peers.
 pub(crate) fn shutdown_incomplete(error: &str) {
     tracing::warn!(target: TARGET, error = &*escape(error), "shutdown_incomplete");

@@ -60,7 +60,10 @@
 //! | `reply` | `TRACE` | a node replies. After the call is decided, the event is outside the call's span |
 //! | `failure` | `DEBUG` | a call fails on a node |
 //! | `peer_connected`, `peer_lost` | `INFO` | a [`System`](crate::System) member connects to a peer, or loses that connection |
-//! | `shutdown_incomplete` | `WARN` | a member stops with unfinished requests to its peers |
+//! | `peer_unreachable` | `WARN` | a member has had no connection to a peer for 5 s; again each minute |
+//! | `message_refused` | `WARN` | a member's message to a peer is [refused](crate::status::NodeStatus::refusal); at most once a minute for each peer |
+//! | `peer_recovered` | `INFO` | after one of those warnings, the peer is connected again, or has refused nothing for a minute |
+//! | `shutdown_incomplete` | `WARN` | a member's grace period ends with unfinished requests to its peers |
 //! | `node_name_unresolved` | `WARN` | a manager that [connects lazily](crate::ManagerBuilder::connect_lazy) cannot resolve the name of a node without an id |
 //! | `nodes_share_server` | `WARN` | two nodes of a manager lead to the same server; once for each node |
 //! | `node_has_several_servers` | `WARN` | a server answers for a node again after another one has, as behind a load balancer; at most once a minute |
@@ -100,8 +103,8 @@ pub(crate) use event::claim_refused;
 pub(crate) use event::{
     accept_failed, blocked, claimed_again, connection_limit_reached, failed, handler_blocks_stream,
     handler_panicked, handshake_failed, memory_budget_reached, micros, orphan_limit_reached,
-    peer_connected, peer_lost, replied, reply_events_enabled, same_server, several_servers,
-    shutdown_incomplete, unresolved,
+    peer_connected, peer_lost, peer_recovered, peer_refuses, peer_unreachable, replied,
+    reply_events_enabled, same_server, several_servers, shutdown_incomplete, unresolved,
 };
 pub(crate) use span::{CallSpan, EnteredCallSpan, handler_failed, handler_span};
 

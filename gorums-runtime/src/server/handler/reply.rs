@@ -327,11 +327,10 @@ impl ReplyEncoder {
     /// Returns the details that the queue needs to drop this call's replies.
     #[inline]
     pub(crate) fn reply_to(&self) -> ReplyTo {
-        let call_id = CallId::received(self.call_id);
         // The client reports the failure of a one-way call whenever it arrives.
-        let is_two_way = || call_id.and_then(CallId::one_way_index).is_none();
+        let is_two_way = || !CallId::is_one_way(self.call_id);
         ReplyTo {
-            call_id,
+            call_id: CallId::received(self.call_id),
             deadline: self.deadline.instant().filter(|_| is_two_way()),
             is_streamed: self.method.streams_replies(),
         }

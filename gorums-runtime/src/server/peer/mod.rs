@@ -12,8 +12,9 @@ pub(crate) use hop::Hop;
 pub(crate) use id_registry::{Process, Registration};
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 #[cfg(feature = "_tls-any")]
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 use http::Extensions;
 use tonic::Request;
@@ -26,6 +27,7 @@ use crate::client::node::Node;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{PeerCertificate, PeerCertificates};
 use crate::rpc::NodeId;
+use crate::wire::{Receipt, Receipts};
 
 /// Request extension with the node for calling the client back.
 #[derive(Clone)]
@@ -45,6 +47,8 @@ pub(crate) struct Peer {
     /// The client's id, if it is a member of the server's system.
     pub(super) member: Option<NodeId>,
     pub(crate) address: Option<SocketAddr>,
+    /// The totals of the client's node stream, if it has asked for receipts.
+    pub(crate) receipts: Option<Arc<Receipts>>,
     /// The client's certificate chain, parsed on first use.
     #[cfg(feature = "_tls-any")]
     certificates: OnceLock<Arc<[PeerCertificate]>>,
@@ -61,10 +65,17 @@ impl Peer {
             extensions,
             member,
             address,
+            receipts: None,
             #[cfg(feature = "_tls-any")]
             certificates: OnceLock::new(),
         };
         (peer, message)
+    }
+
+    pub(crate) fn add_receipt(&self, receipt: Receipt) {
+        if let Some(receipts) = &self.receipts {
+            receipts.add(receipt);
+        }
     }
 
     /// Returns whether the client is a member of the server's system.

@@ -16,6 +16,7 @@ use crate::server::handler::{AnyHandler, AnySink, Context, ReplySink, erase, run
 use crate::server::request::RequestStream;
 use crate::server::stream::UnaryHandler;
 use crate::util::debug_fields;
+use crate::wire::Receipt;
 
 /// The table that maps a service's methods to functions of the replica `T`. Generated code fills
 /// it.
@@ -164,6 +165,7 @@ where
 {
     context.serve(|context| async move {
         let replica = replicas.of(&context)?;
+        context.settle(Receipt::STARTED);
         let output = function.call(&*replica, &context, arguments).await;
         context.record_return();
         outcome(output)

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tonic::body::Body;
@@ -65,6 +66,8 @@ pub(crate) struct Replica {
     plain: Arc<PlainHandlers>,
     pub(super) on_stream: Arc<[(&'static MethodDescriptor, StreamHandler)]>,
     pub(crate) options: ServiceOptions,
+    /// The encoded descriptors of the service, for reflection.
+    pub(super) descriptor_set: Option<Bytes>,
     /// The router's state, or the defaults if there is no router.
     pub(crate) shared: Arc<ServerShared>,
 }
@@ -108,6 +111,7 @@ impl<S> ReplicaServer<S> {
             plain: Arc::new(plain),
             on_stream: on_stream.into(),
             options: ServiceOptions::default(),
+            descriptor_set: None,
             shared: Arc::default(),
         };
         Self {
@@ -132,6 +136,13 @@ impl<S> ReplicaServer<S> {
     /// ```
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.inner.options.timeout = Some(timeout);
+        self
+    }
+
+    /// Attaches the encoded `FileDescriptorSet` of the service. A library does this so that a server
+    /// with `Server::reflection` can describe the library's service too.
+    pub fn descriptor_set(mut self, descriptor_set: impl Into<Bytes>) -> Self {
+        self.inner.descriptor_set = Some(descriptor_set.into());
         self
     }
 

@@ -208,6 +208,12 @@ impl Router {
         self.names.iter().copied()
     }
 
+    /// Returns the descriptor sets that the replicas bring.
+    #[cfg(feature = "reflection")]
+    pub(crate) fn descriptor_sets(&self) -> impl Iterator<Item = &[u8]> {
+        (self.replicas.iter()).filter_map(|(_, it)| it.descriptor_set.as_deref())
+    }
+
     /// Returns a handle that closes the node streams, for shutting down your own tonic server.
     pub fn stream_shutdown(&self) -> StreamShutdown {
         StreamShutdown::new(self.streams.stop.clone())
@@ -226,6 +232,8 @@ impl Router {
         let closed = CancellationToken::new();
         self.streams.shared.orphans.closed = closed.clone();
         let close = Arc::new(closed.drop_guard());
+        #[cfg(feature = "metrics")]
+        self.streams.shared.meter.watch(self.memory());
         let shared = Arc::new(self.streams.shared.clone());
         let mut routes = self.routes;
         for (name, mut replica) in self.replicas {

@@ -3,16 +3,17 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use futures::future::OptionFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, TryFutureExt, TryStreamExt};
 use tonic::Status;
 
-use crate::rpc::{AnyMessage, MethodDescriptor};
+use crate::rpc::{AnyMessage, Deadline, MethodDescriptor};
 use crate::server::grpc::PlainHandler;
 use crate::server::handler::{AnyHandler, AnySink, Context, Interceptors, ReplySink, guarded};
 use crate::server::request::RequestStream;
 use crate::server::stream::{StreamHandler, UnaryHandler};
-use crate::wire::{Payload, ReplySize, RpcStatus};
+use crate::wire::{FAILURES, Payload, RECEIPT_DELAY, ReplySize, RpcStatus};
 
 /// The handlers of plain gRPC calls, by path.
 pub(super) type PlainHandlers =
@@ -112,16 +113,40 @@ async fn handle_all(
         let refused = handler.run_decoded(interceptors, context, Err(refusal.clone()));
         return Err(refused.await.err().unwrap_or(refusal));
     }
-    while let Some(request) = requests.try_next().await? {
-        let handled = handler.run_decoded(interceptors, context.clone(), Ok(request));
-        // A panic or rejection must not lose the following requests.
-        let result = guarded(method, handled).await;
-        if let Err(report) = result.map_err(|it| RpcStatus::from_status(&it))
-            && let Some(failures) = &failures
-        {
-            // This fails only if the stream has ended, which the client reports.
-            let _ = failures.send(report).await;
+    // A send fails only if the stream has ended, which the client reports.
+    let report = async |status: &Status| {
+        if let Some(failures) = &failures {
+            let _ = failures.send(RpcStatus::from_status(status)).await;
         }
+    };
+    let wants_receipts = context.metadata().get(FAILURES).is_some_and(|it| it == "2");
+    let (mut handled, mut receipt) = (0_u64, None);
+    let end = loop {
+        let request = tokio::select! {
+            biased;
+            Some(()) = OptionFuture::from(receipt.as_mut()) => {
+                receipt = None;
+                report(&Status::ok(handled.to_string())).await;
+                continue;
+            }
+            request = requests.try_next() => request,
+        };
+        let Ok(Some(request)) = request else {
+            break request.map(drop);
+        };
+        let handling = handler.run_decoded(interceptors, context.clone(), Ok(request));
+        // A panic or rejection must not lose the following requests.
+        match guarded(method, handling).await {
+            Ok(_) if wants_receipts => {
+                handled += 1;
+                receipt.get_or_insert_with(|| Deadline::after(Some(RECEIPT_DELAY)).timer());
+            }
+            Ok(_) => {}
+            Err(status) => report(&status).await,
+        }
+    };
+    if receipt.is_some() {
+        report(&Status::ok(handled.to_string())).await;
     }
-    Ok(())
+    end
 }

@@ -39,8 +39,7 @@ impl BacklogOverload {
 /// Returns the timing of `request`, or `None` if it must not be skipped.
 fn waiter(request: &Request) -> Option<Waiter> {
     let deadline = request.deadline.instant()?;
-    let one_way = CallId::received(request.call_id).and_then(CallId::one_way_index);
-    if one_way.is_some() || request.method == Methods::UNKNOWN {
+    if CallId::is_one_way(request.call_id) || request.method == Methods::UNKNOWN {
         return None;
     }
     let timeout = request.entries.iter().timeout()?;

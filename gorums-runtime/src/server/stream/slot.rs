@@ -18,7 +18,7 @@ use crate::server::handler::{
 };
 use crate::server::request::undecodable;
 use crate::util::catch_panic;
-use crate::wire::{GrpcFrame, MethodName, Payload, Queue};
+use crate::wire::{CallId, GrpcFrame, MethodName, Payload, Queue, Receipt};
 
 /// The node stream handler of one method.
 #[derive(Clone)]
@@ -171,6 +171,7 @@ impl HandlerSlot {
     pub(super) fn poll(
         &mut self,
         cx: &mut task::Context<'_>,
+        context: &Context,
         encoder: &ReplyEncoder,
         frame: &mut GrpcFrame,
     ) -> Poll<()> {
@@ -184,8 +185,12 @@ impl HandlerSlot {
             (None, None) => Poll::Ready(Ok(())),
         });
         match polled {
-            Ok(Poll::Ready(Ok(()))) => {}
-            Ok(Poll::Ready(Err(status))) => *frame = self.answer.failure(&status, encoder),
+            // An interceptor may have taken the handler's place.
+            Ok(Poll::Ready(Ok(()))) => _ = context.settle(Receipt::STARTED),
+            Ok(Poll::Ready(Err(status))) => {
+                context.settle(Receipt::REFUSED);
+                *frame = self.answer.failure(&status, encoder);
+            }
             Ok(Poll::Pending) => {
                 if let Some(limit) = &mut self.limit {
                     limit.check(cx, encoder);
@@ -193,6 +198,9 @@ impl HandlerSlot {
                 return Poll::Pending;
             }
             Err(panic) => {
+                if !context.settle(Receipt::REFUSED) && CallId::is_one_way(encoder.call_id) {
+                    context.add_receipt(Receipt::PANICKED);
+                }
                 *frame = self
                     .answer
                     .failure(&panicked(encoder.method, &panic), encoder);

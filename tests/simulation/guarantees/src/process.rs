@@ -154,7 +154,9 @@ impl Process {
     /// Removes the node of `server`, if the process has it.
     pub(crate) fn remove_node(&self, world: &World, server: u32) {
         let node = self.manager().and_then(|it| it.node(server.into()).ok());
-        world.count_losses(self.id, node);
+        // An exit has listed the node already.
+        let is_running = world.history().processes[self.id].exit.is_none();
+        world.count_losses(self.id, node.filter(|_| is_running));
         match &self.role {
             Role::Client(manager) => drop(manager.remove_node(server.into())),
             Role::System(system) => drop(system.remove_member(server)),

@@ -112,7 +112,7 @@ features! {
     Overload: 20,
     /// Handlers queue for their disk at the runtime's semaphore, instead of at a plain mutex.
     Semaphore: 40,
-    /// Clients use credit. Without it, they are read like those of earlier releases.
+    /// Clients use credit and receipts. Without them, they act like those of earlier releases.
     Credit: 80,
     /// Memory budgets of 1 to 16 MiB.
     SmallBudget: 30,

@@ -12,7 +12,7 @@ use crate_modules::CrateModules;
 use cycles::cycles;
 
 /// The runtime's layers and their submodules. Each may import only those listed before it.
-pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
+pub(crate) const LAYERS: [(&str, &[&str]); 11] = [
     ("util", &[]),
     ("rpc", &[]),
     ("observe", &["facts", "metrics", "telemetry"]),
@@ -42,6 +42,7 @@ pub(crate) const LAYERS: [(&str, &[&str]); 10] = [
             "accept",
         ],
     ),
+    ("status", &[]),
     ("system", &[]),
     ("interceptors", &[]),
     ("testing", &[]),

@@ -341,6 +341,25 @@ impl Checker<'_> {
             && self.causes(call, run.node, arrival).next().is_none()
     }
 
+    /// Returns whether the connection or plain gRPC call of a one-way message may have ended before
+    /// the confirmation of `run` arrived. A server's orderly shutdown is no reason.
+    pub(super) fn may_stay_unconfirmed(&self, call: &Call, run: &Run) -> bool {
+        let is_plain = self.scenario.has(Feature::PlainGrpc) && !call.is_reverse;
+        let settled = if is_plain { run.ended() } else { run.started };
+        let arrival = match self.scenario.mode {
+            Mode::Simulated => self.after(settled, MAX_TRANSIT),
+            Mode::Real => Duration::MAX,
+        };
+        let is_orderly =
+            !call.is_reverse && self.exit(run.process).is_none_or(|it| self.is_orderly(it));
+        let mut causes = self.causes(call, run.node, arrival);
+        causes.any(|it| !(it == Cause::GracefulRestart && is_orderly))
+            || self.is_cut_off(call, run.node, arrival)
+            || self.is_duplicate(call, run.node)
+            || self.may_miss_handover(call, true)
+            || (is_plain && self.has_expired(call, arrival))
+    }
+
     /// Returns whether a process shut down before its grace period ran out.
     pub(super) fn is_orderly(&self, exit: Exit) -> bool {
         exit.is_graceful && exit.ended < exit.started + self.scenario.grace()

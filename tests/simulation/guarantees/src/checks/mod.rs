@@ -48,6 +48,7 @@ pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> 
         checker.stragglers_arrive(id, call);
     }
     checker.no_silent_loss();
+    checker.no_invented_loss();
     checker.shutdown_waits_for_handlers();
     checker.one_way_handlers_are_not_cancelled();
     if scenario.mode == Mode::Simulated {
@@ -212,6 +213,34 @@ impl Checker<'_> {
                 self.fail(format!(
                     "no silent loss: the shutdown of process {process} reported {reported} of {lost} losses"
                 ));
+            }
+        }
+    }
+
+    /// Guarantee 5, from the other side: a handled message counts as lost only if it could not be
+    /// confirmed.
+    fn no_invented_loss(&self) {
+        if !self.scenario.has(Feature::Credit) || self.scenario.has(Feature::LegacyProtocol) {
+            return;
+        }
+        let mut countable = BTreeMap::<_, usize>::new();
+        let calls = self.history.calls.iter().enumerate();
+        for (id, call) in calls.filter(|(_, call)| call.plan.kind.is_one_way()) {
+            for &node in call.nodes.iter().filter(|&&node| !call.failed_on(node)) {
+                let may_count = self.run(id, node).is_none_or(|run| {
+                    run.has(RunEnd::Panicked) || self.may_stay_unconfirmed(call, run)
+                });
+                *countable.entry((call.process, node)).or_default() += usize::from(may_count);
+            }
+        }
+        for (process, lifetime) in self.history.processes.iter().enumerate() {
+            for (&node, &counted) in &lifetime.lost_messages {
+                let max = countable.get(&(process, node)).copied().unwrap_or(0);
+                if counted > max {
+                    self.fail(format!(
+                        "no invented loss: process {process} counted {counted} losses on node {node}, but had at most {max}"
+                    ));
+                }
             }
         }
     }

@@ -1,0 +1,253 @@
+//! The service by which a member returns its snapshot. `docs/wire.md` has its proto.
+
+use std::time::{Duration, SystemTime};
+
+use tonic::{Code, Status};
+
+use super::snapshot::{NodeState, NodeStatus, Snapshot, age, printable};
+use crate::client::call::{NodeCall, NodeCaller};
+use crate::client::manager::Manager;
+use crate::client::node::Node;
+use crate::client::node_state::{LastError, NodeError};
+use crate::observe::telemetry::micros;
+use crate::rpc::{Method, MethodDescriptor, NodeId};
+use crate::server::handler::Context;
+use crate::server::service::{Handlers, ReplicaServer, Serve, ServiceName};
+
+/// The limits on a reply. They bound its decoded size, and the report of a cluster.
+const MAX_REPLY_BYTES: u32 = 512 * 1024;
+const MAX_NODES: usize = 1024;
+
+/// The marker type of the service `gorums.status.Member`; see
+/// [`System::status_service`](crate::System::status_service).
+#[derive(Clone, Copy, Debug)]
+pub struct StatusService;
+
+impl ServiceName for StatusService {
+    const NAME: &'static str = "gorums.status.Member";
+}
+
+struct GetStatus;
+
+impl Method for GetStatus {
+    type Request = ();
+    type Reply = Reply;
+    const PATH: &'static str = "/gorums.status.Member/GetStatus";
+    const DESCRIPTOR: MethodDescriptor =
+        MethodDescriptor::new(Self::PATH).with_max_reply_bytes(MAX_REPLY_BYTES);
+}
+
+#[derive(Clone, prost::Message)]
+struct Reply {
+    #[prost(uint32, tag = "1")]
+    member: u32,
+    #[prost(message, repeated, tag = "2")]
+    nodes: Vec<NodeMessage>,
+}
+
+/// Times are ages, because the clocks of two hosts may differ.
+#[derive(Clone, prost::Message)]
+struct NodeMessage {
+    #[prost(uint32, tag = "1")]
+    id: u32,
+    #[prost(string, tag = "2")]
+    address: String,
+    #[prost(bool, tag = "3")]
+    connected: bool,
+    #[prost(uint64, tag = "4")]
+    age_us: u64,
+    #[prost(uint64, tag = "5")]
+    latency_us: u64,
+    #[prost(uint64, tag = "6")]
+    queued: u64,
+    #[prost(uint64, tag = "7")]
+    lost_messages: u64,
+    #[prost(message, optional, tag = "8")]
+    failure: Option<ErrorMessage>,
+    #[prost(message, optional, tag = "9")]
+    last_error: Option<ErrorMessage>,
+    #[prost(message, optional, tag = "10")]
+    refusal: Option<ErrorMessage>,
+}
+
+#[derive(Clone, prost::Message)]
+struct ErrorMessage {
+    #[prost(int32, tag = "1")]
+    code: i32,
+    #[prost(string, tag = "2")]
+    message: String,
+    #[prost(uint64, tag = "3")]
+    age_us: u64,
+}
+
+struct Member {
+    id: NodeId,
+    manager: Manager,
+}
+
+impl Member {
+    async fn get_status(&self, _: &Context, (): ()) -> Result<Reply, Status> {
+        let nodes = self.manager.status().nodes.into_iter();
+        Ok(Reply {
+            member: self.id.get(),
+            nodes: nodes.map(NodeMessage::from).collect(),
+        })
+    }
+}
+
+impl Serve<Member> for StatusService {
+    fn add_handlers(handlers: &mut Handlers<Member>) {
+        handlers.unary(GetStatus, Member::get_status);
+    }
+}
+
+/// Creates the service of the member `id`.
+pub(crate) fn service(id: NodeId, manager: Manager) -> ReplicaServer<StatusService> {
+    let service = ReplicaServer::new(Member { id, manager });
+    #[cfg(feature = "reflection")]
+    let service = service.descriptor_set(descriptor_set());
+    service
+}
+
+/// Asks `node` for its snapshot.
+pub(super) async fn ask(node: &Node, timeout: Duration) -> Result<Snapshot, NodeError> {
+    let call = NodeCall::<GetStatus>::new(&NodeCaller::new(node.clone()), ());
+    let Reply { member, nodes } = call.with_timeout(timeout).await?;
+    if nodes.len() > MAX_NODES {
+        let text = format!(
+            "the status lists {} members; the limit is {MAX_NODES}",
+            nodes.len()
+        );
+        return Err(node.info().error(Status::out_of_range(text)));
+    }
+    Ok(Snapshot {
+        member: Some(NodeId::new(member)),
+        nodes: nodes.into_iter().map(NodeStatus::from).collect(),
+    })
+}
+
+impl From<NodeStatus> for NodeMessage {
+    fn from(node: NodeStatus) -> Self {
+        let at = node.since;
+        Self {
+            id: node.node_id.get(),
+            address: printable(&node.address),
+            connected: node.state == NodeState::Up,
+            age_us: micros(age(at)),
+            latency_us: node.latency.map_or(0, |it| micros(it).max(1)),
+            queued: node.queued as u64,
+            lost_messages: node.lost_messages,
+            failure: node.failure.map(|status| LastError { status, at }.into()),
+            last_error: node.last_error.map(Into::into),
+            refusal: node.refusal.map(Into::into),
+        }
+    }
+}
+
+impl From<NodeMessage> for NodeStatus {
+    fn from(node: NodeMessage) -> Self {
+        Self {
+            node_id: NodeId::new(node.id),
+            address: node.address,
+            state: if node.connected {
+                NodeState::Up
+            } else {
+                NodeState::Down
+            },
+            since: ago(node.age_us),
+            failure: node.failure.map(|it| LastError::from(it).status),
+            latency: (node.latency_us > 0).then(|| Duration::from_micros(node.latency_us)),
+            queued: node.queued.try_into().unwrap_or(usize::MAX),
+            lost_messages: node.lost_messages,
+            last_error: node.last_error.map(Into::into),
+            refusal: node.refusal.map(Into::into),
+        }
+    }
+}
+
+impl From<LastError> for ErrorMessage {
+    fn from(error: LastError) -> Self {
+        Self {
+            code: error.status.code().into(),
+            message: printable(error.status.message()),
+            age_us: micros(age(error.at)),
+        }
+    }
+}
+
+impl From<ErrorMessage> for LastError {
+    fn from(error: ErrorMessage) -> Self {
+        Self {
+            status: Status::new(Code::from_i32(error.code), error.message),
+            at: ago(error.age_us),
+        }
+    }
+}
+
+fn ago(age_us: u64) -> SystemTime {
+    let at = SystemTime::now().checked_sub(Duration::from_micros(age_us));
+    at.unwrap_or(SystemTime::UNIX_EPOCH)
+}
+
+/// Describes the service for gRPC reflection. The fields of a message are numbered from 1.
+#[cfg(feature = "reflection")]
+fn descriptor_set() -> Vec<u8> {
+    use prost_types::field_descriptor_proto::{Label, Type};
+    use prost_types::{
+        DescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet,
+        MethodDescriptorProto, ServiceDescriptorProto,
+    };
+
+    let full_name = |name: &str| format!(".gorums.status.{name}");
+    let field = |(declaration, number): (&str, i32)| {
+        let (kind, name) = declaration.split_once(' ').unwrap_or_default();
+        let scalar = Type::from_str_name(&format!("TYPE_{}", kind.to_uppercase()));
+        let label = if kind == "Node" {
+            Label::Repeated
+        } else {
+            Label::Optional
+        };
+        FieldDescriptorProto {
+            name: Some(name.into()),
+            number: Some(number),
+            label: Some(label.into()),
+            r#type: Some(scalar.unwrap_or(Type::Message).into()),
+            type_name: scalar.is_none().then(|| full_name(kind)),
+            ..Default::default()
+        }
+    };
+    let messages = [
+        ("Request", ""),
+        ("Snapshot", "uint32 member;Node nodes;"),
+        (
+            "Node",
+            "uint32 id;string address;bool connected;uint64 age_us;uint64 latency_us;\
+             uint64 queued;uint64 lost_messages;Error failure;Error last_error;Error refusal;",
+        ),
+        ("Error", "int32 code;string message;uint64 age_us;"),
+    ];
+    let messages = messages.map(|(name, fields)| DescriptorProto {
+        name: Some(name.into()),
+        field: fields.split_terminator(';').zip(1..).map(field).collect(),
+        ..Default::default()
+    });
+    let method = MethodDescriptorProto {
+        name: Some("GetStatus".into()),
+        input_type: Some(full_name("Request")),
+        output_type: Some(full_name("Snapshot")),
+        ..Default::default()
+    };
+    let file = FileDescriptorProto {
+        name: Some("gorums/status.proto".into()),
+        package: Some("gorums.status".into()),
+        syntax: Some("proto3".into()),
+        message_type: messages.into(),
+        service: vec![ServiceDescriptorProto {
+            name: Some("Member".into()),
+            method: vec![method],
+            options: None,
+        }],
+        ..Default::default()
+    };
+    prost::Message::encode_to_vec(&FileDescriptorSet { file: vec![file] })
+}

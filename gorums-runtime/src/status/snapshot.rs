@@ -1,0 +1,195 @@
+//! A snapshot of a manager's nodes.
+
+use std::fmt;
+use std::time::{Duration, SystemTime};
+
+use tonic::Status;
+
+use super::table;
+use crate::client::manager::Manager;
+use crate::client::node::Node;
+use crate::client::node_state::{Cause, LastError, NodeConnectivity};
+use crate::rpc::NodeId;
+use crate::util::{escape, truncate};
+
+/// The time for which a refusal counts as a current problem.
+const REFUSAL_PERIOD: Duration = Duration::from_secs(60);
+
+/// The limit on an address or error message that is sent or printed.
+const MAX_TEXT_BYTES: usize = 512;
+
+/// The state of a manager's nodes at one moment. It prints as a table, with escaped texts.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Snapshot {
+    /// The id of the member that sent the snapshot. `None` for a local one.
+    pub member: Option<NodeId>,
+    /// The nodes, in the manager's order.
+    pub nodes: Vec<NodeStatus>,
+}
+
+/// The state of one node in a [`Snapshot`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct NodeStatus {
+    /// The node's id.
+    pub node_id: NodeId,
+    /// The node's address as it was given.
+    pub address: String,
+    /// The state of the connection.
+    pub state: NodeState,
+    /// When the node was added, or last connected or disconnected.
+    pub since: SystemTime,
+    /// The error of the latest connection or connection attempt, while the node is down.
+    pub failure: Option<Status>,
+    /// See [`Node::latency`].
+    pub latency: Option<Duration>,
+    /// The number of requests in the send queues of the node's streams.
+    pub queued: usize,
+    /// See [`Node::lost_messages`].
+    pub lost_messages: u64,
+    /// See [`Node::last_error`].
+    pub last_error: Option<LastError>,
+    /// The latest *refusal* since the node connected: a one-way message that was rejected or
+    /// dropped, or a call that exceeded a size limit or failed with `Unimplemented`,
+    /// `Unauthenticated` or `PermissionDenied`.
+    pub refusal: Option<LastError>,
+}
+
+/// The state of the connection to a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NodeState {
+    /// The node is [connected](crate::Connectivity).
+    Up,
+    /// The latest connection failed, or a manager that keeps its nodes connected is still
+    /// connecting.
+    Down,
+    /// No node stream has been opened, as before the first call or with plain gRPC.
+    Unknown,
+}
+
+impl Manager {
+    /// Returns a snapshot of the nodes, without contacting them.
+    ///
+    /// ```no_run
+    /// # fn example(manager: gorums_runtime::Manager) {
+    /// print!("{}", manager.status());
+    /// # }
+    /// ```
+    pub fn status(&self) -> Snapshot {
+        let status = |node: Node| Some(NodeStatus::of(&node, node.info().connection.get()?));
+        self.nodes().filter_map(status).collect()
+    }
+}
+
+impl FromIterator<NodeStatus> for Snapshot {
+    fn from_iter<I: IntoIterator<Item = NodeStatus>>(nodes: I) -> Self {
+        Self {
+            member: None,
+            nodes: Vec::from_iter(nodes),
+        }
+    }
+}
+
+impl NodeStatus {
+    /// Creates the status of a node without measurements or errors.
+    pub fn new(node_id: NodeId, address: String, state: NodeState, since: SystemTime) -> Self {
+        Self {
+            node_id,
+            address,
+            state,
+            since,
+            failure: None,
+            latency: None,
+            queued: 0,
+            lost_messages: 0,
+            last_error: None,
+            refusal: None,
+        }
+    }
+
+    fn of(node: &Node, connection: NodeConnectivity) -> Self {
+        let failure = connection.last_failure.filter(|_| !connection.is_connected);
+        let state = match connection.is_connected {
+            true => NodeState::Up,
+            false if failure.is_some() || node.keeps_connected() => NodeState::Down,
+            false => NodeState::Unknown,
+        };
+        Self {
+            failure,
+            latency: node.latency(),
+            queued: node.lanes().iter().map(|it| it.stream.depth().0).sum(),
+            lost_messages: node.lost_messages(),
+            last_error: node.last_error(),
+            refusal: node.health().refusal(),
+            ..Self::new(node.id(), connection.address, state, connection.since)
+        }
+    }
+
+    /// Returns the refusal if it is recent.
+    pub(super) fn recent_refusal(&self) -> Option<&Status> {
+        let refusal = self.refusal.as_ref()?;
+        (age(refusal.at) < REFUSAL_PERIOD).then_some(&refusal.status)
+    }
+
+    /// Describes why the node is down.
+    pub(super) fn cause(&self) -> String {
+        let connecting = || "no connection attempt has completed yet".to_owned();
+        self.failure.as_ref().map_or_else(connecting, describe)
+    }
+}
+
+/// Returns the time since `at`, or zero if the clock has gone back.
+pub(super) fn age(at: SystemTime) -> Duration {
+    at.elapsed().unwrap_or_default()
+}
+
+/// Truncates and escapes a text that a peer may have chosen.
+pub(super) fn printable(text: &str) -> String {
+    truncate(escape(text).into_owned(), MAX_TEXT_BYTES)
+}
+
+pub(super) fn describe(status: &Status) -> String {
+    printable(&Cause(status).to_string())
+}
+
+pub(super) fn describe_past(error: &LastError) -> String {
+    let seconds = age(error.at).as_secs();
+    format!("{seconds} s ago: {}", describe(&error.status))
+}
+
+/// `up`, `down` or `unknown`.
+impl fmt::Display for NodeState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Up => "up",
+            Self::Down => "down",
+            Self::Unknown => "unknown",
+        })
+    }
+}
+
+impl fmt::Display for Snapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let head = "id,address,state,for,latency,queued,lost,last error";
+        let mut rows = vec![head.split(',').map(String::from).collect()];
+        for node in &self.nodes {
+            let error = match node.state {
+                NodeState::Down => Some(node.cause()),
+                _ => node.last_error.as_ref().map(describe_past),
+            };
+            rows.push(vec![
+                node.node_id.to_string(),
+                printable(&node.address),
+                node.state.to_string(),
+                format!("{} s", age(node.since).as_secs()),
+                node.latency.map_or("-".into(), |it| format!("{it:.1?}")),
+                node.queued.to_string(),
+                node.lost_messages.to_string(),
+                error.unwrap_or("-".into()),
+            ]);
+        }
+        table::write(f, &rows)
+    }
+}

@@ -1,0 +1,196 @@
+//! Snapshots of a manager's nodes, and the status of a cluster.
+
+use gorums_runtime::interceptors::ServerInterceptor;
+use gorums_runtime::server::Router;
+use gorums_runtime::status::{ClusterStatus, NodeState};
+use gorums_runtime::{Context, MethodDescriptor, NodeId, RunningSystem, Server, System};
+use tests::courier::{MIB, parcel};
+use tests::faulty::{FAULTS, Fault, FaultyNetwork, list};
+use tests::generated::courier::Task;
+use tests::generated::courier::courier_gorums::CourierNode;
+use tests::{MS, SECOND};
+use tokio::time::{Instant, sleep};
+use tonic::Status;
+
+type Member = (System, RunningSystem);
+
+fn with_status(system: &System, router: Router) -> Server {
+    router.add_replica(system.status_service()).into()
+}
+
+/// Starts three members. The last one has the given list and server.
+async fn start(
+    members: Vec<(u32, String)>,
+    serve: impl FnOnce(&System, Router) -> Server,
+) -> (FaultyNetwork, [Member; 3]) {
+    let network = FaultyNetwork::default();
+    let members = [
+        network.start(1, list(3), with_status).await,
+        network.start(2, list(3), with_status).await,
+        network.start(3, members, serve).await,
+    ];
+    sleep(SECOND).await;
+    (network, members)
+}
+
+/// Returns the report on three members, and checks that it is in time and whether it is healthy.
+async fn report(network: &FaultyNetwork, is_healthy: bool) -> String {
+    let (members, start) = (network.client(3).await.configuration(), Instant::now());
+    let status = ClusterStatus::query(&members, SECOND).await;
+    assert!(start.elapsed() <= SECOND + MS);
+    assert_eq!(status.is_healthy(), is_healthy, "{status}");
+    format!("{status:#}")
+}
+
+#[track_caller]
+fn assert_has(report: &str, parts: &[&str]) {
+    let has_all = |line: &str| parts.iter().all(|part| line.contains(part));
+    assert!(report.lines().any(has_all), "no {parts:?} in\n{report}");
+}
+
+fn courier(system: &System, id: u32) -> CourierNode {
+    let members = system.configuration();
+    CourierNode::new(members.node(NodeId::new(id)).expect("a member").clone())
+}
+
+#[tokio::test(start_paused = true)]
+async fn healthy_cluster_has_no_problems() {
+    let (network, _members) = start(list(3), with_status).await;
+    let expected = "\
+replica     1   2   3
+1           up  up  up
+2           up  up  up
+3           up  up  up
+3 of 3 members answer: a majority
+";
+    let report = report(&network, true).await;
+    assert!(report.ends_with(expected), "{report}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_outage_is_explained() {
+    for (fault, cause) in FAULTS {
+        let (network, _members) = start(list(3), with_status).await;
+        network.set(3, Some(fault));
+        sleep(60 * SECOND).await;
+        let report = report(&network, false).await;
+        assert_has(&report, &["3 has been down", "reported by 1", cause]);
+        assert_has(&report, &["no answer from node", "10.0.0."]);
+        assert_has(&report, &["2 of 3 members answer: a majority"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_way_partition_blames_the_link() {
+    let (network, _members) = start(list(3), with_status).await;
+    network.set_between(1, 2, Some(Fault::Refused));
+    sleep(SECOND).await;
+    let report = report(&network, false).await;
+    assert_has(&report, &["1           up  down  up"]);
+    assert_has(&report, &["2           up  up    up"]);
+    assert_has(&report, &["1 cannot reach 2 (10.0.0.2:4000)", "refused"]);
+    assert!(!report.contains("has been down"), "{report}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn lack_of_a_majority_is_stated() {
+    let (network, _members) = start(list(3), with_status).await;
+    for (from, to) in (1..=3).flat_map(|from| (1..=3).map(move |to| (from, to))) {
+        network.set_between(from, to, Some(Fault::Refused));
+    }
+    sleep(SECOND).await;
+    let split = report(&network, false).await;
+    assert_has(&split, &["3 of 3", "none of them reaches a majority"]);
+    network.set(2, Some(Fault::Hung));
+    network.set(3, Some(Fault::Hung));
+    assert_has(&report(&network, false).await, &["1 of 3", "no majority"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn different_lists_are_shown() {
+    let (network, _members) = start(list(4), with_status).await;
+    let report = report(&network, false).await;
+    assert_has(&report, &["lists differ; at 1, 2: 1=10.0.0.1:4000"]);
+    assert_has(&report, &["lists differ; at 3:", "4=10.0.0.4:4000"]);
+    assert_has(&report, &["only 3 of 4 members were asked"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn swapped_addresses_of_the_operator_are_shown() {
+    let (network, _members) = start(list(3), with_status).await;
+    network.set_between(0, 2, Some(Fault::Swapped(3)));
+    network.set_between(0, 3, Some(Fault::Swapped(2)));
+    let report = report(&network, false).await;
+    assert_has(&report, &["the address given for 2 leads to 3"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusal_is_a_problem_for_a_minute() {
+    let limited = |system: &_, router| with_status(system, router).max_message_size(MIB);
+    let (network, [(one, _), ..]) = &start(list(3), limited).await;
+    let post = courier(one, 3).post(parcel(Task::Answer, 2 * MIB));
+    post.await.expect("sent");
+    sleep(SECOND).await;
+    let parts = ["a message from 1 to 3 (10.0.0.3:4000)", "max_message_size"];
+    assert_has(&report(network, false).await, &parts);
+    sleep(60 * SECOND).await;
+    assert_has(&report(network, true).await, &parts);
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_without_the_service_counts_as_up() {
+    let (network, _members) = start(list(3), |_, router| router.into()).await;
+    let report = report(&network, false).await;
+    assert_has(&report, &["no status service at node 3"]);
+    assert_has(&report, &["3 of 3 members answer"]);
+}
+
+/// Refuses all calls, with a text that would forge a line and clear a terminal.
+struct Hostile;
+
+impl ServerInterceptor for Hostile {
+    fn admit(&self, _: &MethodDescriptor, _: &Context) -> Result<(), Status> {
+        Err(Status::permission_denied("no\nforged\x1b[2J"))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn interceptors_guard_the_service_and_texts_are_escaped() {
+    let guarded = |system: &_, router| with_status(system, router).intercept(Hostile);
+    let (network, [(one, _), ..]) = &start(list(3), guarded).await;
+    let post = courier(one, 3).post(parcel(Task::Answer, 1));
+    post.await.expect("sent");
+    sleep(SECOND).await;
+    let report = report(network, false).await;
+    assert_has(&report, &["no answer from node 3", "no\\nforged\\u{1b}"]);
+    assert_has(&report, &["a message from 1 to 3", "no\\nforged\\u{1b}"]);
+    assert!(!report.contains('\x1b') && !report.contains("\nforged"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn snapshot_has_each_nodes_measurements() {
+    let (network, _members) = start(list(3), with_status).await;
+    let manager = network.client(4).await;
+    let node = |id| CourierNode::new(manager.nodes().nth(id).expect("a node"));
+    node(0).call(parcel(Task::Answer, 1)).await.expect("up");
+    network.set_between(0, 2, Some(Fault::Hung));
+    node(1).post(parcel(Task::Answer, 1)).detach();
+    node(3).post(parcel(Task::Answer, 1)).detach();
+    sleep(100 * MS).await;
+    let snapshot = manager.status();
+    let [up, hung, unused, refused] = &snapshot.nodes[..] else {
+        panic!("{snapshot}");
+    };
+    assert_eq!((up.state, up.latency.is_some()), (NodeState::Up, true));
+    assert_eq!((hung.queued, unused.state), (1, NodeState::Unknown));
+    assert_eq!((refused.state, refused.lost_messages), (NodeState::Down, 1));
+    let table = snapshot.to_string();
+    assert_has(
+        &table,
+        &["id  address        state    for  latency  queued  lost  last error"],
+    );
+    assert_has(
+        &table,
+        &["4   10.0.0.4:4000  down", " 1 ", "connection refused"],
+    );
+}
