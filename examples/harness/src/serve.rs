@@ -8,7 +8,7 @@ use gorums_runtime::System;
 use gorums_runtime::errors::SystemError;
 use gorums_runtime::server::Router;
 use gorums_store::{Disk, Owner, Store, StoreError};
-use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::filter::{LevelFilter, filter_fn};
 use tracing_subscriber::prelude::*;
 
 use crate::member::{builder, told_to_end};
@@ -154,7 +154,7 @@ impl Serve {
         replica: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
     ) -> Result<(), ServeError> {
         let Self { id, peers, dir } = self;
-        log_store_warnings();
+        log_warnings();
         let stop = told_to_end().map_err(ServeError::Signals)?;
         std::fs::create_dir_all(&dir).map_err(|source| ServeError::Directory {
             path: dir.clone(),
@@ -193,7 +193,8 @@ impl Serve {
             reason: reason.to_string(),
         })?;
         store.start()?;
-        let running = system.serve(services.into().add_replica(store.service()))?;
+        let services = services.into().add_replica(store.service());
+        let running = system.serve(services.add_replica(system.status_service()))?;
         store.meet(&system).await?;
         println!("member {id} is serving on {}", bound.unwrap_or(given));
         tokio::select! {
@@ -219,9 +220,10 @@ fn with_current_addresses(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> 
     founders
 }
 
-/// Prints the store's warnings to standard error, unless the program has its own subscriber.
-fn log_store_warnings() {
-    let filter = Targets::new().with_target("gorums_store", LevelFilter::WARN);
+/// Prints warnings and the recoveries from them to standard error, unless the program has its own
+/// subscriber.
+fn log_warnings() {
+    let filter = filter_fn(|it| *it.level() <= LevelFilter::WARN || it.name() == "peer_recovered");
     let output = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     let _ = tracing_subscriber::registry()
         .with(filter)

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use gorums_runtime::errors::QuorumCallError;
+use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::{CallOptions, Manager};
 
 use crate::Options;
@@ -62,6 +63,11 @@ impl Client {
         };
         self.register.write(state.clone()).majority().await?;
         Ok(state)
+    }
+
+    /// Asks each peer which others it reaches.
+    pub async fn status(&self) -> ClusterStatus {
+        ClusterStatus::query(&self.manager.configuration(), 2 * TIMEOUT).await
     }
 
     /// Waits briefly for the requests to slower peers, which exiting would cancel.

@@ -87,6 +87,12 @@ enum Command {
     Read,
     /// Replace the value
     Write { value: String },
+    /// Ask all peers for their state, and exit with 1 if there is a problem
+    Status {
+        /// Also print each peer's latencies, queues and last errors
+        #[arg(long)]
+        verbose: bool,
+    },
     /// Make the files of a backup accept each other; this changes them, so run it on a copy of the
     /// backup
     Restore {
@@ -107,11 +113,11 @@ enum Command {
 #[tokio::main]
 async fn main() -> ExitCode {
     tracing_subscriber::fmt()
-        .with_max_level(LevelFilter::WARN)
+        .with_max_level(LevelFilter::INFO)
         .with_writer(std::io::stderr)
         .init();
     match run(Arguments::parse()).await {
-        Ok(()) => ExitCode::SUCCESS,
+        Ok(code) => code,
         Err(error) => {
             eprintln!("{error}");
             ExitCode::FAILURE
@@ -119,7 +125,7 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn run(Arguments { options, command }: Arguments) -> Result<(), Box<dyn Error>> {
+async fn run(Arguments { options, command }: Arguments) -> Result<ExitCode, Box<dyn Error>> {
     match command {
         Command::Serve {
             id,
@@ -152,6 +158,16 @@ async fn run(Arguments { options, command }: Arguments) -> Result<(), Box<dyn Er
             client.write(value).await?;
             client.shutdown().await;
         }
+        Command::Status { verbose } => {
+            let cluster = Client::connect(&options).await?.status().await;
+            match verbose {
+                true => print!("{cluster:#}"),
+                false => print!("{cluster}"),
+            }
+            if !cluster.is_healthy() {
+                return Ok(ExitCode::FAILURE);
+            }
+        }
         Command::Restore {
             files,
             without,
@@ -164,5 +180,5 @@ async fn run(Arguments { options, command }: Arguments) -> Result<(), Box<dyn Er
             println!("{}", gorums_store::restore(peer::SYSTEM, files, &options)?);
         }
     }
-    Ok(())
+    Ok(ExitCode::SUCCESS)
 }

@@ -42,12 +42,15 @@ pub async fn serve(
         Some(dir) => system.tls(crate::tls::credentials(dir, &format!("node-{id}.pem"))?),
         None => system,
     };
+    #[cfg(feature = "metrics")]
+    let system = system.manager(|manager| manager.metrics(&crate::metrics::METRICS));
     let system = system.bind().await?;
 
     let replica = Replica::open(store.disk())?;
     let services = Router::new()
         .add_replica(RegisterReplicaServer::new(replica))
-        .add_replica(store.service());
+        .add_replica(store.service())
+        .add_replica(system.status_service());
     #[cfg(feature = "metrics")]
     let services = services.metrics(&crate::metrics::METRICS);
 

@@ -7,6 +7,7 @@ use futures::{StreamExt, pin_mut};
 use gorums_runtime::Node;
 use gorums_runtime::errors::{MulticastError, NodeError, QuorumCallError};
 use gorums_runtime::prost_types::Timestamp;
+use gorums_runtime::status::ClusterStatus;
 use harness::prompt::{self, Answering, Called, CommandError, EXIT};
 
 use crate::client::{Client, Storage};
@@ -85,12 +86,10 @@ pub(crate) async fn answer(
         }
         Command::Watch { key } => watch(client, key, out).await,
         Command::Peers => {
-            let answers = client
-                .membership()
-                .peers(())
-                .responses()
-                .collect::<Vec<_>>();
-            Ok(peers::write(&client.replicas(), &answers.await, out)?)
+            let answers = client.membership().peers(()).responses();
+            let answers = answers.map(|(id, answer)| (id, answer.map(peers::snapshot)));
+            let cluster = ClusterStatus::from_iter(answers.collect::<Vec<_>>().await);
+            Ok(write!(out, "{cluster}")?)
         }
         Command::Nodes => Ok(nodes(client, out)?),
         Command::Help => Ok(help(out)?),
@@ -215,14 +214,18 @@ impl std::fmt::Display for Entry {
 }
 
 fn nodes(client: &Client, out: &mut impl Write) -> io::Result<()> {
-    let replicas = client.replicas();
-    let width = replicas.nodes().map(|node| node.address().len()).max();
+    let nodes = client.status().nodes;
+    let width = nodes.iter().map(|node| node.address.len()).max();
     let width = width.unwrap_or_default();
-    for (position, node) in replicas.nodes().enumerate() {
-        let (id, address) = (node.id(), node.address());
-        let latency = latency(node);
-        let error = node.last_error();
-        let error = error.map_or_else(String::new, |error| format!("  {:?}", error.status.code()));
+    for (position, node) in nodes.into_iter().enumerate() {
+        let (id, address) = (node.node_id, node.address);
+        let latency = node
+            .latency
+            .map_or("-".to_owned(), |it| format!("{it:.1?}"));
+        let error = node
+            .last_error
+            .map(|it| format!("  {:?}", it.status.code()));
+        let error = error.unwrap_or_default();
         match client.numbering() {
             Numbering::Ids => write!(out, "{id:<2}")?,
             Numbering::ZeroBased => write!(out, "{position:>2}  {id:>10}")?,
@@ -230,11 +233,6 @@ fn nodes(client: &Client, out: &mut impl Write) -> io::Result<()> {
         writeln!(out, "  {address:<width$}  {latency:>10}{error}")?;
     }
     Ok(())
-}
-
-fn latency(node: &Node) -> String {
-    node.latency()
-        .map_or_else(|| "-".to_string(), |latency| format!("{latency:.1?}"))
 }
 
 fn help(out: &mut impl Write) -> io::Result<()> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use gorums_runtime::errors::ManagerError;
 use gorums_runtime::metrics::Metrics;
+use gorums_runtime::status::Snapshot;
 use gorums_runtime::{CallOptions, Configuration, Credentials, Manager, NodeId, Transport};
 use harness::member::{self, attentive};
 use harness::peer::{self, Peer};
@@ -59,6 +60,10 @@ impl Client {
 
     pub(crate) fn replicas(&self) -> Configuration {
         self.manager.configuration()
+    }
+
+    pub(crate) fn status(&self) -> Snapshot {
+        self.manager.status()
     }
 
     /// Returns a stub for all replicas.

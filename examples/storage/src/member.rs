@@ -66,7 +66,9 @@ impl Member {
 
 /// Builds the services of a member of `system`.
 pub(crate) fn services(system: &System, metrics: &Metrics) -> Router {
-    replica::services(system.clients().clone(), Some(system)).metrics(metrics)
+    replica::services(system.clients().clone(), Some(system))
+        .add_replica(system.status_service())
+        .metrics(metrics)
 }
 
 /// Prints connectivity events until the member stops.

@@ -7,12 +7,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use gorums_runtime::prost_types::Timestamp;
 use gorums_runtime::server::{Clients, Router};
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Connectivity, Context, NodeConnectivity, ReplySink, System};
+use gorums_runtime::{Context, Manager, ReplySink, System};
 
+use crate::peers;
 use crate::proto::membership_gorums::{MembershipReplica, MembershipReplicaServer};
 use crate::proto::storage_gorums::{StorageConfiguration, StorageReplica, StorageReplicaServer};
 use crate::proto::{
-    Peer, PeersResponse, ReadRequest, ReadResponse, WatchRequest, WriteRequest, WriteResponse,
+    PeersResponse, ReadRequest, ReadResponse, WatchRequest, WriteRequest, WriteResponse,
 };
 use crate::quorum::{Majority, written_at};
 use crate::watchers::Watchers;
@@ -27,7 +28,7 @@ struct State {
     watchers: Watchers,
     /// The stub for all members, including this one. `None` in a standalone replica.
     members: Option<StorageConfiguration<Majority>>,
-    connectivity: Option<Connectivity>,
+    manager: Option<Manager>,
 }
 
 #[derive(Clone, Debug)]
@@ -148,24 +149,12 @@ impl StorageReplica for Replica {
 
 impl MembershipReplica for Replica {
     async fn peers(&self, _: &Context, _: ()) -> Result<PeersResponse, Status> {
-        let nodes = self.0.connectivity.as_ref().map(Connectivity::nodes);
-        let peers = nodes.into_iter().flatten().map(peer).collect();
-        Ok(PeersResponse { peers })
+        let snapshot = self.0.manager.as_ref().map(Manager::status);
+        Ok(peers::response(snapshot.unwrap_or_default()))
     }
 
     async fn watch(&self, ctx: &Context, request: WatchRequest) -> Result<(), Status> {
         self.0.watchers.add(ctx, request.key)
-    }
-}
-
-fn peer(node: NodeConnectivity) -> Peer {
-    let failure = node.last_failure.map(|status| status.message().to_owned());
-    Peer {
-        id: node.node_id.get(),
-        address: node.address,
-        connected: node.is_connected,
-        since: Some(node.since.into()),
-        failure: failure.unwrap_or_default(),
     }
 }
 
@@ -181,7 +170,7 @@ pub(crate) fn services(clients: Clients, system: Option<&System>) -> Router {
         registers: Mutex::default(),
         watchers: Watchers::new(clients.clone()),
         members,
-        connectivity: system.map(System::connectivity),
+        manager: system.map(System::manager).cloned(),
     }));
     Router::new()
         .add_replica(StorageReplicaServer::new(replica.clone()))
