@@ -13,6 +13,7 @@ mod socket;
 mod summary;
 mod world;
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Formatter};
 use std::ops::Range;
 use std::sync::Mutex;
@@ -23,6 +24,7 @@ use gorums_runtime::{Method, Server, System};
 
 use crate::clients::{Client, Clients, HistoryOf};
 use crate::disk::Disk;
+use crate::executor::panics;
 use crate::facts::Disagreement;
 use crate::fault::Fault;
 use crate::history::History;
@@ -173,24 +175,35 @@ impl<C: Client> Simulation<C> {
     ///
     /// # Panics
     ///
-    /// If a [run](Self::run) fails. The run is first shrunk to the faults and clients that the
-    /// failure needs. The message has the seed, the failure, those faults, and the path of a
-    /// space-time diagram.
+    /// If a [run](Self::run) fails. Its seed is printed at once, and the run is then shrunk to the
+    /// faults and clients that the failure needs. The message has the seed, the failure, those
+    /// faults, and the path of a space-time diagram. A failure that does not
+    /// [repeat](crate#determinism) is reported without shrinking.
     #[track_caller]
     pub fn seeds(seeds: Range<u64>, simulation: impl Fn(u64) -> Self + Sync) {
         let create = &simulation;
         let summary = Mutex::new(Summary::default());
+        let failed_traces = Mutex::new(BTreeMap::new());
+        let level = trace_level(Level::Outline);
         let run = |seed| {
             let simulation = simulation(seed);
             let plan = simulation.plan(seed)?;
-            let mut run = simulation.run_plan(&plan, trace_level(), KindCheck::Warn);
+            let mut run = simulation.run_plan(&plan, level, KindCheck::Warn);
             if run.failed_late {
                 // The test has not asked for the further operations, and may not expect them.
                 let warning = run.result.err();
-                run = create(seed).run_plan(&plan, Level::Faults, KindCheck::Skip);
+                run = create(seed).run_plan(&plan, Level::Outline, KindCheck::Skip);
                 run.kinds.warning = warning;
             }
-            let history = run.result?;
+            let history = match run.result {
+                Ok(history) => history,
+                // Many seeds may be undecided, and their reports have no trace.
+                Err(failure) if seeds::is_undecided(&failure) => return Err(failure),
+                Err(failure) => {
+                    lock(&failed_traces).insert(seed, run.trace);
+                    return Err(failure);
+                }
+            };
             if run.is_undecided {
                 lock(&summary).undecided += 1;
                 return Ok(());
@@ -214,9 +227,10 @@ impl<C: Client> Simulation<C> {
             let run = simulation(seed).run_plan(plan, level, kind_check);
             (run.result.err(), run.trace)
         };
-        let report = match simulation(seed).plan(seed) {
-            Ok(plan) => report::report(plan, &failure, &rerun),
-            Err(error) => error.to_string(),
+        let trace = lock(&failed_traces).remove(&seed);
+        let report = match (simulation(seed).plan(seed), trace) {
+            (Ok(plan), Some(trace)) => report::report(plan, (failure, trace), &rerun),
+            _ => failure.to_string(),
         };
         panic!("SEED={seed}: {}", escape_lines(&report));
     }
@@ -238,7 +252,7 @@ impl<C: Client> Simulation<C> {
     /// start.
     pub fn run(self, seed: u64) -> Result<History<C::Operation, C::Outcome>, Failure> {
         let plan = self.plan(seed)?;
-        let run = self.run_plan(&plan, trace_level(), KindCheck::Skip);
+        let run = self.run_plan(&plan, trace_level(Level::Faults), KindCheck::Skip);
         let Run { result, trace, .. } = run;
         if run.is_undecided {
             watchdog::report(&format!(
@@ -301,6 +315,10 @@ impl<C: Client> Simulation<C> {
         if is_undecided {
             result = Ok(workload.history());
         }
+        if level == Level::Outline && result.is_err() && !failed_late {
+            // A panic in the test's formatting must not hide the failure.
+            panics::ignore(|| workload.describe_operations());
+        }
         let kinds = workload.report.take();
         Run {
             result,
@@ -323,11 +341,11 @@ struct Run<C: Client> {
     is_undecided: bool,
 }
 
-fn trace_level() -> Level {
+fn trace_level(default: Level) -> Level {
     if seeds::is_single() {
         Level::Print
     } else {
-        Level::Faults
+        default
     }
 }
 

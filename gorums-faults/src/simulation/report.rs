@@ -6,18 +6,20 @@ use std::{fs, io, thread};
 
 use super::plan::Plan;
 use super::shrink::shrink;
-use crate::env;
 use crate::executor::Panicked;
 use crate::facts::Disagreement;
 use crate::linearizability::CheckError;
 use crate::seeds::{self, Failure};
+use crate::text::escape;
 use crate::timeline::Timeline;
 use crate::trace::{Explanation, Focus, Level, Trace};
 use crate::workload::{InvariantFailed, NotRecovered};
+use crate::{env, watchdog};
 
-const NOT_REPRODUCIBLE: &str = "The same seed gave a different result when it was repeated, so the code under test is not \
-    deterministic. Look for iteration over a HashMap, `select!` without `biased;`, a `watch` channel with several waiting \
-    tasks, and time or random numbers from the operating system.";
+const NOT_REPRODUCIBLE: &str = "The same seed gave a different result when it was repeated, so \
+    the code under test is not deterministic. Look for iteration over a HashMap, `select!` without \
+    `biased;`, a `watch` channel with several waiting tasks, and time or random numbers from the \
+    operating system.";
 
 /// Repeats a run with another plan.
 pub(super) type Rerun<'a> = dyn Fn(&Plan, Level) -> (Option<Failure>, Trace) + 'a;
@@ -57,35 +59,39 @@ fn timeline(failure: &Failure) -> Option<&Timeline> {
     }
 }
 
-pub(super) fn report(mut plan: Plan, failure: &Failure, rerun: &Rerun<'_>) -> String {
-    let kind = Kind::of(failure);
+pub(super) fn report(plan: Plan, first: (Failure, Trace), rerun: &Rerun<'_>) -> String {
+    let (seed, kind) = (plan.seed, Kind::of(&first.0));
     if kind == Kind::Other {
-        return failure.to_string();
+        return first.0.to_string();
     }
+    // Shrinking can take minutes.
+    let headline = escape(&title(seed, &first.0));
+    watchdog::report(&format!("{}: {headline}; shrinking...", test_name()));
     let reproduce = |plan: &Plan, level| {
         let (failure, trace) = rerun(plan, level);
         Some((failure.filter(|failure| Kind::of(failure) == kind)?, trace))
     };
     let Some(original) = reproduce(&plan, Level::Record) else {
-        return format!("{failure}\n\n{NOT_REPRODUCIBLE}");
+        return report_unshrunk(&plan, &first);
     };
-    let injected = original.1.faults().len();
+    let mut shrunk = plan.clone();
     // A system may need all of its clients to make progress.
     let removes_clients = kind != Kind::Liveness;
-    shrink(&mut plan, removes_clients, &mut |plan| {
+    shrink(&mut shrunk, removes_clients, &mut |plan| {
         let (failure, trace) = reproduce(plan, Level::Faults)?;
         Some(time_of(&failure, &trace))
     });
-    let shrunk = reproduce(&plan, Level::Record);
-    let (failure, trace) = shrunk.as_ref().unwrap_or(&original);
-    let explanation = explain(plan.seed, failure, trace);
+    let Some((failure, trace)) = reproduce(&shrunk, Level::Record) else {
+        return report_unshrunk(&plan, &original);
+    };
+    let explanation = explain(seed, &failure, &trace);
     if seeds::is_single() {
         println!("\nThe same seed after shrinking, with the events that matter least folded:");
         println!("{}", explanation.excerpt.join("\n"));
     }
+    let injected = original.1.faults().len();
     let mut lines = vec![format!("{failure}\n")];
     lines.push(match explanation.faults {
-        _ if shrunk.is_none() => format!("{NOT_REPRODUCIBLE}\nAll faults:"),
         0 => format!("It needs none of the seed's {injected} faults."),
         needed => format!(
             "It needs {needed} of the seed's {} faults:",
@@ -93,17 +99,32 @@ pub(super) fn report(mut plan: Plan, failure: &Failure, rerun: &Rerun<'_>) -> St
         ),
     });
     lines.extend(explanation.story);
-    lines.extend(plan.clock_faults());
-    lines.push(format!(
-        "\n{}",
-        write_files(plan.seed, &explanation.diagram, trace)
-    ));
+    lines.extend(shrunk.clock_faults());
+    let files = write_files(seed, &explanation.diagram, &trace);
+    lines.push(format!("\n{files}"));
     if !seeds::is_single() {
         lines.push(format!(
-            "Set SEED={} to print every message, commit and fault.",
-            plan.seed
+            "Set SEED={seed} to print every message, commit and fault."
         ));
     }
+    lines.join("\n")
+}
+
+/// Reports a run that its seed does not repeat.
+fn report_unshrunk(plan: &Plan, (failure, trace): &(Failure, Trace)) -> String {
+    let explanation = explain(plan.seed, failure, trace);
+    let mut lines = vec![format!("{failure}\n\n{NOT_REPRODUCIBLE}")];
+    let story = [explanation.story, plan.clock_faults()].concat();
+    for (heading, section) in [
+        ("The faults and latest notes of the failed run", story),
+        ("Its latest operations", explanation.operations),
+    ] {
+        let none = if section.is_empty() { " none" } else { "" };
+        lines.push(format!("\n{heading}:{none}"));
+        lines.extend(section);
+    }
+    let files = write_files(plan.seed, &explanation.diagram, trace);
+    lines.push(format!("\n{files}"));
     lines.join("\n")
 }
 
@@ -114,10 +135,13 @@ fn time_of(failure: &Failure, trace: &Trace) -> Duration {
         .unwrap_or(trace.now())
 }
 
-pub(super) fn explain(seed: u64, failure: &Failure, trace: &Trace) -> Explanation {
+fn title(seed: u64, failure: &Failure) -> String {
     let text = failure.to_string();
     let headline = text.lines().next().unwrap_or_default();
-    let title = format!("SEED={seed}: {}", headline.trim_end_matches([':', ' ']));
+    format!("SEED={seed}: {}", headline.trim_end_matches([':', ' ']))
+}
+
+pub(super) fn explain(seed: u64, failure: &Failure, trace: &Trace) -> Explanation {
     let focus = if let Some(timeline) = timeline(failure) {
         Focus::Operations(timeline.highlighted())
     } else if let Some(Disagreement { subject, .. }) = failure.downcast_ref() {
@@ -127,7 +151,7 @@ pub(super) fn explain(seed: u64, failure: &Failure, trace: &Trace) -> Explanatio
     } else {
         Focus::End
     };
-    trace.explain(&title, &focus)
+    trace.explain(&title(seed, failure), &focus)
 }
 
 /// Writes the diagram and the whole trace of a failed run, and returns lines that say where they

@@ -271,7 +271,7 @@ impl<'a> World<'a> {
             self.trace.detail(|| Event::Commit {
                 host,
                 stage,
-                changes: show_changes(&changes),
+                changes: self.trace.content(|| show_changes(&changes)),
             });
         }
         actions

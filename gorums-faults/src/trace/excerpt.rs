@@ -18,6 +18,8 @@ const MAX_COLUMNS: usize = 60;
 const MAX_FAULTS: usize = 12;
 const MAX_NOTES: usize = 8;
 
+const MAX_OPERATION_LINES: usize = 16;
+
 /// The length of the longest chain of causes, in steps.
 const MAX_DISTANCE: usize = 5;
 
@@ -98,6 +100,13 @@ impl<'a> Excerpt<'a> {
             _ => false,
         });
         story.map(|index| line(self.events, index)).collect()
+    }
+
+    /// Returns a line for each of the latest invocations and returns.
+    pub(crate) fn operations(&self) -> Vec<String> {
+        let is_operation = |it: &Event| matches!(it, Event::Invoke { .. } | Event::Return { .. });
+        let indices = latest(self.events, MAX_OPERATION_LINES, is_operation).into_iter();
+        indices.rev().map(|it| line(self.events, it)).collect()
     }
 
     /// Returns a line for each shown event, and for each run of other events.

@@ -8,6 +8,7 @@ use gorums_runtime::prost::encoding::{WireType, decode_key, decode_varint};
 use gorums_runtime::prost::{self, Message as _};
 use gorums_runtime::tonic::Code;
 
+use super::Trace;
 use super::event::Message;
 use crate::disk::Change;
 
@@ -67,12 +68,12 @@ impl Formats {
     }
 
     /// Decodes a gRPC message. Returns `None` for keepalives and other housekeeping of a node
-    /// stream. The content is left empty unless `is_detailed`.
+    /// stream.
     pub(super) fn decode(
         &self,
         bytes: &[u8],
         is_from_dialer: bool,
-        is_detailed: bool,
+        trace: &Trace,
     ) -> Option<Message> {
         let envelope = Envelope::decode(bytes).unwrap_or_default();
         let has = |prefix| {
@@ -86,18 +87,16 @@ impl Formats {
             None if has("gorums-cancel") => "cancel",
             None if has("gorums-") => return None,
             None => {
-                let content = is_detailed.then(|| truncate(show_bytes(bytes, MAX_NESTING)));
                 return Some(Message {
                     is_reply: !is_from_dialer,
                     method: "gRPC".to_owned(),
                     call: "gRPC message".to_owned(),
-                    content: content.unwrap_or_default(),
+                    content: trace.content(|| truncate(show_bytes(bytes, MAX_NESTING))),
                 });
             }
         };
         let is_reply = is_from_dialer == (envelope.number & REVERSE_CALL != 0);
-        let content = match &envelope.status {
-            _ if !is_detailed => String::new(),
+        let content = trace.content(|| match &envelope.status {
             Some(status) if status.code != 0 => {
                 format!("{:?}: {:?}", Code::from(status.code), status.message)
             }
@@ -113,7 +112,7 @@ impl Formats {
                     .or_else(|| show_fields(&envelope.payload, MAX_NESTING))
                     .unwrap_or_else(|| show_hex(&envelope.payload))
             }
-        };
+        });
         Some(Message {
             is_reply,
             method: method.to_owned(),

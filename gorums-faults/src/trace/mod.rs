@@ -21,6 +21,9 @@ pub(crate) use tap::{Scanned, Tap};
 pub(crate) enum Level {
     /// Records only faults.
     Faults,
+    /// Records all events, but not the contents of messages, commits and operations, which may be
+    /// large. That is cheap enough for every run, including one that will not repeat.
+    Outline,
     /// Records all events.
     Record,
     /// Records all events, and prints them as they happen.
@@ -40,6 +43,8 @@ pub(crate) struct Explanation {
     pub(crate) faults: usize,
     /// A line for each fault and each of the latest notes.
     pub(crate) story: Vec<String>,
+    /// A line for each of the latest invocations and returns.
+    pub(crate) operations: Vec<String>,
     /// The lines of the trace, with the events that matter least folded.
     pub(crate) excerpt: Vec<String>,
     /// An SVG image of the excerpt.
@@ -71,6 +76,26 @@ impl Trace {
 
     fn is_detailed(&self) -> bool {
         self.level.get() != Level::Faults
+    }
+
+    /// Formats the content of an event, unless the level omits contents.
+    pub(crate) fn content(&self, format: impl FnOnce() -> String) -> String {
+        match self.level.get() {
+            Level::Faults | Level::Outline => String::new(),
+            Level::Record | Level::Print => format(),
+        }
+    }
+
+    /// Adds the operations that an outline has omitted. `describe` takes the logical time of an
+    /// invocation, and whether to include the outcome.
+    pub(crate) fn describe_operations(&self, describe: impl Fn(u64, bool) -> String) {
+        for (_, event) in self.events.borrow_mut().iter_mut() {
+            match event {
+                Event::Invoke { invoked, text, .. } => *text = describe(*invoked, false),
+                Event::Return { invoked, text, .. } => *text = describe(*invoked, true),
+                _ => {}
+            }
+        }
     }
 
     /// Records an event at any level, and returns its index.
@@ -122,6 +147,7 @@ impl Trace {
         Explanation {
             faults: excerpt.events.iter().filter(is_fault).count(),
             story: excerpt.story(),
+            operations: excerpt.operations(),
             excerpt: excerpt.lines(),
             diagram: diagram::Diagram::new(&excerpt, title).to_string(),
         }

@@ -49,7 +49,7 @@ impl Tap {
         trace: &Trace,
     ) -> Scanned {
         self.buffer.extend_from_slice(bytes);
-        let (mut scanned, is_detailed) = (Scanned::default(), trace.is_detailed());
+        let mut scanned = Scanned::default();
         while let Some(frame) = self.buffer.get(self.offset..)
             && let Some((header, rest)) = frame.split_at_checked(FRAME_HEADER_BYTES)
             && let Some(payload) = rest.get(..big_endian(&header[..3]))
@@ -64,9 +64,9 @@ impl Tap {
             while let Some((prefix, rest)) = stream.split_at_checked(GRPC_PREFIX_BYTES)
                 && let Some(bytes) = rest.get(..big_endian(&prefix[1..]))
             {
-                if let Some(message) = trace.formats.decode(bytes, self.is_dialer, is_detailed) {
+                if let Some(message) = trace.formats.decode(bytes, self.is_dialer, trace) {
                     scanned.method = Some(message.method.clone());
-                    if is_detailed {
+                    if trace.is_detailed() {
                         scanned
                             .sends
                             .push(trace.record(Event::Send { from, to, message }));

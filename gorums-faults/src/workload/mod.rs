@@ -4,6 +4,7 @@ mod progress;
 mod recovery;
 
 use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
@@ -164,6 +165,20 @@ impl<'a, C: Client> Workload<'a, C> {
         passed.unwrap_or_else(|| self.recorder.history())
     }
 
+    /// Completes an [outline](crate::trace::Level::Outline) from the history.
+    pub(crate) fn describe_operations(&self) {
+        self.recorder.with_history(|history| {
+            let entries = history.entries().iter();
+            let entries: BTreeMap<_, _> = entries.map(|it| (it.invoked, it)).collect();
+            self.trace.describe_operations(|invoked, has_outcome| {
+                let entry = entries[&invoked];
+                let returned = entry.returned.as_ref().filter(|_| has_outcome);
+                let outcome = returned.map(|returned| &returned.outcome);
+                self.clients.describe(&entry.operation, outcome)
+            });
+        });
+    }
+
     /// Checks the history against the models, and combines that with the result of the run.
     pub(crate) fn check(&self, run: Result<(), Failure>) -> Result<HistoryOf<C>, Failure> {
         let history = self.history();
@@ -254,10 +269,14 @@ impl<'a, C: Client> Workload<'a, C> {
             .recorder
             .invoke(session.number.into(), operation.clone());
         let invoked = self.record_time();
+        let describe = |outcome: Option<&C::Outcome>| {
+            self.trace
+                .content(|| self.clients.describe(operation, outcome))
+        };
         self.trace.detail(|| Event::Invoke {
             host,
             invoked,
-            text: self.clients.describe(operation, None),
+            text: describe(None),
         });
         let is_simulated = session.client.is_simulated;
         let performing = Box::pin(session.client.get().perform(operation));
@@ -266,7 +285,7 @@ impl<'a, C: Client> Workload<'a, C> {
             host,
             invoked,
             is_lost: outcome.is_none(),
-            text: self.clients.describe(operation, outcome.as_ref()),
+            text: describe(outcome.as_ref()),
         });
         let Some(outcome) = outcome else {
             pending.lost();

@@ -1,10 +1,12 @@
 //! Summaries, reports, traces and diagrams.
 
 use std::process::{self, Command};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{env, fs, panic, thread};
 
 use gorums_faults::{Client, Clients, Fault, Model, Rng, Simulation};
+use gorums_runtime::facts;
 use gorums_runtime::tonic::Status;
 
 use super::{assert_contains, one_client, with_failing_handlers, with_start_hook};
@@ -148,6 +150,49 @@ fn a_panic_in_a_task_is_shrunk_to_one_crash() {
         ],
     );
     assert_contains(&output.diagram, &["&lt;recovery&gt;", "<rect class=\"down"]);
+}
+
+#[test]
+fn a_failure_that_does_not_repeat_is_reported_with_its_own_events() {
+    static HAS_FAILED: AtomicBool = AtomicBool::new(false);
+    let output = output_of(&[], || {
+        Simulation::seeds(1..2, |_| {
+            with_start_hook(|_, disk| {
+                if !disk.load().is_empty() && !HAS_FAILED.swap(true, Ordering::Relaxed) {
+                    facts::note("rolls a six");
+                    panic!("bad luck");
+                }
+            })
+        });
+    });
+    assert_contains(
+        &output.text,
+        &[
+            "not deterministic",
+            "ms: crash replica",
+            ": rolls a six",
+            "ms: client 1 invokes Read(())",
+            "ms: client 1 completes Read(()) = Read(",
+        ],
+    );
+    assert!(!output.text.contains("Set SEED="));
+    assert_contains(&output.diagram, &["class=\"message", "<rect class=\"down"]);
+}
+
+#[test]
+fn a_failing_seed_is_printed_before_it_is_repeated() {
+    static HAS_FAILED: AtomicBool = AtomicBool::new(false);
+    let output = output_of(&[], || {
+        Simulation::seeds(7..8, |_| {
+            with_start_hook(|_, _| {
+                if HAS_FAILED.swap(true, Ordering::Relaxed) {
+                    process::exit(1);
+                }
+                panic!("oops");
+            })
+        });
+    });
+    assert_contains(&output.text, &["SEED=7: replica 1 panicked: oops"]);
 }
 
 #[test]
