@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gorums_runtime::errors::{ManagerError, SystemError};
 use gorums_runtime::testing::{self, Systems};
-use gorums_runtime::{Backoff, Manager, NodeId, Server, System};
+use gorums_runtime::{Backoff, Manager, ManagerBuilder, NodeId, Server, System};
 
 use crate::disk::{Disk, SimulatedDisk};
 use crate::host::Host;
@@ -52,6 +52,21 @@ impl Cluster {
         seed: u64,
         replica: impl Fn(&System, Disk) -> S + Send + Sync + 'static,
     ) -> Result<Self, SystemError> {
+        Self::start_with(n, seed, |manager| manager, replica).await
+    }
+
+    /// Like [`start`](Self::start), but `configure` sets options of each replica's manager. For a
+    /// client with options, use [`Systems::client`].
+    ///
+    /// # Errors
+    ///
+    /// If `n` is 0, or an option is not valid.
+    pub async fn start_with<S: Into<Server>>(
+        n: u32,
+        seed: u64,
+        configure: impl Fn(ManagerBuilder) -> ManagerBuilder + Send + Sync + 'static,
+        replica: impl Fn(&System, Disk) -> S + Send + Sync + 'static,
+    ) -> Result<Self, SystemError> {
         // The runtime draws its jitter from this generator.
         fastrand::seed(seed);
         let token = lockstep::start_cluster(seed);
@@ -61,7 +76,7 @@ impl Cluster {
         let systems = testing::systems_on(
             n,
             lockstep::start_process,
-            |_, builder| builder.manager(|manager| manager.backoff(backoff())),
+            move |_, builder| builder.manager(|manager| configure(manager.backoff(backoff()))),
             move |system| {
                 let (id, disk) = (system.id().get(), disk(&opened, system.id()).open());
                 lockstep::with_facts(Host::Replica(id), || replica(system, disk))

@@ -240,8 +240,9 @@ impl<'a> Injector<'a> {
     }
 }
 
-fn describe(Action { trigger, subject }: &Action) -> String {
-    match trigger {
+fn describe(action: &Action) -> String {
+    let subject = action.label.as_ref().unwrap_or(&action.subject);
+    match action.trigger {
         Trigger::Request if subject.is_empty() => ", just after a request".to_owned(),
         Trigger::Request => format!(", just after it sends {subject}"),
         Trigger::Reply if subject.is_empty() => ", just after a reply".to_owned(),

@@ -18,7 +18,7 @@ use super::minority::Minority;
 use super::network::{MIN_LATENCY, whole_millis};
 use super::plan::Plan;
 use super::socket;
-use super::world::{MakeReplica, World};
+use super::world::{Setup, World};
 use crate::executor::{Clock, Executor, MainFuture, capture, ensure_hook};
 use crate::host::Host;
 use crate::pacer::Pacer;
@@ -38,7 +38,7 @@ const MAX_WAIT_FOR_CALL: Duration = Duration::from_millis(50);
 /// Runs the clients that `workload` starts against the replicas, under the faults of `plan`.
 pub(super) fn run<'a>(
     plan: &'a Plan,
-    make_replica: &MakeReplica,
+    setup: &Setup,
     trace: &'a Trace,
     checks_recovery: bool,
     workload: &dyn Fn(Environment<'a>) -> LocalBoxFuture<'a, Result<(), Failure>>,
@@ -47,7 +47,7 @@ pub(super) fn run<'a>(
     // The runtime draws its jitter from this generator, and so may the code under test.
     fastrand::seed(plan.noise);
     ensure_hook();
-    let mut world = World::new(plan, make_replica, trace)?;
+    let mut world = World::new(plan, setup, trace)?;
     let clock = Clock::new(plan.settings.max_offset / 2, 0.0);
     let executor = world.executors.start(clock, Duration::ZERO)?;
     let shared = Rc::new(Shared {
@@ -59,10 +59,14 @@ pub(super) fn run<'a>(
         wants_all: Cell::new(false),
     });
     let managers = (1..=plan.settings.clients).map(|number| {
-        let manager = socket::attach(&world.network, Host::Client(number), Manager::builder());
-        let manager = socket::members(plan.settings.replicas)
-            .fold(manager, |manager, (id, address)| manager.node(id, address));
-        executor.block_on(manager.intercept(shared.calls.clone()).connect_lazy())
+        // The test's options may need the runtime.
+        executor.block_on(async {
+            let (host, options) = (Host::Client(number), &setup.client_options);
+            let manager = socket::attach(&world.network, host, Manager::builder(), options);
+            let manager = socket::members(plan.settings.replicas)
+                .fold(manager, |manager, (id, address)| manager.node(id, address));
+            manager.intercept(shared.calls.clone()).connect_lazy().await
+        })
     });
     let clients = MainFuture::new(workload(Environment {
         seed: !plan.noise,

@@ -20,7 +20,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::FutureExt;
-use gorums_runtime::{Method, Server, System};
+use gorums_runtime::{ManagerBuilder, Method, Server, System};
 
 use crate::clients::{Client, Clients, HistoryOf};
 use crate::disk::Disk;
@@ -37,7 +37,7 @@ use crate::workload::{KindCheck, KindReport, Workload};
 
 use plan::{Plan, Settings};
 use summary::Summary;
-use world::MakeReplica;
+use world::Setup;
 
 /// A system of replicas and clients that runs in simulated time under random [faults](Fault).
 ///
@@ -46,7 +46,7 @@ use world::MakeReplica;
 /// operations and all delays, provided that the code under test is
 /// [deterministic](crate#determinism).
 pub struct Simulation<C: Client> {
-    replica: Box<MakeReplica>,
+    setup: Setup,
     clients: Clients<C>,
     settings: Settings,
     formats: Formats,
@@ -62,7 +62,11 @@ impl<C: Client> Simulation<C> {
         clients: Clients<C>,
     ) -> Self {
         Self {
-            replica: Box::new(move |system, disk| replica(system, disk).into()),
+            setup: Setup {
+                replica: Box::new(move |system, disk| replica(system, disk).into()),
+                replica_options: Vec::new(),
+                client_options: Vec::new(),
+            },
             settings: Settings::new(replicas, clients.count),
             clients,
             formats: Formats::default(),
@@ -164,6 +168,50 @@ impl<C: Client> Simulation<C> {
     #[must_use]
     pub fn show<M: Method<Request: Debug, Reply: Debug>>(mut self) -> Self {
         self.formats.add::<M>();
+        self
+    }
+
+    /// Names each request of method `M` in traces and diagrams. Use it if one method carries many
+    /// kinds of messages, such as the encoded messages of a consensus library. Labels do not change
+    /// a run.
+    ///
+    /// For example, `label::<methods::Step>(|step| kind_of(&step.bytes))` makes an arrow say
+    /// "MsgAppend" instead of "Step".
+    #[must_use]
+    pub fn label<M: Method>(
+        mut self,
+        label: impl Fn(&M::Request) -> String + Send + Sync + 'static,
+    ) -> Self {
+        self.formats.add_label::<M>(label);
+        self
+    }
+
+    /// Sets options of each client's manager. The simulator adds the nodes and the connector.
+    ///
+    /// ```
+    /// # use gorums_faults::{Client, Simulation};
+    /// # use std::time::Duration;
+    /// # fn example<C: Client>(simulation: Simulation<C>) -> Simulation<C> {
+    /// simulation.client_managers(|manager| manager.default_timeout(Duration::from_secs(1)))
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn client_managers(
+        mut self,
+        configure: impl Fn(ManagerBuilder) -> ManagerBuilder + 'static,
+    ) -> Self {
+        self.setup.client_options.push(Box::new(configure));
+        self
+    }
+
+    /// Sets options of the manager in each replica's [`System`], at the start and after each crash.
+    /// The simulator adds the members and the connector.
+    #[must_use]
+    pub fn replica_managers(
+        mut self,
+        configure: impl Fn(ManagerBuilder) -> ManagerBuilder + 'static,
+    ) -> Self {
+        self.setup.replica_options.push(Box::new(configure));
         self
     }
 
@@ -301,13 +349,9 @@ impl<C: Client> Simulation<C> {
         let trace = Trace::new(level, self.formats.clone());
         let workload = Workload::new(&self.clients, &trace, kind_check);
         let checks_recovery = self.clients.checks_recovery;
-        let result = main_loop::run(
-            plan,
-            &*self.replica,
-            &trace,
-            checks_recovery,
-            &|environment| workload.run(environment).boxed_local(),
-        );
+        let result = main_loop::run(plan, &self.setup, &trace, checks_recovery, &|environment| {
+            workload.run(environment).boxed_local()
+        });
         let failed_late =
             workload.has_passed() && result.as_ref().is_err_and(|it| !it.is::<Disagreement>());
         let mut result = workload.check(result);

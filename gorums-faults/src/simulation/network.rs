@@ -216,6 +216,7 @@ impl Network {
             let Scanned {
                 has_data,
                 method,
+                label,
                 sends,
             } = end.tap.scan(&bytes, end.route, trace);
             if has_data {
@@ -225,7 +226,11 @@ impl Network {
                     Trigger::Reply
                 };
                 let subject = method.unwrap_or_default();
-                actions.push(Action { trigger, subject });
+                actions.push(Action {
+                    trigger,
+                    subject,
+                    label,
+                });
             }
             if has_data && self.draw_drop(id) {
                 self.reset_end(id);

@@ -37,12 +37,17 @@ pub(super) struct Action {
     pub(super) trigger: Trigger,
     /// The method of a message, the name of a fact or the text of a note. Otherwise empty.
     pub(super) subject: String,
+    /// The label of a message. Faults ignore it, so that adding labels does not change a run.
+    pub(super) label: Option<String>,
 }
 
 impl From<Trigger> for Action {
     fn from(trigger: Trigger) -> Self {
-        let subject = String::new();
-        Self { trigger, subject }
+        Self {
+            trigger,
+            subject: String::new(),
+            label: None,
+        }
     }
 }
 

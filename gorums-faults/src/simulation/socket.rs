@@ -21,6 +21,8 @@ const ADDRESS_PREFIX: u32 = 0xf000_0000;
 
 pub(super) type SharedNetwork = Arc<Mutex<Network>>;
 
+pub(super) type Configure = dyn Fn(ManagerBuilder) -> ManagerBuilder;
+
 /// Returns the ids and addresses of all replicas.
 pub(super) fn members(replicas: u32) -> impl Iterator<Item = (NodeId, String)> {
     (1..=replicas).map(|id| {
@@ -31,11 +33,12 @@ pub(super) fn members(replicas: u32) -> impl Iterator<Item = (NodeId, String)> {
     })
 }
 
-/// Makes `manager` connect from `host`.
+/// Applies the test's `options` to `manager`, and makes it connect from `host`.
 pub(super) fn attach(
     network: &SharedNetwork,
     host: Host,
     manager: ManagerBuilder,
+    options: &[Box<Configure>],
 ) -> ManagerBuilder {
     let network = Arc::clone(network);
     let connect = move |address: SocketAddr| {
@@ -50,8 +53,11 @@ pub(super) fn attach(
     };
     // Short, so that one operation can reach a replica both before and after a restart.
     let backoff = Backoff::new(Duration::from_millis(2), Duration::from_millis(100));
-    manager
-        .backoff(backoff)
+    options
+        .iter()
+        .fold(manager.backoff(backoff), |manager, configure| {
+            configure(manager)
+        })
         .connector(move |address| ready(connect(address)))
 }
 

@@ -11,7 +11,7 @@ use gorums_runtime::{NodeId, Server, System};
 use super::network::Network;
 use super::plan::Plan;
 use super::schedule::{Action, Trigger};
-use super::socket::{self, SharedNetwork};
+use super::socket::{self, Configure, SharedNetwork};
 use crate::disk::{Disk, DiskEvent, SimulatedDisk};
 use crate::executor::{Clock, Executor, Executors, Panicked, capture, ensure_hook};
 use crate::facts::{Facts, subject};
@@ -26,7 +26,14 @@ const LOAD_DECAY: f64 = 0.95;
 
 const MAX_SPARE_EXECUTORS: usize = 128;
 
-pub(super) type MakeReplica = dyn Fn(&System, Disk) -> Server + Send + Sync;
+type MakeReplica = dyn Fn(&System, Disk) -> Server + Send + Sync;
+
+/// The test's code that sets up the processes.
+pub(super) struct Setup {
+    pub(super) replica: Box<MakeReplica>,
+    pub(super) replica_options: Vec<Box<Configure>>,
+    pub(super) client_options: Vec<Box<Configure>>,
+}
 
 /// The machine of a replica.
 pub(super) struct Machine {
@@ -63,15 +70,11 @@ pub(super) struct World<'a> {
     pub(super) executors: Executors,
     pub(super) trace: &'a Trace,
     facts: Facts,
-    make_replica: &'a MakeReplica,
+    setup: &'a Setup,
 }
 
 impl<'a> World<'a> {
-    pub(super) fn new(
-        plan: &Plan,
-        make_replica: &'a MakeReplica,
-        trace: &'a Trace,
-    ) -> Result<Self, Failure> {
+    pub(super) fn new(plan: &Plan, setup: &'a Setup, trace: &'a Trace) -> Result<Self, Failure> {
         let mut rng = Rng::with_seed(plan.noise).fork().fork();
         let replicas = (1..=plan.settings.replicas).map(Host::Replica);
         let hosts: Vec<_> = replicas
@@ -100,7 +103,7 @@ impl<'a> World<'a> {
             executors: Executors::with_capacity(processes)?,
             trace,
             facts: Facts::default(),
-            make_replica,
+            setup,
         })
     }
 
@@ -134,12 +137,13 @@ impl<'a> World<'a> {
         let process = machine
             .process
             .insert(self.executors.start(machine.clock, self.now)?);
+        let options = &self.setup.replica_options;
         let main = async {
             let system = System::builder(NodeId::new(id), members)
-                .manager(|manager| socket::attach(&self.network, host, manager))
+                .manager(|manager| socket::attach(&self.network, host, manager, options))
                 .accept(socket::listen(&self.network, host))
                 .await?;
-            let running = system.serve((self.make_replica)(&system, machine.disk.open()))?;
+            let running = system.serve((self.setup.replica)(&system, machine.disk.open()))?;
             tokio::spawn(async move {
                 let _until_crash = (system, running);
                 std::future::pending::<()>().await;
@@ -247,7 +251,10 @@ impl<'a> World<'a> {
                     (Trigger::Fact, name.to_owned())
                 }
             };
-            actions.push(Action { trigger, subject });
+            actions.push(Action {
+                subject,
+                ..trigger.into()
+            });
         }
         Ok(actions)
     }

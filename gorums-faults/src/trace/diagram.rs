@@ -228,7 +228,14 @@ impl<'a> Diagram<'a> {
             let is_named = request.is_some_and(|request| self.excerpt.shown.contains(&request));
             if !is_named && labelled.get(from).is_none_or(|edge| *edge <= x) {
                 let prefix = if message.is_reply { "reply to " } else { "" };
-                let label = shorten(&format!("{prefix}{}", message.method), MAX_LABEL_CHARS);
+                // A reply has the name of its request.
+                let send = request.and_then(|arrival| self.excerpt.causes.origin(arrival));
+                let named = match send.map(|send| &self.excerpt.events[send].1) {
+                    Some(Event::Send { message, .. }) => message,
+                    _ => message,
+                };
+                let name = named.label.as_ref().unwrap_or(&named.method);
+                let label = shorten(&format!("{prefix}{name}"), MAX_LABEL_CHARS);
                 labelled.insert(from, x + CHAR_WIDTH * label.len());
                 text(f, "small halo", (x, y + 22), &label)?;
             }
@@ -404,6 +411,7 @@ mod tests {
             let message = Message {
                 is_reply: false,
                 method: text(),
+                label: Some(text()),
                 call: text(),
                 content: text(),
             };

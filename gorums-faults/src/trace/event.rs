@@ -74,6 +74,8 @@ pub(crate) enum Event {
 pub(crate) struct Message {
     pub(super) is_reply: bool,
     pub(super) method: String,
+    /// The test's name for a request, if its method has [labels](crate::Simulation::label).
+    pub(super) label: Option<String>,
     /// Identifies the call on its connection, as in `Write #7`.
     pub(super) call: String,
     pub(super) content: String,
@@ -102,7 +104,10 @@ impl Event {
 impl Message {
     fn name(&self) -> String {
         let prefix = if self.is_reply { "reply to " } else { "" };
-        format!("{prefix}{}", self.call)
+        match &self.label {
+            Some(label) => format!("{prefix}{} ({label})", self.call),
+            None => format!("{prefix}{}", self.call),
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::sync::Arc;
 
 use gorums_runtime::Method;
 use gorums_runtime::prost::encoding::{WireType, decode_key, decode_varint};
@@ -52,19 +53,35 @@ struct MetadataEntry {
 }
 
 type Format = fn(&[u8]) -> Option<String>;
+type Label = dyn Fn(&[u8]) -> Option<String> + Send + Sync;
 
-/// The formats of the requests and replies of known methods, by the methods' names on the wire.
+/// The formats of known methods, by the methods' names on the wire.
 #[derive(Clone, Default)]
-pub(crate) struct Formats(BTreeMap<String, [Format; 2]>);
+pub(crate) struct Formats {
+    /// For the request and the reply.
+    contents: BTreeMap<String, [Format; 2]>,
+    labels: BTreeMap<String, Arc<Label>>,
+}
+
+fn wire_name<M: Method>() -> String {
+    M::PATH.trim_start_matches('/').replace('/', ".")
+}
 
 impl Formats {
     pub(crate) fn add<M: Method<Request: Debug, Reply: Debug>>(&mut self) {
         fn format<T: prost::Message + Default + Debug>(bytes: &[u8]) -> Option<String> {
             Some(format!("{:?}", T::decode(bytes).ok()?))
         }
-        let name = M::PATH.trim_start_matches('/').replace('/', ".");
-        self.0
-            .insert(name, [format::<M::Request>, format::<M::Reply>]);
+        let formats = [format::<M::Request>, format::<M::Reply>];
+        self.contents.insert(wire_name::<M>(), formats);
+    }
+
+    pub(crate) fn add_label<M: Method>(
+        &mut self,
+        label: impl Fn(&M::Request) -> String + Send + Sync + 'static,
+    ) {
+        let label = move |bytes: &[u8]| Some(truncate(label(&M::Request::decode(bytes).ok()?)));
+        self.labels.insert(wire_name::<M>(), Arc::new(label));
     }
 
     /// Decodes a gRPC message. Returns `None` for keepalives and other housekeeping of a node
@@ -90,6 +107,7 @@ impl Formats {
                 return Some(Message {
                     is_reply: !is_from_dialer,
                     method: "gRPC".to_owned(),
+                    label: None,
                     call: "gRPC message".to_owned(),
                     content: trace.content(|| truncate(show_bytes(bytes, MAX_NESTING))),
                 });
@@ -104,7 +122,7 @@ impl Formats {
             _ if has("gorums-end") => "(end of stream)".to_owned(),
             _ => {
                 let format = self
-                    .0
+                    .contents
                     .get(&envelope.method)
                     .map(|formats| formats[usize::from(is_reply)]);
                 let typed = format.and_then(|format| format(&envelope.payload));
@@ -113,9 +131,13 @@ impl Formats {
                     .unwrap_or_else(|| show_hex(&envelope.payload))
             }
         });
+        let is_request = !is_reply && !has("gorums-cancel") && !has("gorums-end");
+        let label = self.labels.get(&envelope.method);
+        let label = label.filter(|_| is_request && trace.is_detailed());
         Some(Message {
             is_reply,
             method: method.to_owned(),
+            label: label.and_then(|label| label(&envelope.payload)),
             // The high bits of the number are flags.
             call: format!("{method} #{}", envelope.number as u32),
             content: truncate(content),

@@ -26,6 +26,8 @@ pub(crate) struct Scanned {
     pub(crate) has_data: bool,
     /// The method of the last request or reply.
     pub(crate) method: Option<String>,
+    /// The label of that message.
+    pub(crate) label: Option<String>,
     /// The indices of the recorded `Send` events.
     pub(crate) sends: Vec<usize>,
 }
@@ -66,6 +68,7 @@ impl Tap {
             {
                 if let Some(message) = trace.formats.decode(bytes, self.is_dialer, trace) {
                     scanned.method = Some(message.method.clone());
+                    scanned.label.clone_from(&message.label);
                     if trace.is_detailed() {
                         scanned
                             .sends

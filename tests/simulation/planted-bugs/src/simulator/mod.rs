@@ -5,15 +5,19 @@ mod output;
 mod processes;
 mod progress;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use gorums_faults::{Client, Clients, Disk, Simulation};
-use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
+use gorums_faults::{Client, Clients, Cluster, Disk, Simulation, simulate};
+use gorums_runtime::interceptors::{
+    AnyMessage, CallWatch, ClientCall, ClientInterceptor, Next, ServerCall, ServerInterceptor,
+};
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Server, System};
+use gorums_runtime::{Configuration, ManagerBuilder, Server, System};
 
 use crate::abd::{self, Replica, User};
+use crate::proto::Empty;
+use crate::proto::abd_gorums::AbdConfiguration;
 use crate::{lease, paxos};
 
 fn one_client() -> Clients<User> {
@@ -101,6 +105,60 @@ fn a_system_that_serves_nothing_fails() {
         &failure.to_string(),
         &["did not recover: 1s", "client 1", "\n0 of "],
     );
+}
+
+#[test]
+fn managers_get_the_options_of_the_test() {
+    const TIMEOUT: Duration = Duration::from_secs(3);
+    /// Records the timeout of each call.
+    #[derive(Clone, Default)]
+    struct Timeouts(Arc<Mutex<Vec<Option<Duration>>>>);
+    impl ClientInterceptor for Timeouts {
+        fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
+            self.0.lock().unwrap().push(call.remaining());
+            Ok(None)
+        }
+    }
+    fn query(nodes: Configuration) {
+        tokio::spawn(async {
+            drop(
+                AbdConfiguration::new(nodes)
+                    .query(Empty {})
+                    .majority()
+                    .await,
+            )
+        });
+    }
+    let replica = |system: &System, disk| {
+        query(system.configuration());
+        Replica::start(disk, None)
+    };
+    let options = |timeouts: &Timeouts, timeout| {
+        let timeouts = timeouts.clone();
+        move |manager: ManagerBuilder| manager.default_timeout(timeout).intercept(timeouts.clone())
+    };
+    let [of_clients, of_replicas, of_cluster] = [(); 3].map(|()| Timeouts::default());
+    let clients = Clients::new(1, |manager| {
+        query(manager.configuration());
+        User::new(&manager, None)
+    });
+    Simulation::new(3, replica, clients)
+        .client_managers(options(&of_clients, TIMEOUT))
+        .replica_managers(options(&of_replicas, 2 * TIMEOUT))
+        .unrest(Duration::from_millis(100))
+        .run(0)
+        .unwrap();
+    simulate(async {
+        let _cluster =
+            Cluster::start_with(3, 0, options(&of_cluster, 3 * TIMEOUT), replica).await?;
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        Ok(())
+    })
+    .unwrap();
+    for (factor, timeouts) in (1..).zip([of_clients, of_replicas, of_cluster]) {
+        let longest = timeouts.0.lock().unwrap().iter().copied().max();
+        assert_eq!(longest, Some(Some(factor * TIMEOUT)));
+    }
 }
 
 #[test]

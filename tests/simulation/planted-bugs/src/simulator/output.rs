@@ -18,6 +18,7 @@ pub(super) struct Output {
     pub(super) passed: bool,
     pub(super) text: String,
     pub(super) diagram: String,
+    trace: String,
 }
 
 /// Runs `body` in a child process with these environment variables, by running the current test
@@ -38,14 +39,16 @@ pub(super) fn output_of(variables: &[(&str, &str)], body: fn()) -> Output {
         .output()
         .unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    let path = text.lines().find_map(|line| line.strip_prefix("Diagram: "));
-    let diagram = path
-        .map(|path| fs::read_to_string(path).unwrap())
-        .unwrap_or_default();
+    let [diagram, trace] = ["Diagram: ", "Trace: "].map(|prefix| {
+        let path = text.lines().find_map(|line| line.strip_prefix(prefix));
+        path.map(|path| fs::read_to_string(path).unwrap())
+            .unwrap_or_default()
+    });
     Output {
         passed: output.status.success(),
         text,
         diagram,
+        trace,
     }
 }
 
@@ -103,6 +106,39 @@ fn a_single_seed_prints_the_same_trace_each_time() {
         ],
     );
     assert!(trace == run());
+}
+
+#[test]
+fn labels_name_requests_in_traces_and_diagrams() {
+    let output = output_of(&[("SEED", "0")], || {
+        Simulation::seeds(0..1, |_| {
+            let clients = one_client().invariant(|_| Err("the first operation returns"));
+            Simulation::new(3, |_, disk| abd::Replica::start(disk, None), clients)
+                .label::<Store>(|state| format!("<version {}>", state.version))
+        })
+    });
+    assert_contains(&output.text, &[" (<version 0>) {"]);
+    let mut labelled = output.text.lines().filter(|it| it.contains("<version"));
+    assert!(labelled.all(|line| line.contains(": Store #")));
+    assert_contains(
+        &output.diagram,
+        &[">&lt;version 0&gt;</text>", ">Query</text>"],
+    );
+    assert!(!output.diagram.contains("Store</text>"));
+}
+
+#[test]
+fn labels_do_not_change_a_run() {
+    // With `SEED`, runs compute labels.
+    let output = output_of(&[("SEED", "0")], || {
+        let simulation = || with_start_hook(|_, _| {});
+        for seed in 0..4 {
+            let labelled = simulation().label::<Store>(|_| "Update".to_owned());
+            assert_eq!(labelled.run(seed).unwrap(), simulation().run(seed).unwrap());
+        }
+    });
+    assert!(output.passed);
+    assert_contains(&output.text, &["(Update)"]);
 }
 
 #[test]
@@ -176,7 +212,11 @@ fn a_failure_that_does_not_repeat_is_reported_with_its_own_events() {
         ],
     );
     assert!(!output.text.contains("Set SEED="));
-    assert_contains(&output.diagram, &["class=\"message", "<rect class=\"down"]);
+    assert_contains(&output.diagram, &["<rect class=\"down"]);
+    assert_contains(
+        &output.trace,
+        &["-> replica 1: Query #", "replica 1 commits"],
+    );
 }
 
 #[test]
