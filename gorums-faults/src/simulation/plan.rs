@@ -5,7 +5,7 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use super::network::MIN_LATENCY;
-use super::schedule::{Episode, Profile, draw_chain, draw_storm, pick};
+use super::schedule::{Episode, Profile, draw_chain, draw_crash_loop, draw_storm, pick};
 use crate::disk;
 use crate::executor::Clock;
 use crate::fault::Fault;
@@ -17,6 +17,9 @@ const UNREST_SCALES: f64 = 10.0;
 /// The default length of the fault phase for a chain, in time scales. A chain mostly waits for
 /// timeouts.
 const CHAIN_UNREST_SCALES: f64 = 25.0;
+
+/// One in this many seeds runs a crash loop.
+const SEEDS_PER_CRASH_LOOP: u8 = 10;
 
 /// The bounds of a time scale that follows the clients' timeouts.
 const MIN_SCALE: Duration = Duration::from_millis(200);
@@ -80,8 +83,8 @@ pub(super) struct Plan {
     pub(super) scale_factor: f64,
     /// The default length of the fault phase, in time scales.
     unrest_scales: f64,
-    /// Whether the faults are a chain or a storm. These lose so many operations that a model may be
-    /// unable to decide.
+    /// Whether the faults are a chain, a storm or a crash loop. These lose so many operations that
+    /// a model may be unable to decide.
     pub(super) is_extreme: bool,
     /// Ordered by start, or in the order of their chain.
     pub(super) episodes: Vec<Episode>,
@@ -131,7 +134,11 @@ impl Plan {
         let min_scale = plan.time_scale(Some(Duration::ZERO));
         let horizon = plan.unrest(min_scale).div_duration_f64(min_scale);
         plan.episodes = profile.draw(&settings.faults, settings.replicas, horizon, rng);
+        let is_crash_loop = Rng::with_seed(!seed).u8(..SEEDS_PER_CRASH_LOOP) == 0;
         match rng.u8(..6) {
+            _ if is_crash_loop && settings.faults.contains(&Fault::Crash) => {
+                plan.use_crash_loop(draw_crash_loop(&settings.faults, horizon, rng))
+            }
             // A short fault phase could end before the chain's first fault.
             0 | 1 if horizon >= UNREST_SCALES / 2.0 => {
                 plan.use_chain(draw_chain(&settings.faults, rng))
@@ -159,6 +166,13 @@ impl Plan {
         if self.settings.time_scale.is_none() {
             self.scale_factor = 0.0;
         }
+    }
+
+    fn use_crash_loop(&mut self, crashes: Vec<Episode>) {
+        self.use_storm(crashes);
+        // A whole operation must fit into one commit, and reads must follow each restart.
+        self.max_commit_time = 15 * MIN_LATENCY;
+        self.pace.reacts_to_faults = true;
     }
 
     fn use_chain(&mut self, chain: Vec<Episode>) {
@@ -231,4 +245,36 @@ fn draw_clock(settings: &Settings, rng: &mut Rng) -> Clock {
         settings.max_offset.mul_f64(fraction()),
         2.0 * settings.max_drift * fraction() - settings.max_drift,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::schedule::{Aim, Trigger};
+    use super::*;
+
+    #[test]
+    fn many_seeds_cut_the_power_during_slow_commits() {
+        let settings = Settings::new(3, 1);
+        let plans = (0..1000).map(|seed| Plan::draw(&settings, seed));
+        let is_aimed = |it: &&Episode| {
+            (it.fault, it.aim) == (Fault::PowerFailure, Aim::After(Trigger::SendDuringCommit))
+        };
+        let count = plans
+            .filter(|plan| plan.max_commit_time >= 10 * plan.max_latency)
+            .filter(|plan| plan.episodes.iter().filter(is_aimed).count() >= 5)
+            .count();
+        assert!(count >= 80, "{count} of 1000 seeds");
+    }
+
+    #[test]
+    fn no_seed_draws_a_disabled_fault() {
+        for disabled in Settings::new(3, 1).faults {
+            let mut settings = Settings::new(3, 1);
+            settings.faults.retain(|fault| *fault != disabled);
+            for seed in 0..100 {
+                let episodes = Plan::draw(&settings, seed).episodes;
+                assert!(episodes.iter().all(|it| it.fault != disabled), "{seed}");
+            }
+        }
+    }
 }

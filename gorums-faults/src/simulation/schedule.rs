@@ -17,6 +17,9 @@ const CHAIN_LENGTH: usize = 24;
 /// The duration of a chained fault that the next one should end.
 const UNTIL_NEXT: f64 = 5.0;
 
+/// The number of crashes per time scale in a crash loop.
+const CRASHES_PER_SCALE: f64 = 3.0;
+
 /// The kind of an [`Action`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Trigger {
@@ -174,6 +177,36 @@ pub(super) fn draw_storm(
         episodes.extend(Profile::Races.draw(&[Fault::Crash], replicas, horizon, rng));
     }
     episodes
+}
+
+/// Draws a crash loop: many crashes during or just after commits, each with an immediate restart.
+pub(super) fn draw_crash_loop(allowed: &[Fault], horizon: f64, rng: &mut Rng) -> Vec<Episode> {
+    use Fault::{Crash, PowerFailure};
+    use Trigger::{CommitEnd, CommitStart, SendDuringCommit};
+    let mut kinds = vec![
+        (Crash, CommitStart),
+        // Separates commits that should have been one.
+        (Crash, CommitEnd),
+        (Crash, CommitEnd),
+        (Crash, SendDuringCommit),
+        // After an early acknowledgement, the other replicas would make up for a single crash.
+        (PowerFailure, SendDuringCommit),
+        (PowerFailure, SendDuringCommit),
+    ];
+    kinds.retain(|(fault, _)| allowed.contains(fault));
+    let count = (horizon * CRASHES_PER_SCALE).ceil();
+    let crashes = (0..count as u32).filter_map(|slot| {
+        let (fault, trigger) = *rng.choice(&kinds)?;
+        Some(Episode {
+            fault,
+            start: horizon * (f64::from(slot) + 0.7 * rng.f64()) / count,
+            duration: 0.0,
+            aim: Aim::After(trigger),
+            target: Target::Any,
+            seed: rng.u64(..),
+        })
+    });
+    crashes.collect()
 }
 
 /// A bias towards faults that work well together. Independent choices would rarely combine them.

@@ -10,7 +10,7 @@ use gorums_runtime::{CallOptions, Context, Manager};
 
 use crate::proto::abd_gorums::{AbdConfiguration, AbdReplica, AbdReplicaServer};
 use crate::proto::{Empty, Versioned};
-use crate::support::{assert_found, load, save};
+use crate::support::{assert_found, load, save, selected};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Bug {
@@ -18,6 +18,10 @@ pub(crate) enum Bug {
     NoWriteBack,
     /// A replica acknowledges a write before it is durable.
     AckBeforeCommit,
+    /// A replica acknowledges a repeated write while the first is not yet durable.
+    AckOfPendingWrite,
+    /// A replica commits the version first, and then the value.
+    SeparateCommits,
     /// A replica acknowledges a write whose commit failed.
     IgnoredCommitError,
     /// A write that misses its majority settles for any reachable replica.
@@ -60,6 +64,15 @@ impl AbdReplica for Replica {
     }
 
     async fn store(&self, _: &Context, new: Versioned) -> Result<Empty, Status> {
+        let old = *self.current.lock().unwrap();
+        match (self.bug, order(&new) > order(&old)) {
+            (Some(Bug::AckOfPendingWrite), false) => return Ok(Empty {}),
+            (Some(Bug::SeparateCommits), true) => {
+                let version = new.version;
+                save(&self.disk, "register", &Versioned { version, ..old }).await?;
+            }
+            _ => {}
+        }
         let durable = {
             let mut current = self.current.lock().unwrap();
             *current = std::cmp::max_by_key(*current, new, order);
@@ -167,14 +180,15 @@ fn correct_protocol_holds() {
 #[test]
 fn bugs_are_found() {
     use Bug::*;
-    for bug in [
+    let common = [
         NoWriteBack,
         AckBeforeCommit,
         IgnoredCommitError,
         SloppyQuorum,
         RetriedWrite,
         LastWriteWins,
-    ] {
+    ];
+    for bug in selected(&common, &[AckOfPendingWrite, SeparateCommits]) {
         assert_found(bug, simulation);
     }
 }
