@@ -15,7 +15,7 @@ use gorums_runtime::{
 };
 use tests::authority::Authority;
 use tests::courier::{Courier, Host, MIB, parcel};
-use tests::faulty::{FAULTS, FaultyNetwork, list};
+use tests::faulty::{FAULTS, Fault, FaultyNetwork, list};
 use tests::generated::courier::Task;
 use tests::generated::courier::courier_gorums::CourierNode;
 use tests::member::{Member, members, register};
@@ -913,7 +913,7 @@ async fn oversized_messages_are_reported_whichever_side_refuses_them() {
         send().await;
         running.stop().await.expect("it stops");
         let events = recorder.take_problems();
-        let expected = ["message_refused", "peer_recovered", "message_refused"];
+        let expected = ["delivery_failed", "peer_recovered", "delivery_failed"];
         assert_eq!(messages(&events), expected);
         assert_eq!(events[0].fields["gorums.node.id"], "2");
         assert!(events[0].fields["error"].contains(side), "{events:?}");
@@ -959,5 +959,28 @@ async fn healthy_members_start_restart_and_stop_without_a_warning() {
         futures::future::join_all(stops).await;
         let events = recorder.take_problems();
         assert!(events.is_empty(), "seed {seed}: {events:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_that_keeps_crashing_is_reported_about_once_a_minute() {
+    for (up, down) in [(1, 2), (1, 7), (8, 8)] {
+        let (recorder, _guard) = Recorder::listen();
+        let network = FaultyNetwork::default();
+        let (system, _running) = network.start(1, list(2), |_, it| it.into()).await;
+        let _other = network.start(2, list(2), |_, it| it.into()).await;
+        let start = tokio::time::Instant::now();
+        while start.elapsed() < 170 * SECOND {
+            network.set_between(1, 2, None);
+            system.connectivity().wait_for(2).await.expect("it runs");
+            sleep(up * SECOND).await;
+            network.set_between(1, 2, Some(Fault::Refused));
+            sleep(down * SECOND).await;
+        }
+        let mut events = recorder.take_problems();
+        let all = events.len();
+        events.retain(|it| it.name == "peer_unreachable");
+        assert!((3..=4).contains(&events.len()), "{up} {down}: {events:?}");
+        assert!(all - events.len() <= 1, "{up} {down}: {all}");
     }
 }

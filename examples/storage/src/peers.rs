@@ -32,7 +32,7 @@ pub(crate) fn snapshot(response: PeersResponse) -> Snapshot {
         let since = peer.since.and_then(|since| since.try_into().ok());
         let since = since.unwrap_or_else(SystemTime::now);
         let mut node = NodeStatus::new(peer.id.into(), peer.address, state, since);
-        node.failure = (!peer.failure.is_empty()).then(|| Status::unavailable(peer.failure));
+        node.failure = (!peer.failure.is_empty()).then(|| Status::unknown(peer.failure));
         node
     };
     response.peers.into_iter().map(status).collect()

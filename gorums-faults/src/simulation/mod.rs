@@ -172,8 +172,8 @@ impl<C: Client> Simulation<C> {
     }
 
     /// Names each request of method `M` in traces and diagrams. Use it if one method carries many
-    /// kinds of messages, such as the encoded messages of a consensus library. Labels do not change
-    /// a run.
+    /// kinds of messages, such as the encoded messages of a consensus library. Only some runs of a
+    /// seed call `label`, so it must not panic or draw random numbers.
     ///
     /// For example, `label::<methods::Step>(|step| kind_of(&step.bytes))` makes an arrow say
     /// "MsgAppend" instead of "Step".

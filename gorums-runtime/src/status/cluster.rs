@@ -11,7 +11,7 @@ use super::service::ask;
 use super::snapshot::{NodeState, NodeStatus, Snapshot, age, describe_past, printable};
 use super::table;
 use crate::client::configuration::Configuration;
-use crate::client::node_state::NodeError;
+use crate::client::node_state::{LastError, NodeError};
 use crate::rpc::NodeId;
 
 /// Each member's view of the others.
@@ -64,7 +64,7 @@ impl ClusterStatus {
     }
 
     /// Describes the members that did not answer or were not asked, cannot reach another, have had
-    /// a [refusal](NodeStatus::refusal) in the last minute, or have different member lists.
+    /// a [delivery failure](NodeStatus::delivery_failure) in the last minute, or have different member lists.
     pub fn problems(&self) -> Vec<String> {
         let errors = self.answers.values().filter_map(|it| it.as_ref().err());
         let mut problems: Vec<_> = errors
@@ -76,14 +76,7 @@ impl ClusterStatus {
         problems.extend(self.identity_problems());
         problems.extend(self.outages());
         for (from, to) in self.views().filter(|(_, to)| to.state != NodeState::Down) {
-            if let Some(refusal) = to
-                .refusal
-                .as_ref()
-                .filter(|_| to.recent_refusal().is_some())
-            {
-                let (to, refusal) = (name(to), describe_past(refusal));
-                problems.push(format!("a message from {from} to {to} failed {refusal}"));
-            }
+            problems.extend(to.recent_failure().map(|it| undelivered(from, to, it)));
         }
         problems.extend(self.different_lists());
         problems
@@ -138,11 +131,11 @@ impl ClusterStatus {
         }
         outages.into_iter().map(|((id, _, cause), (from, to))| {
             let (from, seconds) = (from.join(", "), age(to.since).as_secs());
-            let is_silent = self.answers.get(&id).is_some_and(|it| !is_up(it));
-            if is_silent
-                && self
+            let has_failed = self.answers.get(&id).is_some_and(Result::is_err);
+            if has_failed
+                && !self
                     .views()
-                    .all(|(_, it)| it.node_id != id || it.state != NodeState::Up)
+                    .any(|(_, it)| it.node_id == id && self.is_up(it))
             {
                 format!("{id} has been down for {seconds} s (reported by {from}): {cause}")
             } else {
@@ -195,27 +188,38 @@ impl ClusterStatus {
         table::write(f, &rows)
     }
 
+    /// Returns whether a member sees `node` as up, and the query does not contradict that.
+    fn is_up(&self, node: &NodeStatus) -> bool {
+        let is_silent = |error: &NodeError| {
+            matches!(error.code(), Code::Unavailable | Code::DeadlineExceeded)
+                && (error.node_id() == node.node_id || error.address() == node.address)
+        };
+        let mut errors = self.answers.values().filter_map(|it| it.as_ref().err());
+        node.state == NodeState::Up && !errors.any(is_silent)
+    }
+
     fn write_majority(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let members = self.size();
-        let up = self.answers.values().filter(|it| is_up(it)).count();
-        let reaches_majority = |snapshot: &Snapshot| {
-            let reached = snapshot.nodes.iter().filter(|it| it.state == NodeState::Up);
+        let seen = self.views().filter(|(_, to)| self.is_up(to));
+        let seen: BTreeSet<_> = seen.map(|(_, to)| to.node_id).collect();
+        // A replica that is no member lists no nodes.
+        let up = seen.len().max(self.snapshots().count()).min(members);
+        let reaches_majority = |(_, snapshot): (_, &Snapshot)| {
+            let reached = snapshot.nodes.iter().filter(|it| self.is_up(it));
             snapshot.nodes.is_empty() || 2 * reached.count() > snapshot.nodes.len()
         };
-        let is_split = self.answers.values().all(Result::is_ok)
-            && !self.snapshots().any(|(_, it)| reaches_majority(it));
         let verdict = match 2 * up > members {
-            true if is_split => "a majority, but none of them reaches a majority",
-            true => "a majority",
+            true if self.snapshots().any(reaches_majority) => "a majority",
+            true => "a majority, but none that answered reaches a majority",
             false => "no majority",
         };
-        writeln!(f, "{up} of {members} members answer: {verdict}")
+        writeln!(f, "known to be up: {up} of {members} members, {verdict}")
     }
 }
 
-/// Returns whether a member has answered, if only that it lacks the service.
-fn is_up(answer: &Result<Snapshot, NodeError>) -> bool {
-    (answer.as_ref().err()).is_none_or(|error| error.code() == Code::Unimplemented)
+fn undelivered(from: NodeId, to: &NodeStatus, failure: &LastError) -> String {
+    let (to, failure) = (name(to), describe_past(failure));
+    format!("{from} could not deliver a message to {to} {failure}")
 }
 
 fn name(node: &NodeStatus) -> String {
@@ -242,10 +246,9 @@ impl fmt::Display for ClusterStatus {
         for problem in self.problems() {
             writeln!(f, "{problem}")?;
         }
-        for (from, to) in self.views().filter(|(_, to)| to.recent_refusal().is_none()) {
-            if let Some(refusal) = &to.refusal {
-                let (to, refusal) = (name(to), describe_past(refusal));
-                writeln!(f, "earlier, a message from {from} to {to} failed {refusal}")?;
+        for (from, to) in self.views().filter(|(_, to)| to.recent_failure().is_none()) {
+            if let Some(failure) = &to.delivery_failure {
+                writeln!(f, "earlier, {}", undelivered(from, to, failure))?;
             }
         }
         self.write_majority(f)

@@ -25,7 +25,7 @@
 //! 2           up    up    up
 //! 3           up    up    up
 //! 1 cannot reach 2 (10.0.0.2:4000) for 12 s: Unavailable: connection refused
-//! 3 of 3 members answer: a majority
+//! known to be up: 3 of 3 members, a majority
 //! ```
 
 mod cluster;

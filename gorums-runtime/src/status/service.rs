@@ -67,7 +67,7 @@ struct NodeMessage {
     #[prost(message, optional, tag = "9")]
     last_error: Option<ErrorMessage>,
     #[prost(message, optional, tag = "10")]
-    refusal: Option<ErrorMessage>,
+    delivery_failure: Option<ErrorMessage>,
 }
 
 #[derive(Clone, prost::Message)]
@@ -139,7 +139,7 @@ impl From<NodeStatus> for NodeMessage {
             lost_messages: node.lost_messages,
             failure: node.failure.map(|status| LastError { status, at }.into()),
             last_error: node.last_error.map(Into::into),
-            refusal: node.refusal.map(Into::into),
+            delivery_failure: node.delivery_failure.map(Into::into),
         }
     }
 }
@@ -160,7 +160,7 @@ impl From<NodeMessage> for NodeStatus {
             queued: node.queued.try_into().unwrap_or(usize::MAX),
             lost_messages: node.lost_messages,
             last_error: node.last_error.map(Into::into),
-            refusal: node.refusal.map(Into::into),
+            delivery_failure: node.delivery_failure.map(Into::into),
         }
     }
 }
@@ -222,7 +222,7 @@ fn descriptor_set() -> Vec<u8> {
         (
             "Node",
             "uint32 id;string address;bool connected;uint64 age_us;uint64 latency_us;\
-             uint64 queued;uint64 lost_messages;Error failure;Error last_error;Error refusal;",
+             uint64 queued;uint64 lost_messages;Error failure;Error last_error;Error delivery_failure;",
         ),
         ("Error", "int32 code;string message;uint64 age_us;"),
     ];

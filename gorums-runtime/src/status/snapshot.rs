@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::{Duration, SystemTime};
 
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::table;
 use crate::client::manager::Manager;
@@ -12,8 +12,12 @@ use crate::client::node_state::{Cause, LastError, NodeConnectivity};
 use crate::rpc::NodeId;
 use crate::util::{escape, truncate};
 
-/// The time for which a refusal counts as a current problem.
-const REFUSAL_PERIOD: Duration = Duration::from_secs(60);
+/// The time for which a node may start no one-way message. By default, a silent connection is
+/// closed earlier.
+const MAX_STALL: Duration = Duration::from_secs(30);
+
+/// The time for which a delivery failure counts as a current problem.
+const FAILURE_PERIOD: Duration = Duration::from_secs(60);
 
 /// The limit on an address or error message that is sent or printed.
 const MAX_TEXT_BYTES: usize = 512;
@@ -50,10 +54,12 @@ pub struct NodeStatus {
     pub lost_messages: u64,
     /// See [`Node::last_error`].
     pub last_error: Option<LastError>,
-    /// The latest *refusal* since the node connected: a one-way message that was rejected or
-    /// dropped, or a call that exceeded a size limit or failed with `Unimplemented`,
-    /// `Unauthenticated` or `PermissionDenied`.
-    pub refusal: Option<LastError>,
+    /// The latest failure to deliver a message since the node connected:
+    ///
+    /// * A one-way message was rejected, was dropped, or expired. A node's shutdown does not count.
+    /// * A request or reply exceeded a size limit.
+    /// * The node has started none of its one-way messages for 30 s.
+    pub delivery_failure: Option<LastError>,
 }
 
 /// The state of the connection to a node.
@@ -105,7 +111,7 @@ impl NodeStatus {
             queued: 0,
             lost_messages: 0,
             last_error: None,
-            refusal: None,
+            delivery_failure: None,
         }
     }
 
@@ -122,15 +128,14 @@ impl NodeStatus {
             queued: node.lanes().iter().map(|it| it.stream.depth().0).sum(),
             lost_messages: node.lost_messages(),
             last_error: node.last_error(),
-            refusal: node.health().refusal(),
+            delivery_failure: stall(node).or_else(|| node.health().delivery_failure()),
             ..Self::new(node.id(), connection.address, state, connection.since)
         }
     }
 
-    /// Returns the refusal if it is recent.
-    pub(super) fn recent_refusal(&self) -> Option<&Status> {
-        let refusal = self.refusal.as_ref()?;
-        (age(refusal.at) < REFUSAL_PERIOD).then_some(&refusal.status)
+    /// Returns the delivery failure if it is recent.
+    pub(super) fn recent_failure(&self) -> Option<&LastError> {
+        (self.delivery_failure.as_ref()).filter(|it| age(it.at) < FAILURE_PERIOD)
     }
 
     /// Describes why the node is down.
@@ -138,6 +143,22 @@ impl NodeStatus {
         let connecting = || "no connection attempt has completed yet".to_owned();
         self.failure.as_ref().map_or_else(connecting, describe)
     }
+}
+
+/// Returns an error if one of the node's streams makes no progress.
+fn stall(node: &Node) -> Option<LastError> {
+    let (time, messages) = node
+        .lanes()
+        .iter()
+        .filter_map(|it| it.stream.stall())
+        .max()?;
+    (time >= MAX_STALL).then(|| LastError {
+        status: Status::deadline_exceeded(format!(
+            "the node has started none of {messages} one-way messages for {} s; look for a handler that blocks its stream",
+            time.as_secs()
+        )),
+        at: SystemTime::now(),
+    })
 }
 
 /// Returns the time since `at`, or zero if the clock has gone back.
@@ -151,7 +172,10 @@ pub(super) fn printable(text: &str) -> String {
 }
 
 pub(super) fn describe(status: &Status) -> String {
-    printable(&Cause(status).to_string())
+    match status.code() {
+        Code::Unknown => printable(status.message()),
+        _ => printable(&Cause(status).to_string()),
+    }
 }
 
 pub(super) fn describe_past(error: &LastError) -> String {

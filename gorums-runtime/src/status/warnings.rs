@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::snapshot::{NodeState, NodeStatus, describe};
 use crate::client::manager::Manager;
@@ -13,10 +13,14 @@ use crate::util::WarningLimit;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The time for which a member may be down without a warning, as during a start or a restart.
-const MAX_QUIET_OUTAGE: Duration = Duration::from_secs(5);
+/// The number of checks that must find a member down before a warning, and then up before its
+/// recovery. A start or a restart takes fewer.
+const CONFIRMING_CHECKS: u32 = 5;
 
-/// Logs the members that stay unreachable or refuse messages, and their recovery.
+/// The number of checks for which a member must stay up if its last recovery lasted fewer.
+const RELAPSE_CHECKS: u32 = 60;
+
+/// Logs the members that stay unreachable or miss messages, and their recovery.
 pub(crate) struct MemberWarnings {
     manager: Manager,
     members: BTreeMap<NodeId, Member>,
@@ -24,11 +28,21 @@ pub(crate) struct MemberWarnings {
 
 #[derive(Default)]
 struct Member {
-    down_since: Option<Instant>,
-    /// Set from the first warning of an outage until its end.
-    outage_warnings: Option<WarningLimit>,
-    refusal_warnings: WarningLimit,
-    is_refusing: bool,
+    outage: Option<Outage>,
+    /// The number of consecutive checks that have found the member up.
+    up_checks: u32,
+    has_recovered: bool,
+    failure_warnings: WarningLimit,
+    /// Whether a delivery failure has been reported, and is still recent.
+    is_failing: bool,
+}
+
+/// A period in which a member is down, apart from short intervals.
+struct Outage {
+    down_checks: u32,
+    /// The value of `up_checks` that ends the outage.
+    ends_after: u32,
+    warnings: WarningLimit,
 }
 
 impl MemberWarnings {
@@ -47,9 +61,9 @@ impl MemberWarnings {
         }
     }
 
-    /// Logs the refusals since the last check. The connections may be closed by now.
+    /// Logs the delivery failures since the last check. The connections may be closed by now.
     pub(crate) fn finish(mut self) {
-        self.check(Member::check_refusal);
+        self.check(Member::check_delivery);
     }
 
     fn check(&mut self, check: impl Fn(&mut Member, &NodeStatus)) {
@@ -65,30 +79,54 @@ impl MemberWarnings {
 impl Member {
     fn check(&mut self, node: &NodeStatus) {
         if node.state == NodeState::Down {
-            let outage = self.down_since.get_or_insert_with(Instant::now).elapsed();
-            if outage >= MAX_QUIET_OUTAGE
-                && let Some(_) = self.outage_warnings.get_or_insert_default().record()
-            {
-                telemetry::peer_unreachable(node.node_id, &node.address, &node.cause());
-            }
-            return;
+            return self.record_down(node);
         }
-        self.down_since = None;
-        let had_problem = self.outage_warnings.take().is_some() || self.is_refusing;
-        self.check_refusal(node);
-        if had_problem && !self.is_refusing {
+        let had_problem = self.has_problem();
+        self.up_checks = self.up_checks.saturating_add(1);
+        self.outage.take_if(|it| self.up_checks >= it.ends_after);
+        self.check_delivery(node);
+        if had_problem && !self.has_problem() {
+            self.has_recovered = true;
             telemetry::peer_recovered(node.node_id, &node.address);
         }
     }
 
-    fn check_refusal(&mut self, node: &NodeStatus) {
-        let Some(refusal) = node.recent_refusal() else {
-            self.is_refusing = false;
+    fn has_problem(&self) -> bool {
+        self.is_failing || (self.outage.as_ref()).is_some_and(Outage::is_reported)
+    }
+
+    fn record_down(&mut self, node: &NodeStatus) {
+        let is_relapse = self.has_recovered && self.up_checks < RELAPSE_CHECKS;
+        let outage = self.outage.get_or_insert_with(|| Outage {
+            down_checks: 0,
+            ends_after: if is_relapse {
+                RELAPSE_CHECKS
+            } else {
+                CONFIRMING_CHECKS
+            },
+            warnings: WarningLimit::default(),
+        });
+        (self.up_checks, self.has_recovered) = (0, false);
+        outage.down_checks = outage.down_checks.saturating_add(1);
+        if outage.is_reported() && outage.warnings.record().is_some() {
+            telemetry::peer_unreachable(node.node_id, &node.address, &node.cause());
+        }
+    }
+
+    fn check_delivery(&mut self, node: &NodeStatus) {
+        let Some(failure) = node.recent_failure() else {
+            self.is_failing = false;
             return;
         };
-        if self.refusal_warnings.record().is_some() {
-            self.is_refusing = true;
-            telemetry::peer_refuses(node.node_id, &node.address, &describe(refusal));
+        if self.failure_warnings.record().is_some() {
+            self.is_failing = true;
+            telemetry::delivery_failed(node.node_id, &node.address, &describe(&failure.status));
         }
+    }
+}
+
+impl Outage {
+    fn is_reported(&self) -> bool {
+        self.down_checks > CONFIRMING_CHECKS
     }
 }

@@ -84,7 +84,7 @@ pub(crate) const FAILURES: &str = "gorums-failures";
 
 /// The messages with which a draining stream rejects requests. Neither indicates a fault.
 pub(crate) const SHUTTING_DOWN: &str = "the server is shutting down";
-pub(crate) const AGED: &str = "the stream was closed after a GOAWAY";
+pub(crate) const CLOSED_AFTER_GOAWAY: &str = "the stream was closed after a GOAWAY";
 
 /// The part of the protocol that the other end of a stream supports. Each includes the ones before
 /// it.

@@ -108,6 +108,21 @@ async fn reset_of_an_idle_connection_loses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_handler_does_not_delay_the_receipt_for_earlier_messages() {
+    on_both(async |transport| {
+        let fixture = Fixture::start(transport, Server::new).await;
+        assert!(fixture.send(request(0)).await);
+        assert!(fixture.send(wish(0, Wish::Wait)).await);
+        sleep(SECOND).await;
+        fixture.link.reset();
+        sleep(SECOND).await;
+        let unconfirmed = u64::from(transport == Transport::Grpc);
+        assert_eq!(fixture.node.lost_messages(), unconfirmed);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn shutdown_waits_for_refusals_in_any_order() {
     let fixture = Fixture::start(Transport::NodeStream, Server::new).await;
     let mut errors = fixture.manager.node_errors();

@@ -3,7 +3,9 @@
 use gorums_runtime::interceptors::ServerInterceptor;
 use gorums_runtime::server::Router;
 use gorums_runtime::status::{ClusterStatus, NodeState};
-use gorums_runtime::{Context, MethodDescriptor, NodeId, RunningSystem, Server, System};
+use gorums_runtime::{
+    CallOptions, Context, MethodDescriptor, NodeId, RunningSystem, Server, System,
+};
 use tests::courier::{MIB, parcel};
 use tests::faulty::{FAULTS, Fault, FaultyNetwork, list};
 use tests::generated::courier::Task;
@@ -61,7 +63,7 @@ replica     1   2   3
 1           up  up  up
 2           up  up  up
 3           up  up  up
-3 of 3 members answer: a majority
+known to be up: 3 of 3 members, a majority
 ";
     let report = report(&network, true).await;
     assert!(report.ends_with(expected), "{report}");
@@ -76,7 +78,7 @@ async fn each_outage_is_explained() {
         let report = report(&network, false).await;
         assert_has(&report, &["3 has been down", "reported by 1", cause]);
         assert_has(&report, &["no answer from node", "10.0.0."]);
-        assert_has(&report, &["2 of 3 members answer: a majority"]);
+        assert_has(&report, &["2 of 3 members, a majority"]);
     }
 }
 
@@ -100,9 +102,13 @@ async fn lack_of_a_majority_is_stated() {
     }
     sleep(SECOND).await;
     let split = report(&network, false).await;
-    assert_has(&split, &["3 of 3", "none of them reaches a majority"]);
-    network.set(2, Some(Fault::Hung));
+    assert_has(&split, &["3 of 3", "none that answered reaches a majority"]);
     network.set(3, Some(Fault::Hung));
+    assert_has(
+        &report(&network, false).await,
+        &["2 of 3", "none that answered"],
+    );
+    network.set(2, Some(Fault::Hung));
     assert_has(&report(&network, false).await, &["1 of 3", "no majority"]);
 }
 
@@ -131,7 +137,10 @@ async fn refusal_is_a_problem_for_a_minute() {
     let post = courier(one, 3).post(parcel(Task::Answer, 2 * MIB));
     post.await.expect("sent");
     sleep(SECOND).await;
-    let parts = ["a message from 1 to 3 (10.0.0.3:4000)", "max_message_size"];
+    let parts = [
+        "1 could not deliver a message to 3 (10.0.0.3:4000)",
+        "max_message_size",
+    ];
     assert_has(&report(network, false).await, &parts);
     sleep(60 * SECOND).await;
     assert_has(&report(network, true).await, &parts);
@@ -142,7 +151,7 @@ async fn member_without_the_service_counts_as_up() {
     let (network, _members) = start(list(3), |_, router| router.into()).await;
     let report = report(&network, false).await;
     assert_has(&report, &["no status service at node 3"]);
-    assert_has(&report, &["3 of 3 members answer"]);
+    assert_has(&report, &["3 of 3 members"]);
 }
 
 /// Refuses all calls, with a text that would forge a line and clear a terminal.
@@ -163,7 +172,10 @@ async fn interceptors_guard_the_service_and_texts_are_escaped() {
     sleep(SECOND).await;
     let report = report(network, false).await;
     assert_has(&report, &["no answer from node 3", "no\\nforged\\u{1b}"]);
-    assert_has(&report, &["a message from 1 to 3", "no\\nforged\\u{1b}"]);
+    assert_has(
+        &report,
+        &["1 could not deliver a message to 3", "no\\nforged\\u{1b}"],
+    );
     assert!(!report.contains('\x1b') && !report.contains("\nforged"));
 }
 
@@ -193,4 +205,55 @@ async fn snapshot_has_each_nodes_measurements() {
         &table,
         &["4   10.0.0.4:4000  down", " 1 ", "connection refused"],
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_member_can_show_that_a_majority_is_up() {
+    let (network, _members) = start(list(3), with_status).await;
+    let status = ClusterStatus::query(&network.client(1).await.configuration(), SECOND).await;
+    assert_has(&status.to_string(), &["3 of 3 members, a majority"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_http2_servers_are_not_up() {
+    let network = FaultyNetwork::default();
+    let _members = [
+        network.start(1, list(3), with_status).await,
+        network.start(2, list(3), |_, _| Router::new().into()).await,
+        network.start(3, list(3), |_, _| Router::new().into()).await,
+    ];
+    sleep(SECOND).await;
+    assert_has(&report(&network, false).await, &["1 of 3", "no majority"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn error_reply_to_a_call_is_no_problem() {
+    let guarded = |system: &_, router| with_status(system, router).intercept(Hostile);
+    let (_network, [(one, _), ..]) = &start(list(3), guarded).await;
+    courier(one, 3)
+        .call(parcel(Task::Answer, 1))
+        .await
+        .expect_err("denied");
+    assert!(one.manager().status().nodes[2].delivery_failure.is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn messages_that_wait_behind_a_stuck_handler_are_a_problem() {
+    let (network, [(one, _), ..]) = &start(list(3), with_status).await;
+    for task in [Task::Wait, Task::Answer, Task::Answer] {
+        courier(one, 3).post(parcel(task, 1)).detach();
+    }
+    sleep(31 * SECOND).await;
+    let parts = ["1 could not deliver", "started none of 2 one-way messages"];
+    assert_has(&report(network, false).await, &parts);
+}
+
+#[tokio::test(start_paused = true)]
+async fn messages_that_expire_unsent_are_a_problem() {
+    let (network, [(one, _), ..]) = &start(list(3), with_status).await;
+    let node = courier(one, 3).with_options(CallOptions::new().with_timeout(0 * MS));
+    node.post(parcel(Task::Answer, 1)).detach();
+    sleep(SECOND).await;
+    let parts = ["1 could not deliver", "DeadlineExceeded"];
+    assert_has(&report(network, false).await, &parts);
 }

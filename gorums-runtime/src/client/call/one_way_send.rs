@@ -2,6 +2,7 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use futures::FutureExt;
@@ -39,8 +40,8 @@ pub(super) fn encode(node: &Node, request: &dyn Encode, envelope: &Envelope) -> 
 
 /// A handle for cancelling an unsent request.
 enum CancelHandle {
-    /// The task that sends the request.
-    Call(AbortHandle),
+    /// The task that sends the request, and its flag for a cancellation.
+    Call(AbortHandle, Arc<AtomicBool>),
     /// The request's id, queue and deadline. The queue is that of a client-streaming RPC, or `None`
     /// for the node stream.
     Queued(CallId, Option<Arc<Queue>>, DeadlineTimer),
@@ -111,7 +112,9 @@ impl PendingSend {
         let (channels, permits) = (node.channels(), Arc::clone(node.one_way_permits()));
         let permit = Arc::clone(&permits).try_acquire_owned().ok();
         let had_capacity = permit.is_some();
+        let is_cancelled = Arc::default();
         let mut unconfirmed = UnconfirmedCall {
+            is_cancelled: Arc::clone(&is_cancelled),
             node: node.without_guard(),
             start,
             notifier: Some(notifier.clone()),
@@ -140,7 +143,7 @@ impl PendingSend {
             start,
             sent,
             had_capacity,
-            cancel: Some(CancelHandle::Call(cancel)),
+            cancel: Some(CancelHandle::Call(cancel, is_cancelled)),
         }
     }
 
@@ -158,7 +161,10 @@ impl PendingSend {
     /// Removes the request from its queue, or aborts the task that sends it.
     fn dequeue(&self) {
         match &self.cancel {
-            Some(CancelHandle::Call(call)) => call.abort(),
+            Some(CancelHandle::Call(call, is_cancelled)) => {
+                is_cancelled.store(true, Ordering::Release);
+                call.abort();
+            }
             Some(CancelHandle::Queued(call_id, Some(queue), _)) => queue.cancel(*call_id),
             Some(CancelHandle::Queued(call_id, None, _)) => {
                 self.node.stream().cancel_one_way(*call_id)
@@ -285,6 +291,8 @@ struct UnconfirmedCall {
     start: Instant,
     /// `None` once the call has ended.
     notifier: Option<SendNotifier>,
+    /// Whether the caller has cancelled the unsent call, which is not a loss.
+    is_cancelled: Arc<AtomicBool>,
     _drain: TaskTrackerToken,
 }
 
@@ -302,8 +310,7 @@ impl UnconfirmedCall {
 
 impl Drop for UnconfirmedCall {
     fn drop(&mut self) {
-        // If the node is still open, the caller cancelled the unsent call, which is not a loss.
-        if self.node.tasks().is_closed() {
+        if self.node.tasks().is_closed() && !self.is_cancelled.load(Ordering::Acquire) {
             self.end(Err(self.node.info().ended()));
         }
     }

@@ -66,8 +66,8 @@ impl Manager {
         )
     }
 
-    /// Like [`shutdown`](Self::shutdown), but fails only for the requests that the timeout cuts off.
-    /// Members lose messages whenever one of them stops.
+    /// Shuts down a member's manager. It fails only for the requests that the timeout cuts off,
+    /// because members lose messages whenever one of them stops.
     pub(crate) async fn shutdown_member(&self, timeout: Duration) -> Result<(), ShutdownError> {
         let _close = CloseOnDrop(self);
         let nodes = self.configuration();

@@ -48,8 +48,8 @@ pub(crate) struct Health {
     has_details: AtomicBool,
     details: Mutex<Details>,
     last_error: Mutex<Option<LastError>>,
-    /// The latest refusal since the node connected, and its time.
-    refusal: Mutex<Option<(Status, Instant)>>,
+    /// The latest failure to deliver a message since the node connected, and its time.
+    delivery_failure: Mutex<Option<(Status, Instant)>>,
     /// The number of one-way messages that may have been lost.
     lost_messages: AtomicU64,
     /// `None` if retries are unlimited.
@@ -161,7 +161,7 @@ impl Health {
             has_details: AtomicBool::new(false),
             details: Mutex::default(),
             last_error: Mutex::new(None),
-            refusal: Mutex::new(None),
+            delivery_failure: Mutex::new(None),
             lost_messages: AtomicU64::new(0),
             retry_budget,
             meter,
@@ -374,12 +374,12 @@ impl Health {
         self.last_error.lock().clone()
     }
 
-    pub(super) fn set_refusal(&self, status: Option<&Status>) {
-        *self.refusal.lock() = status.map(|it| (bounded(it.clone()), Instant::now()));
+    pub(super) fn set_delivery_failure(&self, status: Option<&Status>) {
+        *self.delivery_failure.lock() = status.map(|it| (bounded(it.clone()), Instant::now()));
     }
 
-    pub(crate) fn refusal(&self) -> Option<LastError> {
-        let (status, at) = self.refusal.lock().clone()?;
+    pub(crate) fn delivery_failure(&self) -> Option<LastError> {
+        let (status, at) = self.delivery_failure.lock().clone()?;
         let at = SystemTime::now().checked_sub(at.elapsed())?;
         Some(LastError { status, at })
     }

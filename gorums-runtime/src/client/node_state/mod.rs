@@ -31,7 +31,7 @@ use crate::observe::telemetry;
 use crate::rpc::status::bounded;
 use crate::rpc::{MessageSize, NodeAddress, NodeId, Transport};
 use crate::util::{RwLock, Tasks};
-use crate::wire::{AGED, SHUTTING_DOWN};
+use crate::wire::{CLOSED_AFTER_GOAWAY, SHUTTING_DOWN};
 
 /// The state that a node shares with its connections and streams.
 #[derive(Debug)]
@@ -90,9 +90,11 @@ impl NodeInfo {
         *self.address.write() = Arc::new(address);
     }
 
-    /// Marks the node as connected. Earlier refusals may have come from another process.
+    /// Marks the node as connected. After an outage, earlier delivery failures no longer apply.
     pub(crate) fn connect(&self) {
-        self.health.set_refusal(None);
+        if !self.connection.get().is_some_and(|it| it.is_connected) {
+            self.health.set_delivery_failure(None);
+        }
         self.connection.open();
     }
 
@@ -118,13 +120,9 @@ impl NodeInfo {
             return status;
         }
         self.health.record_failure(attempt, &status);
-        // Other codes are too common as a handler's ordinary answer.
-        if matches!(
-            status.code(),
-            Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied
-        ) || MessageSize::is_exceeded(&status)
-        {
-            self.health.set_refusal(Some(&status));
+        // Any other error may be a handler's ordinary answer.
+        if MessageSize::is_exceeded(&status) {
+            self.health.set_delivery_failure(Some(&status));
         }
         self.report(attempt.sent_at, self.explain(status))
     }
@@ -147,20 +145,19 @@ impl NodeInfo {
     /// Records and reports that a one-way message could not be sent. Returns the status for its
     /// caller.
     pub(crate) fn fail_one_way(&self, sent: Instant, status: Status) -> Status {
-        if !matches!(
-            status.code(),
-            Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled
-        ) {
-            self.health.set_refusal(Some(&status));
+        // A lost connection has its own report.
+        if !matches!(status.code(), Code::Unavailable | Code::Cancelled) {
+            self.health.set_delivery_failure(Some(&status));
         }
         self.fail(sent, status)
     }
 
     /// Records and reports the node's error reply to a one-way message.
     pub(crate) fn record_refusal(&self, status: Status) {
-        if status.code() == Code::Unavailable && ![SHUTTING_DOWN, AGED].contains(&status.message())
+        if status.code() == Code::Unavailable
+            && ![SHUTTING_DOWN, CLOSED_AFTER_GOAWAY].contains(&status.message())
         {
-            self.health.set_refusal(Some(&status));
+            self.health.set_delivery_failure(Some(&status));
         }
         self.fail_one_way(Instant::now(), status);
     }

@@ -29,6 +29,7 @@ pub(crate) use state::{Origin, Request};
 use std::iter;
 use std::sync::Arc;
 use std::task::Waker;
+use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::Status;
@@ -206,6 +207,11 @@ impl NodeStream {
     pub(crate) fn unconfirmed(&self) -> usize {
         let state = self.0.state.lock();
         state.unconfirmed() + state.unconfirmed_on_draining()
+    }
+
+    /// Returns how long the node has started none of its one-way messages, and their number.
+    pub(crate) fn stall(&self) -> Option<(Duration, u64)> {
+        self.0.state.lock().unacked().stall()
     }
 
     /// Removes a one-way message that has not been sent yet.

@@ -1,5 +1,8 @@
 //! Accounting of sent data that the node has not yet acknowledged.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
 use tonic::Code;
 
 use crate::wire::{CallId, Receipt, StreamMessage};
@@ -28,6 +31,8 @@ pub(super) struct Unacked {
     /// The number of error replies to one-way messages, and of those that no receipt counts.
     failures: u64,
     refused: u64,
+    /// When the node last settled a message, or got one after it had settled all.
+    progress_at: Option<Instant>,
 }
 
 /// Running totals of one stream.
@@ -69,6 +74,9 @@ impl Unacked {
     /// Records that this many one-way messages have left the queue.
     #[inline]
     pub(super) fn take_one_way(&mut self, messages: usize) {
+        if messages > 0 && self.unsettled() == 0 {
+            self.progress_at = Some(Instant::now());
+        }
         self.taken += messages as u64;
     }
 
@@ -86,6 +94,9 @@ impl Unacked {
         let (old, max) = (self.receipt.unwrap_or_default(), self.taken - self.refused);
         let settled = new.settled.min(max).max(old.settled);
         let lost = new.lost.min(settled).max(old.lost);
+        if settled > old.settled {
+            self.progress_at = Some(Instant::now());
+        }
         self.receipt = Some(Receipt::new(settled, lost));
         lost - old.lost
     }
@@ -101,6 +112,14 @@ impl Unacked {
         let lost = u64::from(is_uncounted && self.unsettled() > 0);
         self.refused += lost;
         Some(lost)
+    }
+
+    /// Returns how long a node with receipts has settled none of its messages, and their number.
+    pub(super) fn stall(&self) -> Option<(Duration, u64)> {
+        let since = self
+            .progress_at
+            .filter(|_| self.has_receipts() && self.unsettled() > 0)?;
+        Some((since.elapsed(), self.unsettled()))
     }
 
     fn unsettled(&self) -> u64 {

@@ -132,12 +132,12 @@ pub(crate) fn peer_unreachable(id: NodeId, address: &str, cause: &str) {
     );
 }
 
-/// Warns that a message to a member was refused. `cause` must be escaped.
-pub(crate) fn peer_refuses(id: NodeId, address: &str, cause: &str) {
+/// Warns that a message did not reach a connected member. `cause` must be escaped.
+pub(crate) fn delivery_failed(id: NodeId, address: &str, cause: &str) {
     tracing::warn!(
         target: TARGET,
         { gorums.node.id = id.get(), server.address = &*escape(address), error = cause },
-        "message_refused"
+        "delivery_failed"
     );
 }
 

@@ -60,9 +60,9 @@
 //! | `reply` | `TRACE` | a node replies. After the call is decided, the event is outside the call's span |
 //! | `failure` | `DEBUG` | a call fails on a node |
 //! | `peer_connected`, `peer_lost` | `INFO` | a [`System`](crate::System) member connects to a peer, or loses that connection |
-//! | `peer_unreachable` | `WARN` | a member has had no connection to a peer for 5 s; again each minute |
-//! | `message_refused` | `WARN` | a member's message to a peer is [refused](crate::status::NodeStatus::refusal); at most once a minute for each peer |
-//! | `peer_recovered` | `INFO` | after one of those warnings, the peer is connected again, or has refused nothing for a minute |
+//! | `peer_unreachable` | `WARN` | a member has had no connection to a peer for 5 s, not counting brief reconnections; again each minute |
+//! | `delivery_failed` | `WARN` | a member [cannot deliver](crate::status::NodeStatus::delivery_failure) a message to a connected peer; at most once a minute for each peer |
+//! | `peer_recovered` | `INFO` | after one of those warnings, the peer has been connected for 5 s (a minute after a relapse), and no delivery has failed for a minute |
 //! | `shutdown_incomplete` | `WARN` | a member's grace period ends with unfinished requests to its peers |
 //! | `node_name_unresolved` | `WARN` | a manager that [connects lazily](crate::ManagerBuilder::connect_lazy) cannot resolve the name of a node without an id |
 //! | `nodes_share_server` | `WARN` | two nodes of a manager lead to the same server; once for each node |
@@ -101,9 +101,9 @@ mod span;
 #[cfg(feature = "_tls-any")]
 pub(crate) use event::claim_refused;
 pub(crate) use event::{
-    accept_failed, blocked, claimed_again, connection_limit_reached, failed, handler_blocks_stream,
-    handler_panicked, handshake_failed, memory_budget_reached, micros, orphan_limit_reached,
-    peer_connected, peer_lost, peer_recovered, peer_refuses, peer_unreachable, replied,
+    accept_failed, blocked, claimed_again, connection_limit_reached, delivery_failed, failed,
+    handler_blocks_stream, handler_panicked, handshake_failed, memory_budget_reached, micros,
+    orphan_limit_reached, peer_connected, peer_lost, peer_recovered, peer_unreachable, replied,
     reply_events_enabled, same_server, several_servers, shutdown_incomplete, unresolved,
 };
 pub(crate) use span::{CallSpan, EnteredCallSpan, handler_failed, handler_span};

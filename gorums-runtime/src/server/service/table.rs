@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use futures::future::OptionFuture;
+use futures::future::{OptionFuture, pending};
 use futures::stream::BoxStream;
 use futures::{FutureExt, TryFutureExt, TryStreamExt};
 use tonic::Status;
 
-use crate::rpc::{AnyMessage, Deadline, MethodDescriptor};
+use crate::rpc::{AnyMessage, Deadline, DeadlineTimer, MethodDescriptor};
 use crate::server::grpc::PlainHandler;
 use crate::server::handler::{AnyHandler, AnySink, Context, Interceptors, ReplySink, guarded};
 use crate::server::request::RequestStream;
@@ -113,40 +113,69 @@ async fn handle_all(
         let refused = handler.run_decoded(interceptors, context, Err(refusal.clone()));
         return Err(refused.await.err().unwrap_or(refusal));
     }
-    // A send fails only if the stream has ended, which the client reports.
-    let report = async |status: &Status| {
-        if let Some(failures) = &failures {
-            let _ = failures.send(RpcStatus::from_status(status)).await;
-        }
-    };
     let wants_receipts = context.metadata().get(FAILURES).is_some_and(|it| it == "2");
-    let (mut handled, mut receipt) = (0_u64, None);
+    let mut reports = Reports {
+        sink: failures,
+        handled: 0,
+        receipt: None,
+    };
     let end = loop {
-        let request = tokio::select! {
-            biased;
-            Some(()) = OptionFuture::from(receipt.as_mut()) => {
-                receipt = None;
-                report(&Status::ok(handled.to_string())).await;
-                continue;
-            }
-            request = requests.try_next() => request,
-        };
-        let Ok(Some(request)) = request else {
-            break request.map(drop);
+        let request = match reports.during(requests.try_next()).await {
+            Ok(Some(request)) => request,
+            end => break end.map(drop),
         };
         let handling = handler.run_decoded(interceptors, context.clone(), Ok(request));
         // A panic or rejection must not lose the following requests.
-        match guarded(method, handling).await {
-            Ok(_) if wants_receipts => {
-                handled += 1;
-                receipt.get_or_insert_with(|| Deadline::after(Some(RECEIPT_DELAY)).timer());
-            }
+        match reports.during(guarded(method, handling)).await {
+            Ok(_) if wants_receipts => reports.record_handled(),
             Ok(_) => {}
-            Err(status) => report(&status).await,
+            Err(status) => reports.send(&status).await,
         }
     };
-    if receipt.is_some() {
-        report(&Status::ok(handled.to_string())).await;
-    }
+    reports.send_receipt().await;
     end
+}
+
+/// The failures and receipts in the response to a stream of one-way messages.
+struct Reports {
+    sink: Option<ReplySink<RpcStatus>>,
+    handled: u64,
+    /// The timer of a pending receipt.
+    receipt: Option<DeadlineTimer>,
+}
+
+impl Reports {
+    fn record_handled(&mut self) {
+        self.handled += 1;
+        (self.receipt).get_or_insert_with(|| Deadline::after(Some(RECEIPT_DELAY)).timer());
+    }
+
+    /// Awaits `future`, and sends a receipt that becomes due meanwhile.
+    async fn during<T>(&mut self, future: impl Future<Output = T>) -> T {
+        let receipt = async {
+            OptionFuture::from(self.receipt.as_mut()).await;
+            self.send_receipt().await;
+            pending().await
+        };
+        tokio::select! {
+            biased;
+            never = receipt => never,
+            output = future => output,
+        }
+    }
+
+    /// Sends the pending receipt, if any. If cancelled, it leaves the receipt pending.
+    async fn send_receipt(&mut self) {
+        if self.receipt.is_some() {
+            self.send(&Status::ok(self.handled.to_string())).await;
+            self.receipt = None;
+        }
+    }
+
+    async fn send(&self, status: &Status) {
+        if let Some(sink) = &self.sink {
+            // This fails only if the stream has ended, which the client reports.
+            let _ = sink.send(RpcStatus::from_status(status)).await;
+        }
+    }
 }
