@@ -1,5 +1,7 @@
 //! The count of lost messages is exact, unless a connection breaks before their confirmation.
 
+use std::time::Duration;
+
 use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
 use gorums_runtime::server::{Clients, Router};
 use gorums_runtime::testing::{Link, Servers};
@@ -157,7 +159,7 @@ async fn count_equals_the_accepted_messages_that_were_not_handled() {
         })
         .await;
         let service = NumberedConfiguration::new(fixture.manager.configuration());
-        let expired = service.with_options(CallOptions::new().with_timeout(0 * MS));
+        let expired = service.with_options(CallOptions::new().with_timeout(Duration::ZERO));
         let (stop_at, mut stopped, mut accepted) = (rng.usize(..100), None, 0);
         for index in 0..50 {
             if index == stop_at {

@@ -1,5 +1,7 @@
 //! Snapshots of a manager's nodes, and the status of a cluster.
 
+use std::time::Duration;
+
 use gorums_runtime::interceptors::ServerInterceptor;
 use gorums_runtime::server::Router;
 use gorums_runtime::status::{ClusterStatus, NodeState};
@@ -251,7 +253,7 @@ async fn messages_that_wait_behind_a_stuck_handler_are_a_problem() {
 #[tokio::test(start_paused = true)]
 async fn messages_that_expire_unsent_are_a_problem() {
     let (network, [(one, _), ..]) = &start(list(3), with_status).await;
-    let node = courier(one, 3).with_options(CallOptions::new().with_timeout(0 * MS));
+    let node = courier(one, 3).with_options(CallOptions::new().with_timeout(Duration::ZERO));
     node.post(parcel(Task::Answer, 1)).detach();
     sleep(SECOND).await;
     let parts = ["1 could not deliver", "DeadlineExceeded"];
