@@ -64,7 +64,8 @@ impl ClusterStatus {
     }
 
     /// Describes the members that did not answer or were not asked, cannot reach another, have had
-    /// a [delivery failure](NodeStatus::delivery_failure) in the last minute, or have different member lists.
+    /// a [delivery failure](NodeStatus::delivery_failure) in the last minute, or have different
+    /// member lists.
     pub fn problems(&self) -> Vec<String> {
         let errors = self.answers.values().filter_map(|it| it.as_ref().err());
         let mut problems: Vec<_> = errors

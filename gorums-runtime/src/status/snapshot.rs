@@ -56,8 +56,10 @@ pub struct NodeStatus {
     pub last_error: Option<LastError>,
     /// The latest failure to deliver a message since the node connected:
     ///
-    /// * A one-way message was rejected, was dropped, or expired. A node's shutdown does not count.
-    /// * A request or reply exceeded a size limit.
+    /// * A one-way message was rejected or dropped, or expired while it waited for the node. A
+    ///   node's shutdown does not count.
+    /// * A call exceeded a size limit, or failed with `Unimplemented` or `Unauthenticated`. Other
+    ///   codes, including `PermissionDenied`, count as a handler's answer.
     /// * The node has started none of its one-way messages for 30 s.
     pub delivery_failure: Option<LastError>,
 }
@@ -154,7 +156,7 @@ fn stall(node: &Node) -> Option<LastError> {
         .max()?;
     (time >= MAX_STALL).then(|| LastError {
         status: Status::deadline_exceeded(format!(
-            "the node has started none of {messages} one-way messages for {} s; look for a handler that blocks its stream",
+            "the node has started none of {messages} one-way messages for {} s; look for a slow link, or a handler that blocks its stream",
             time.as_secs()
         )),
         at: SystemTime::now(),

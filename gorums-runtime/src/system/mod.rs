@@ -454,8 +454,8 @@ impl RunningSystem {
     /// Stops the system. It accepts no more calls. Handlers that are running may still call their
     /// peers, for at most the server's [`grace`](Server::grace). The rest of that time goes to
     /// [`Manager::shutdown`], so that stragglers and one-way messages reach the other members; the
-    /// event `shutdown_incomplete` reports any that the time cuts off. Then all connections are closed,
-    /// in both directions.
+    /// event `shutdown_incomplete` reports any that the time cuts off. Then all connections are
+    /// closed, in both directions.
     ///
     /// # Errors
     ///

@@ -1,5 +1,5 @@
-//! A file's metadata, and the rules that detect lost state from it. `proto/gorums_store.proto` describes
-//! the fields.
+//! A file's metadata, and the rules that detect lost state from it. `proto/gorums_store.proto`
+//! describes the fields.
 
 use std::path::Path;
 

@@ -137,6 +137,21 @@ async fn shutdown_waits_for_refusals_in_any_order() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn shutdown_waits_for_an_ordered_handler_whose_start_is_confirmed() {
+    let fixture = Fixture::start(Transport::NodeStream, Server::new).await;
+    assert!(fixture.send(wish(0, Wish::Wait)).await);
+    sleep(SECOND).await;
+    let mut shutdown = Box::pin(fixture.manager.shutdown(60 * SECOND));
+    assert!(
+        tokio::time::timeout(5 * SECOND, &mut shutdown)
+            .await
+            .is_err()
+    );
+    fixture.cluster.gate.open();
+    shutdown.await.expect("nothing is lost");
+}
+
+#[tokio::test(start_paused = true)]
 async fn reply_confirms_earlier_messages_at_once() {
     let fixture = Fixture::start(Transport::NodeStream, Server::new).await;
     assert!(fixture.send(request(0)).await);

@@ -251,11 +251,26 @@ async fn messages_that_wait_behind_a_stuck_handler_are_a_problem() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn messages_that_expire_unsent_are_a_problem() {
+async fn expired_message_is_a_problem_only_if_it_waited_for_the_node() {
     let (network, [(one, _), ..]) = &start(list(3), with_status).await;
-    let node = courier(one, 3).with_options(CallOptions::new().with_timeout(Duration::ZERO));
-    node.post(parcel(Task::Answer, 1)).detach();
+    let node = |timeout| courier(one, 3).with_options(CallOptions::new().with_timeout(timeout));
+    node(Duration::ZERO).post(parcel(Task::Answer, 1)).detach();
     sleep(SECOND).await;
+    report(network, true).await;
+    network.set_between(1, 3, Some(Fault::Hung));
+    for _ in 0..4 {
+        node(SECOND).post(parcel(Task::Answer, 2 * MIB)).detach();
+    }
+    sleep(2 * SECOND).await;
     let parts = ["1 could not deliver", "DeadlineExceeded"];
+    assert_has(&report(network, false).await, &parts);
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_that_lacks_a_method_is_a_problem() {
+    let (network, [(one, _), ..]) = &start(list(3), |it, _| with_status(it, Router::new())).await;
+    let call = courier(one, 3).call(parcel(Task::Answer, 1));
+    call.await.expect_err("an unknown method");
+    let parts = ["1 could not deliver", "Unimplemented"];
     assert_has(&report(network, false).await, &parts);
 }

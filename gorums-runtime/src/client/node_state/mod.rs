@@ -20,6 +20,7 @@ pub(crate) use health::{Attempt, Health, Latency, Scrutiny, Standing};
 use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::{Code, Status};
@@ -32,6 +33,9 @@ use crate::rpc::status::bounded;
 use crate::rpc::{MessageSize, NodeAddress, NodeId, Transport};
 use crate::util::{RwLock, Tasks};
 use crate::wire::{CLOSED_AFTER_GOAWAY, SHUTTING_DOWN};
+
+/// The wait after which a message's expiry is due to its node, and not to its sender's deadline.
+const MIN_BLAMED_WAIT: Duration = Duration::from_millis(20);
 
 /// The state that a node shares with its connections and streams.
 #[derive(Debug)]
@@ -121,7 +125,9 @@ impl NodeInfo {
         }
         self.health.record_failure(attempt, &status);
         // Any other error may be a handler's ordinary answer.
-        if MessageSize::is_exceeded(&status) {
+        if matches!(status.code(), Code::Unimplemented | Code::Unauthenticated)
+            || MessageSize::is_exceeded(&status)
+        {
             self.health.set_delivery_failure(Some(&status));
         }
         self.report(attempt.sent_at, self.explain(status))
@@ -145,8 +151,13 @@ impl NodeInfo {
     /// Records and reports that a one-way message could not be sent. Returns the status for its
     /// caller.
     pub(crate) fn fail_one_way(&self, sent: Instant, status: Status) -> Status {
-        // A lost connection has its own report.
-        if !matches!(status.code(), Code::Unavailable | Code::Cancelled) {
+        let is_delivery_failure = match status.code() {
+            // A lost connection has its own report.
+            Code::Unavailable | Code::Cancelled => false,
+            Code::DeadlineExceeded => sent.elapsed() >= MIN_BLAMED_WAIT,
+            _ => true,
+        };
+        if is_delivery_failure {
             self.health.set_delivery_failure(Some(&status));
         }
         self.fail(sent, status)

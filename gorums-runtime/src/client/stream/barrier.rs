@@ -1,8 +1,9 @@
 //! Confirmation of one-way messages at shutdown.
 //!
-//! The client sends an empty request as a barrier, and a pending receipt travels with its reply. For
-//! a server without receipts, the reply itself is the confirmation, because requests are dispatched
-//! in order. A half-close would wait for calls with streamed replies and for reverse calls, too.
+//! The client sends an empty request as a barrier, and a pending receipt travels with its reply.
+//! For a server without receipts, the reply itself is the confirmation, because requests are
+//! dispatched in order. A half-close would wait for calls with streamed replies and for reverse
+//! calls, too.
 //!
 //! The barrier also announces an orderly exit, after which the server lets running one-way handlers
 //! finish.
@@ -37,7 +38,12 @@ impl Driver {
             self.info.drain.wait_for_calls().await;
         }
         if has_sent() && is_confirmed() {
-            let _ = timeout(MAX_FAREWELL_WAIT, self.barrier()).await;
+            let has_later_reply = self.state.lock().unacked().has_later_reply();
+            if has_later_reply {
+                let _ = timeout(MAX_FAREWELL_WAIT, self.barrier()).await;
+            } else {
+                let _ = self.barrier().await;
+            }
         }
         // A barrier confirms nothing if GOAWAY moves it to the next stream, or if a message is
         // still in an interceptor.

@@ -197,6 +197,12 @@ impl Unacked {
         self.sent.one_way > 0
     }
 
+    /// Returns whether the node has replied to a request after the last one-way message. Unlike a
+    /// receipt, that shows that their handlers have returned or released the stream.
+    pub(super) fn has_later_reply(&self) -> bool {
+        self.read.one_way >= self.sent.one_way
+    }
+
     /// Makes the next request the probe, so that its reply confirms all messages before it.
     pub(super) fn reset_probe(&mut self) {
         self.probe = None;

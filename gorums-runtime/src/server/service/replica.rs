@@ -139,8 +139,8 @@ impl<S> ReplicaServer<S> {
         self
     }
 
-    /// Attaches the encoded `FileDescriptorSet` of the service. A library does this so that a server
-    /// with `Server::reflection` can describe the library's service too.
+    /// Attaches the encoded `FileDescriptorSet` of the service. A library does this so that a
+    /// server with `Server::reflection` can describe the library's service too.
     pub fn descriptor_set(mut self, descriptor_set: impl Into<Bytes>) -> Self {
         self.inner.descriptor_set = Some(descriptor_set.into());
         self
