@@ -141,8 +141,8 @@ impl<S> ReplicaServer<S> {
 
     /// Attaches the encoded `FileDescriptorSet` of the service. A library does this so that a
     /// server with `Server::reflection` can describe the library's service too.
-    pub fn descriptor_set(mut self, descriptor_set: impl Into<Bytes>) -> Self {
-        self.inner.descriptor_set = Some(descriptor_set.into());
+    pub fn descriptor_set(mut self, descriptor_set: impl Into<Vec<u8>>) -> Self {
+        self.inner.descriptor_set = Some(Bytes::from(descriptor_set.into()));
         self
     }
 
