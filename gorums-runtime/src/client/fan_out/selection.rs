@@ -21,6 +21,11 @@ const MIN_SAMPLES: usize = 2;
 /// other calls.
 const OUTAGE_TIMEOUTS: u32 = 20;
 
+/// A call without a deadline hedges as if its timeout were this many hedging delays, and at least
+/// [`MIN_ASSUMED_TIMEOUT`].
+const ASSUMED_TIMEOUT_DELAYS: u32 = 40;
+const MIN_ASSUMED_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// No wait is shorter than this. For the wait for tokens, that also avoids a busy loop.
 const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
 
@@ -51,7 +56,7 @@ pub(super) struct Selection {
     method: &'static MethodDescriptor,
     deadline: Deadline,
     timeout: Option<Duration>,
-    /// `None` unless the call is hedged and has a deadline.
+    /// `None` unless the call is hedged.
     last_chance: Option<LastChance>,
     /// The nodes that were contacted in addition to the first quorum.
     probes: Vec<usize>,
@@ -66,8 +71,8 @@ pub(super) struct Selection {
 #[derive(Debug)]
 struct LastChance {
     at: Instant,
-    /// A node counts as silent after this long without a reply.
-    min_silence: Duration,
+    /// The call's timeout, or the assumed one.
+    timeout: Duration,
 }
 
 /// A snapshot of a call's nodes.
@@ -87,16 +92,18 @@ impl Selection {
         deadline: Deadline,
         now: Instant,
     ) -> Self {
-        let end = deadline.instant().filter(|_| thrifty.hedges());
-        let last_chance = end.map(|end| LastChance {
-            at: now + (end - now) / 2,
-            min_silence: (end - now) / 4,
+        let timeout = deadline.instant().map(|end| end - now);
+        let last_chance = thrifty.initial_delay().and_then(|delay| {
+            let assumed = delay.saturating_mul(ASSUMED_TIMEOUT_DELAYS);
+            let timeout = timeout.unwrap_or(assumed.max(MIN_ASSUMED_TIMEOUT));
+            let at = now.checked_add(timeout / 2)?;
+            Some(LastChance { at, timeout })
         });
         Self {
             thrifty,
             method,
             deadline,
-            timeout: deadline.instant().map(|end| end - now),
+            timeout,
             last_chance,
             probes: Vec::new(),
             needs_replacement: false,
@@ -324,7 +331,7 @@ impl Selection {
         };
         let is_silent = |index: usize| {
             let replied_at = view.standings[index].replied_at;
-            replied_at.is_none_or(|at| at + last_chance.min_silence <= now)
+            replied_at.is_none_or(|at| at + last_chance.timeout / 4 <= now)
         };
         let is_alive = |index: usize| {
             matches!(
@@ -338,8 +345,7 @@ impl Selection {
             return rest;
         }
         // Leave out the nodes that have failed recently, and since the last reply of any node.
-        let term = self.timeout.unwrap_or_default();
-        let term = term.saturating_mul(OUTAGE_TIMEOUTS);
+        let term = last_chance.timeout.saturating_mul(OUTAGE_TIMEOUTS);
         let replied_at = view.standings.iter().filter_map(|it| it.replied_at).max();
         let has_failed = |at| Some(at) > replied_at && now - at < term;
         rest.retain(|&index| !view.standings[index].demoted_at.is_some_and(has_failed));

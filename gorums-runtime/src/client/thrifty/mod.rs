@@ -185,12 +185,14 @@ impl Thrifty {
     /// With the defaults, hedging adds about one request per ten calls when all nodes are slow at
     /// once, instead of one per call. This follows gRPC's retry throttling (gRFC A6). Replacing a
     /// failed node does not take a token, nor does replacing a demoted node with a healthy one. The
-    /// bound is therefore not strict if latencies vary, or exceed half of the timeout.
+    /// bound is therefore not strict if latencies vary, or exceed half of the timeout. Near the
+    /// replicas' capacity, a delay below the usual latency can also raise the median.
     ///
     /// After half of its timeout, a call also contacts the remaining nodes without tokens, if a
     /// node has fallen silent while others reply. If no node replies, one call may borrow the
     /// tokens to find out whether all are slow. The next can do so once the debt is paid, a node
-    /// has replied within the hedging delay, or twenty timeouts have passed.
+    /// has replied within the hedging delay, or twenty timeouts have passed. A call without
+    /// a timeout acts as if it had one of 2 s, or of 40 times the delay or fallback if that is more.
     ///
     /// A single hung node therefore fails no call, provided that a reply takes less than half of
     /// the timeout. With a quorum of one, it must take less than a quarter, and a call can still
@@ -223,6 +225,14 @@ impl Thrifty {
     /// Returns whether hedging is enabled.
     pub(crate) fn hedges(&self) -> bool {
         self.0.delay.is_some()
+    }
+
+    /// Returns the hedging delay for an unmeasured node, or `None` if hedging is disabled.
+    pub(crate) fn initial_delay(&self) -> Option<Duration> {
+        Some(match self.0.delay.as_ref()? {
+            Delay::Fixed(delay) => *delay,
+            Delay::Percentile(percentile) => percentile.fallback,
+        })
     }
 
     /// Returns the hedging delay for `node`, or `None` if hedging is disabled.

@@ -14,7 +14,7 @@ use crate::util::Mutex;
 pub(super) struct Percentile {
     share: f64,
     /// The result until there are enough samples.
-    fallback: Duration,
+    pub(super) fallback: Duration,
     windows: Mutex<HashMap<NodeId, Window>>,
 }
 

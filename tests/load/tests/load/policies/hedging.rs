@@ -72,6 +72,30 @@ async fn burst_without_deadlines_survives_a_hung_replica() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn call_without_a_deadline_ends_while_a_quorum_is_healthy() {
+    on_both(async |transport| {
+        for (needed, max_hung) in [(3, 1), (3, 2), (1, 4)] {
+            let cluster = Cluster::start(transport, [2, 4, 6, 8, 10]);
+            let (_manager, disk) = cluster.connect().await;
+            let system = Quorums::at_least(needed, ids::<5>()).expect("a system");
+            let thrifty = Thrifty::uniform(&system).hedge_at_percentile(0.95, 20 * MS);
+            let mut rng = fastrand::Rng::with_seed(1);
+            for number in 0..100 {
+                (0..5).for_each(|index| cluster.replica(index).delay = Duration::ZERO);
+                (0..max_hung).for_each(|_| cluster.replica(rng.usize(..5)).delay = FOREVER);
+                let call = disk.read(EMPTY).with_thrifty(&thrifty).quorum_of(&system);
+                let result = timeout(60 * SECOND, call).await;
+                assert!(
+                    matches!(result, Ok(Ok(_))),
+                    "{needed}, {number}: {result:?}"
+                );
+            }
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn fastest_quorum_ignores_one_slow_call_but_follows_a_lasting_change() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [2, 4, 10]);
