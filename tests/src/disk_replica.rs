@@ -10,7 +10,9 @@ use std::time::Duration;
 use futures::future::{Either, join_all};
 use gorums_runtime::server::Semaphore;
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, NodeId, Thrifty, Transport};
+use gorums_runtime::{
+    CallOptions, Context, Manager, ManagerBuilder, NodeId, Server, Thrifty, Transport,
+};
 use tokio::time::{Instant, sleep, sleep_until};
 use tonic::{Code, Status};
 
@@ -150,26 +152,21 @@ pub struct Cluster<const N: usize = 3> {
 impl<const N: usize> Cluster<N> {
     /// Starts a replica for each round trip.
     pub fn start(transport: Transport, round_trips_ms: [u32; N]) -> Self {
-        Self::start_with(transport, round_trips_ms, None)
+        Self::start_with(transport, round_trips_ms, Server::new)
     }
 
-    /// Like [`start`](Self::start), with a handler timeout.
+    /// Like [`start`](Self::start), with the servers that `serve` creates.
     pub fn start_with(
         transport: Transport,
         round_trips_ms: [u32; N],
-        handler_timeout: Option<Duration>,
+        serve: impl Fn(DiskReplicaServer) -> Server,
     ) -> Self {
         fastrand::seed(1);
         let replicas = from_fn(|_| Replica::default());
         let dials = Arc::new(from_fn(|_| AtomicUsize::new(0)));
         let links = round_trips_ms.map(|ms| Link::new().with_delay(ms * MS / 2));
-        let servers = Servers::start(replicas.iter().zip(&links).map(|(replica, link)| {
-            let mut service = DiskReplicaServer::new(replica.clone());
-            if let Some(timeout) = handler_timeout {
-                service = service.timeout(timeout);
-            }
-            (service, link.clone())
-        }));
+        let services = replicas.iter().cloned().map(DiskReplicaServer::new);
+        let servers = Servers::start(services.map(serve).zip(links.clone()));
         let (hosts, paths, counters) = (servers.clone(), links.clone(), Arc::clone(&dials));
         let builder = Manager::builder()
             .nodes(ids::<N>().map(|id| (id, format!("127.0.0.1:{id}"))))

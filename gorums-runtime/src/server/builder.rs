@@ -235,22 +235,28 @@ impl Server {
     /// or else its public key. There is no limit by default, because many clients may share a
     /// certificate. A manager opens up to two connections per lane, and its dead ones count until a
     /// [ping](Self::keep_alive) fails.
+    ///
+    /// A client without a certificate has no identity. Nor has a connection until its client sends
+    /// data, so it holds one of `max_connections` for up to the `handshake_timeout`.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn max_connections_per_identity(mut self, connections: usize) -> Self {
-        self.connections_per_identity = Some(Arc::new(IdentityQuota::new(connections)));
+        let quota = IdentityQuota::new(connections, tokio::sync::Semaphore::new);
+        self.connections_per_identity = Some(Arc::new(quota));
         self
     }
 
     /// Limits the running handlers of each [identity](Self::max_connections_per_identity), across
-    /// all its connections, lanes and transports. Further calls wait in their order of arrival. The
-    /// minimum is 1.
+    /// all its connections, lanes and transports. Further calls wait as for a
+    /// [`Semaphore`](super::Semaphore), which skips late requests under overload. The minimum is 1.
     ///
-    /// A call waits before it is decoded and [intercepted](Self::intercept). The limit does not
-    /// give way to nested calls or to other lanes, so leave room for handlers that wait for later
-    /// calls of the same peer.
+    /// A call waits before it is decoded and [intercepted](Self::intercept), except for the next
+    /// message of a multicast stream over plain gRPC. A waiting one-way message outlasts its
+    /// timeout. The limit does not give way to nested calls or to other lanes, so leave room for
+    /// handlers that wait for later calls of the same peer. It does not cover other tonic services
+    /// or reverse calls.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn max_handlers_per_identity(mut self, handlers: usize) -> Self {
-        self.router = self.router.limit_handlers(IdentityQuota::new(handlers));
+        self.router = self.router.limit_handlers(handlers);
         self
     }
 

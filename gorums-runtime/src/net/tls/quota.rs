@@ -3,17 +3,16 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
-use tokio::sync::Semaphore;
-
 use super::peer_certificate::PeerCertificate;
 use crate::rpc::NodeId;
 use crate::util::Mutex;
 
 /// A semaphore for each identity that holds or awaits a permit.
 #[derive(Debug)]
-pub(crate) struct IdentityQuota {
+pub(crate) struct IdentityQuota<S = tokio::sync::Semaphore> {
     max: usize,
-    semaphores: Mutex<HashMap<Identity, Weak<Semaphore>>>,
+    create: fn(usize) -> S,
+    semaphores: Mutex<HashMap<Identity, Weak<S>>>,
 }
 
 #[derive(Debug, Hash, PartialEq, Eq)]
@@ -22,10 +21,11 @@ enum Identity {
     PublicKey(Vec<u8>),
 }
 
-impl IdentityQuota {
-    pub(crate) fn new(max: usize) -> Self {
+impl<S> IdentityQuota<S> {
+    pub(crate) fn new(max: usize, create: fn(usize) -> S) -> Self {
         Self {
-            max: max.clamp(1, Semaphore::MAX_PERMITS),
+            max: max.clamp(1, tokio::sync::Semaphore::MAX_PERMITS),
+            create,
             semaphores: Mutex::default(),
         }
     }
@@ -35,7 +35,7 @@ impl IdentityQuota {
     }
 
     /// Returns the semaphore of the node id that `certificate` proves, or else of its public key.
-    pub(crate) fn of(&self, certificate: &PeerCertificate) -> Arc<Semaphore> {
+    pub(crate) fn of(&self, certificate: &PeerCertificate) -> Arc<S> {
         let identity = match certificate.node_id() {
             Some(id) => Identity::Node(id),
             None => Identity::PublicKey(certificate.public_key().to_vec()),
@@ -47,7 +47,7 @@ impl IdentityQuota {
         if semaphores.len() == semaphores.capacity() {
             semaphores.retain(|_, it| it.strong_count() > 0);
         }
-        let semaphore = Arc::new(Semaphore::new(self.max));
+        let semaphore = Arc::new((self.create)(self.max));
         semaphores.insert(identity, Arc::downgrade(&semaphore));
         semaphore
     }

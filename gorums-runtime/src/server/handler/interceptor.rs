@@ -7,7 +7,6 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use prost::Message;
-use tokio::sync::Semaphore;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
@@ -15,6 +14,7 @@ use super::context::Context;
 use super::future::{HandlerFuture, failed};
 use super::per_identity::HandlerQuota;
 use crate::rpc::{AnyMessage, MethodDescriptor};
+use crate::server::overload::Semaphore;
 use crate::server::request::panicked_before_handler;
 use crate::util::{catch_panic, catch_panic_async, debug_fields};
 

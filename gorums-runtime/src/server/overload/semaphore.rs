@@ -53,7 +53,8 @@ debug_fields!(Semaphore, |it| {
 #[must_use = "the permit is released when it is dropped"]
 pub struct SemaphorePermit {
     rule: Arc<Mutex<OverloadRule>>,
-    turn: Option<(Turn, Context)>,
+    /// The context is absent if the reply waits for the permit's release.
+    turn: Option<(Turn, Option<Context>)>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -106,14 +107,14 @@ impl Semaphore {
         let turn = waiter.map(|waiter| self.rule.lock().admit(waiter, Instant::now()));
         Ok(self.grant(
             permit,
-            turn.transpose()?.map(|turn| (turn, context.clone())),
+            turn.transpose()?.map(|turn| (turn, Some(context.clone()))),
         ))
     }
 
     fn grant(
         &self,
         permit: OwnedSemaphorePermit,
-        turn: Option<(Turn, Context)>,
+        turn: Option<(Turn, Option<Context>)>,
     ) -> SemaphorePermit {
         SemaphorePermit {
             rule: Arc::clone(&self.rule),
@@ -140,10 +141,18 @@ impl Semaphore {
     }
 }
 
+impl SemaphorePermit {
+    /// Marks a permit that is held around the handler, and released before the reply is sent.
+    pub(crate) fn around_handler(mut self) -> Self {
+        self.turn = self.turn.take().map(|(turn, _)| (turn, None));
+        self
+    }
+}
+
 impl Drop for SemaphorePermit {
     fn drop(&mut self) {
         if let Some((mut turn, context)) = self.turn.take() {
-            turn.is_answered = context.has_returned();
+            turn.is_answered = context.is_some_and(|it| it.has_returned());
             self.rule.lock().finish(turn, Instant::now());
         }
     }

@@ -149,9 +149,10 @@ impl Router {
         self
     }
 
-    /// Limits the running handlers of each identity to `quota`.
+    /// Limits the running handlers of each identity to `max`.
     #[cfg(feature = "_tls-any")]
-    pub(crate) fn limit_handlers(mut self, quota: crate::net::tls::IdentityQuota) -> Self {
+    pub(crate) fn limit_handlers(mut self, max: usize) -> Self {
+        let quota = crate::net::tls::IdentityQuota::new(max, crate::server::Semaphore::new);
         let of = move |call: &crate::Context| Some(quota.of(call.peer_certificates()?.first()?));
         Interceptors::set_quota(
             &mut self.streams.shared.interceptors,

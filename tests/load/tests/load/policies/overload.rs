@@ -2,7 +2,8 @@
 //! options.
 
 use futures::{FutureExt, StreamExt};
-use gorums_runtime::{CallOptions, Transport};
+use gorums_runtime::{CallOptions, Server, Transport};
+use tests::authority::Authority;
 use tests::disk_replica::{Cluster, EMPTY, IDS, TIMEOUT};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
@@ -169,7 +170,9 @@ async fn cancelled_call_leaves_the_queue_of_the_semaphore() {
 #[tokio::test(start_paused = true)]
 async fn semaphore_keeps_the_goodput_within_a_short_handler_timeout() {
     for transport in [Transport::NodeStream, Transport::Grpc] {
-        let cluster = Cluster::start_with(transport, [10; 3], Some(TIMEOUT)).with_semaphores();
+        let cluster =
+            Cluster::start_with(transport, [10; 3], |it| Server::new(it.timeout(TIMEOUT)))
+                .with_semaphores();
         let call = |disk: &DiskConfiguration| {
             spawn(disk.read(JOB).with_timeout(60 * SECOND).majority().start())
         };
@@ -184,4 +187,27 @@ async fn slight_overload_costs_goodput_only_until_it_is_detected() {
     let calls = offer(&clients, 1.1, 60, concurrent).await;
     let goodput = results(calls).await.0 / 60.0 / CAPACITY;
     assert!(goodput >= 0.9, "{goodput}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn limit_per_identity_keeps_the_goodput() {
+    let authority = Authority::new();
+    let serve = |service| {
+        let server = Server::new(service).max_handlers_per_identity(8);
+        server.tls(authority.credentials(&["127.0.0.1"])).unwrap()
+    };
+    // All clients share one certificate.
+    let credentials = authority.credentials(&["client"]);
+    for (transport, clients, has_semaphores) in [
+        (Transport::NodeStream, 1, true),
+        (Transport::NodeStream, 20, false),
+        (Transport::Grpc, 1, true),
+    ] {
+        let cluster = Cluster::start_with(transport, [10; 3], serve);
+        let mut cluster = cluster.configured(|it| it.tls(credentials.clone()));
+        if has_semaphores {
+            cluster = cluster.with_semaphores();
+        }
+        assert_peak_goodput(cluster, clients, 2.0, concurrent, [0.9, 0.8]).await;
+    }
 }
