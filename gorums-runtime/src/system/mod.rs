@@ -299,9 +299,9 @@ impl System {
     ///
     /// # Errors
     ///
-    /// If the certificate has expired, is not valid yet or does not prove this process's id, the
-    /// certificate or CA is missing, or the system does not use TLS. On error, the credentials do
-    /// not change.
+    /// If the certificate does not prove this process's id, the certificate or CA is missing, or
+    /// the system does not use TLS. Without node keys, also if the certificate has expired or is
+    /// not valid yet. On error, the credentials do not change.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn replace_credentials(&self, credentials: Credentials) -> Result<(), SystemError> {
         let tls = self.0.tls.as_ref().ok_or(SystemError::NoTls)?;

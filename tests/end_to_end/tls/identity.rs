@@ -13,7 +13,7 @@ use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerIntercept
 use gorums_runtime::testing::{self, Link};
 use gorums_runtime::{
     CallOptions, Context, Credentials, CredentialsBuilder, Each, Manager, ManagerBuilder, NodeId,
-    RotatingCredentials, Server, SystemBuilder, Transport,
+    RotatingCredentials, Server, System, SystemBuilder, Transport,
 };
 use rcgen::{CertificateParams, KeyPair, PKCS_ED25519, PublicKeyData, SanType};
 use tests::authority::Authority;
@@ -389,6 +389,36 @@ async fn replacing_the_keys_closes_only_the_connections_of_those_that_left() {
         }
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn key_is_removed_whatever_the_dates_of_the_own_certificate() {
+    for years in [[2000, 2001], [3000, 3001]] {
+        let keys = Keys::new(2);
+        let mut params = CertificateParams::default();
+        params.subject_alt_names = vec![SanType::URI("gorums://node/1".try_into().unwrap())];
+        [params.not_before, params.not_after] = years.map(|it| rcgen::date_time_ymd(it, 1, 1));
+        let certificate = params.self_signed(keys.key(1)).unwrap().pem();
+        let listing = |last| {
+            let builder = keys.listing(1..=last);
+            let builder = builder.certificate(&certificate, keys.key(1).serialize_pem());
+            builder.build().unwrap()
+        };
+        let own = RotatingCredentials::new(listing(2));
+        let builder = serve(Transport::NodeStream, server(1).tls(own.clone()).unwrap());
+        let leaving = node(builder.tls(keys.credentials(2, [1])), 1).await;
+        leaving.write(JOB).await.unwrap();
+        own.replace(listing(1)).unwrap();
+        leaving.write(JOB).await.unwrap_err();
+
+        let member = System::builder(1, [(1, "host:1")]).tls(listing(2));
+        let member = member.accept(futures::stream::pending::<io::Result<testing::Socket>>());
+        member
+            .await
+            .unwrap()
+            .replace_credentials(listing(1))
+            .unwrap();
+    }
 }
 
 #[tokio::test(start_paused = true)]

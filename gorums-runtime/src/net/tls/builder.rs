@@ -13,7 +13,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use super::credentials::{Client, Credentials, CredentialsParts};
 use super::credentials_error::{BoxError, CredentialsError};
-use super::keys::{KeyVerifier, NodeKeys};
+use super::key_identity::{KeyVerifier, NodeKeys};
 use super::peer_certificate::PeerCertificate;
 use super::pem::{self, certificates};
 use super::verify::ChainVerifier;

@@ -8,7 +8,7 @@ use rustls::{ClientConfig, ServerConfig};
 
 use super::builder::CredentialsBuilder;
 use super::credentials_error::CredentialsError;
-use super::keys::NodeKeys;
+use super::key_identity::NodeKeys;
 use super::peer_certificate::PeerCertificate;
 use super::revocation::{KeyedConnection, KeyedConnections};
 use crate::util::RwLock;
@@ -232,10 +232,10 @@ impl RotatingCredentials {
     /// # Errors
     ///
     /// Fails, and keeps the current credentials, if the new certificate has expired or is not yet
-    /// valid. It also fails if the new credentials lack a certificate or trusted CAs while the
-    /// current ones have them.
+    /// valid; credentials with node keys ignore dates. It also fails if the new credentials lack a
+    /// certificate or trusted CAs while the current ones have them.
     pub fn replace(&self, credentials: Credentials) -> Result<(), CredentialsError> {
-        if let Some(certificate) = credentials.certificate() {
+        if let (Some(certificate), None) = (credentials.certificate(), credentials.keys()) {
             certificate.check_validity()?;
         }
         let Rotation {

@@ -6,7 +6,7 @@ use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 
 use super::date;
 use super::error::{ACCESS_DENIED, TlsError};
-use super::keys::UNLISTED;
+use super::key_identity::UNLISTED;
 use crate::util::truncate;
 
 /// The length to which peer-controlled text is truncated.

@@ -8,7 +8,7 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 
 use super::credentials_error::CredentialsError;
 use super::date;
-use super::keys::NodeKeys;
+use super::key_identity::NodeKeys;
 use super::x509::{Certificate, Name};
 use crate::rpc::NodeId;
 use crate::util::parse_decimal;

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::{Arc, Weak};
 use std::task::Context;
 
-use super::keys::NodeKeys;
+use super::key_identity::NodeKeys;
 use super::peer_certificate::PeerCertificate;
 use crate::util::Flag;
 

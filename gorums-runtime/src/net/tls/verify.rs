@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-use super::keys::verify_signatures;
+use super::key_identity::verify_signatures;
 use super::peer_certificate::PeerCertificate;
 use crate::rpc::NodeId;
 use crate::util::{catch_panic, truncate};
