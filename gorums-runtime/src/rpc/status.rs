@@ -146,6 +146,14 @@ pub(crate) fn never_sent(status: &Status) -> Status {
     unsent
 }
 
+/// Removes the mark of [`never_sent`]. A status from the user's code may stem from another call.
+pub(crate) fn maybe_sent(status: Status) -> Status {
+    if may_be_handled(&status) {
+        return status;
+    }
+    Status::new(status.code(), status.message())
+}
+
 /// Returns `true` unless `status` was marked by [`never_sent`].
 pub(crate) fn may_be_handled(status: &Status) -> bool {
     !status

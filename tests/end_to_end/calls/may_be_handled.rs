@@ -1,10 +1,13 @@
 //! `may_be_handled()` is `false` only if no handler saw the request.
 
 use futures::poll;
+use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
+use gorums_runtime::{CallOptions, Each};
 use tests::network::Network;
 use tests::numbered::Wish;
 use tests::numbered_replica::{Cluster, request, wish};
 use tests::{on_both, settle};
+use tonic::Status;
 
 #[tokio::test(start_paused = true)]
 async fn later_failed_dial_does_not_change_the_delivery_state() {
@@ -39,6 +42,57 @@ async fn empty_reply_stream_counts_as_handled() {
             .expect_err("there is no reply");
         assert_eq!(cluster.began_at(1), [1]);
         assert!(error.may_be_handled(), "{error}");
+    })
+    .await;
+}
+
+/// An interceptor that rejects every reply with its status.
+#[derive(Clone)]
+struct Rejecting(Status);
+
+impl ClientInterceptor for Rejecting {
+    fn start(&self, _: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
+        Ok(Some(Box::new(self.clone())))
+    }
+}
+
+impl CallWatch for Rejecting {
+    fn node(&mut self, outcome: &mut NodeOutcome<'_>) {
+        outcome.reject(self.0.clone());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_of_an_unsent_call_proves_nothing_about_another_call() {
+    on_both(async |transport| {
+        let cluster = Cluster::start_on(transport, 1);
+        let down = cluster.numbered(2).await.node(Network::id(2)).unwrap();
+        let unsent = down.call(request(1)).await.unwrap_err();
+        assert!(!unsent.may_be_handled(), "{unsent}");
+        let status = unsent.into_status();
+
+        let service = cluster.numbered(1).await;
+        let (for_verify, for_steps) = (status.clone(), status.clone());
+        let verified = service.aggregate(request(2));
+        let verified = verified.verify(async move |_, _| Err(for_verify));
+        let steps = service.each(async move |node| {
+            node.aggregate(request(3)).await?;
+            Err::<(), _>(for_steps)
+        });
+        let options = CallOptions::inherit().with_interceptor(Rejecting(status));
+        let rejecting = service.with_options(options);
+        let node = rejecting.node(Network::id(1)).unwrap();
+        let handled = [
+            verified.all().await.unwrap_err().may_be_handled(),
+            steps.all().await.unwrap_err().may_be_handled(),
+            rejecting
+                .quorum(request(4))
+                .await
+                .unwrap_err()
+                .may_be_handled(),
+            node.call(request(5)).await.unwrap_err().may_be_handled(),
+        ];
+        assert_eq!(handled, [true; 4]);
     })
     .await;
 }

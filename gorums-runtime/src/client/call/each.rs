@@ -26,7 +26,6 @@ use crate::client::fan_out::{AnyReply, AnySlot, CallKind, CallScope, FanOut, Slo
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
-use crate::rpc::status::may_be_handled;
 use crate::rpc::{DynMessage, MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
@@ -206,15 +205,10 @@ debug_fields!([T] EachCall<T>, |it| {
 /// with any details.
 fn failure<E: Into<Status> + 'static>(node: NodeId, error: E) -> Status {
     let own = (&error as &dyn Any).downcast_ref::<NodeError>();
-    let status = match own.filter(|error| error.node_id() == node) {
+    match own.filter(|error| error.node_id() == node) {
         Some(own) => own.status().clone(),
         None => error.into(),
-    };
-    if may_be_handled(&status) {
-        return status;
     }
-    // The node may have handled an earlier step.
-    Status::new(status.code(), status.message())
 }
 
 /// An [`EachCall`] with an aggregation, whose result is an `O`. Configure it, then await it.

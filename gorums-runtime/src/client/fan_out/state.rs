@@ -21,7 +21,7 @@ use super::selection::Selection;
 use crate::client::node::Node;
 use crate::client::options::Retry;
 use crate::rpc::Deadline;
-use crate::rpc::status::may_be_handled;
+use crate::rpc::status::{may_be_handled, maybe_sent};
 
 /// The number of nodes for which a call stores its per-node state without allocating.
 pub(crate) const INLINE_NODES: usize = 9;
@@ -277,8 +277,8 @@ impl CallState {
         if let Some(selection) = &mut policy.selection {
             selection.replace(Some(status.code()));
         }
-        if policy.histories[index].may_be_handled && !may_be_handled(&status) {
-            return Status::new(status.code(), status.message());
+        if policy.histories[index].may_be_handled {
+            return maybe_sent(status);
         }
         status
     }

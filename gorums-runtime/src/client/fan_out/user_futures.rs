@@ -20,6 +20,7 @@ use super::target::Target;
 use crate::client::node::{Node, Steps};
 use crate::client::options::Extras;
 use crate::rpc::Deadline;
+use crate::rpc::status::maybe_sent;
 use crate::util::catch_panic;
 
 /// A user's future for one node.
@@ -110,7 +111,7 @@ impl UserFutures {
             });
             tokio::select! {
                 biased;
-                result = guarded => result,
+                result = guarded => result.map_err(maybe_sent),
                 () = closed.cancelled() => Err(Status::unavailable("the manager is closed")),
             }
         };

@@ -8,6 +8,7 @@ use prost::Message;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
+use crate::rpc::status::maybe_sent;
 use crate::rpc::{CallOutcome, ConfigurationId, Deadline, MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
@@ -180,7 +181,7 @@ impl NodeOutcome<'_> {
     /// Replaces the node's reply with the error `status`. Has no effect if the node already failed.
     pub fn reject(&mut self, status: Status) {
         if self.result.is_ok() {
-            self.rejected = Some(status);
+            self.rejected = Some(maybe_sent(status));
         }
     }
 }
