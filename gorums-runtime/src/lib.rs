@@ -53,7 +53,7 @@
 //! | [`ManagerBuilder`] | options of a manager and its connections, including TLS |
 //! | [`CallOptions`] | options of calls |
 //! | [`quorum`] | building, combining, parsing and checking quorum systems |
-//! | [`calls`] | the types behind a call: futures, handles, aggregations |
+//! | [`calls`] | the handles and results of calls |
 //! | [`errors`] | error types |
 //! | [`server`] | routers, limits, a semaphore for overload, bound and running servers |
 //! | [`interceptors`] | middleware for clients and servers |
@@ -152,16 +152,20 @@ pub use hidden::fuzz;
 #[doc(hidden)]
 pub use hidden::simulation;
 
-/// Futures, handles and results of calls.
+/// Handles and results of calls.
 ///
 /// Generated methods return the types at the crate's root: [`QuorumCall`], [`AggregateCall`],
 /// [`Correctable`], [`NodeCall`], [`Unicast`] and [`Multicast`]. The methods of those return the
 /// types of this module.
 pub mod calls {
     pub use crate::client::call::{
-        Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision, EachCall,
-        EachQuorumCall, FirstReply, MatchingReplies, MulticastCall, NodeCallFuture, NodeCallHandle,
-        Outstanding, QuorumCallFuture, QuorumCallHandle, QuorumOf, Responses, Rest,
+        Decided, EachCall, EachQuorumCall, NodeCallHandle, QuorumCallHandle, Responses, Rest,
+    };
+    // These appear only in signatures and in generated code.
+    #[doc(hidden)]
+    pub use crate::client::call::{
+        Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decision, FirstReply,
+        MatchingReplies, MulticastCall, NodeCallFuture, Outstanding, QuorumCallFuture, QuorumOf,
         SuccessfulResponses, Tally, Threshold, WithNodeIds, WithNodeIdsFuture,
     };
     pub use crate::client::options::Verify;

@@ -25,5 +25,7 @@ pub(crate) use serve::ended;
 pub use serve::{BoundServer, RunningServer};
 #[cfg(feature = "health")]
 pub use service::Health;
-pub use service::{Groups, ReplicaServer, Router, Servable, ServiceName, StreamShutdown};
+#[doc(hidden)]
+pub use service::ServiceName;
+pub use service::{Groups, ReplicaServer, Router, Servable, StreamShutdown};
 pub use tonic_options::recommended_server;

@@ -4,6 +4,7 @@ use crate::client::manager::ManagerBuilder;
 use crate::client::stream::ReverseService;
 use crate::server::service::{Router, Servable};
 
+/// # Reverse calls
 impl ManagerBuilder {
     /// Serves calls from the nodes with `services`: one
     /// [`ReplicaServer`](crate::server::ReplicaServer), or a [`Router`] with several.

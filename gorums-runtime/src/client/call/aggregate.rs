@@ -153,15 +153,8 @@ impl<M: Method> AggregateCall<M> {
         self.decided_by(matching)
     }
 
-    /// Waits for the replies that `aggregation` requires.
-    ///
-    /// # Errors
-    ///
-    /// Fails if too few nodes reply or the deadline passes. See [`QuorumCall`].
-    ///
-    /// # Cancel safety
-    ///
-    /// Dropping the future cancels the call.
+    /// Waits for the replies that `aggregation` requires. Used by the generated trait for mocks.
+    #[doc(hidden)]
     pub async fn replies(
         self,
         aggregation: Aggregation,
@@ -362,6 +355,7 @@ impl<M: Method> AsyncCall<M> {
     }
 
     /// Starts a call that waits for the replies that `aggregation` requires.
+    #[doc(hidden)]
     pub fn replies(self, aggregation: Aggregation) -> QuorumCallHandle<Replies<M::Reply>> {
         match aggregation {
             Aggregation::First => self.threshold(1),

@@ -217,15 +217,17 @@ impl QuorumCallError {
     /// returns the one with the most nodes, and among those the earliest.
     ///
     /// A call fails as soon as it cannot succeed, which may be before enough errors have arrived.
-    /// Give it a [grace period](crate::QuorumCall::grace) to wait for more.
+    /// Give it a [grace period](crate::QuorumCall::grace) to wait for more. If an error such as
+    /// `NotFound` is an answer in your protocol, turn it into a reply with
+    /// [`each`](crate::Each::each) instead.
     ///
     /// ```
     /// use gorums_runtime::errors::{NodeError, QuorumCallError};
     /// use gorums_runtime::quorum::Quorums;
     /// use gorums_runtime::{NodeId, tonic::Code};
     ///
-    /// fn is_missing(error: &QuorumCallError, majority: &Quorums<NodeId>) -> bool {
-    ///     error.agreed_cause(majority, NodeError::code) == Some(Code::NotFound)
+    /// fn is_refused(error: &QuorumCallError, one_correct: &Quorums<NodeId>) -> bool {
+    ///     error.agreed_cause(one_correct, NodeError::code) == Some(Code::InvalidArgument)
     /// }
     /// ```
     pub fn agreed_cause<K: Eq>(

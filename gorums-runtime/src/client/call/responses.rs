@@ -118,11 +118,13 @@ impl<M: Method> Responses<M> {
     }
 
     /// Filters out errors, leaving only successful replies.
+    #[doc(hidden)]
     pub fn ignore_errors(self) -> SuccessfulResponses<M> {
         SuccessfulResponses(self)
     }
 
     /// Collects up to `n` replies and errors. The pending requests continue in the background.
+    #[doc(hidden)]
     pub async fn collect_n(mut self, n: usize) -> Vec<(NodeId, Result<M::Reply, NodeError>)> {
         let outcomes = self.by_ref().take(n).collect().await;
         self.let_go();

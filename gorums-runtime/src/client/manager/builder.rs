@@ -57,65 +57,10 @@ pub struct ManagerBuilder {
     reverse: Option<ReverseService>,
 }
 
+/// # Nodes
+///
+/// Add the nodes, and then create the manager with `connect` or `connect_lazy`.
 impl ManagerBuilder {
-    /// The default of [`straggler_limit`](Self::straggler_limit).
-    pub const DEFAULT_STRAGGLER_LIMIT: usize = 16_384;
-
-    /// The default of [`one_way_limit`](Self::one_way_limit).
-    pub const DEFAULT_ONE_WAY_LIMIT: usize = 16_384;
-
-    /// The default number of messages of [`queue_limit`](Self::queue_limit).
-    pub const DEFAULT_QUEUE_MESSAGES: usize = 16_384;
-
-    /// The default number of bytes of [`queue_limit`](Self::queue_limit): 64 MiB.
-    pub const DEFAULT_QUEUE_BYTES: usize = 64 * 1024 * 1024;
-
-    pub(super) fn new() -> Self {
-        Self {
-            nodes: Vec::new(),
-            connection: ConnectionOptions::new(Self::DEFAULT_CONNECT_TIMEOUT),
-            messages: ManagerOptions::new(Self::DEFAULT_MAX_MESSAGE_SIZE),
-            limits: Limits {
-                stragglers: StragglerPolicy::new(Self::DEFAULT_STRAGGLER_LIMIT),
-                one_way: Self::DEFAULT_ONE_WAY_LIMIT,
-                queue: Capacity {
-                    messages: Self::DEFAULT_QUEUE_MESSAGES,
-                    bytes: Self::DEFAULT_QUEUE_BYTES,
-                },
-            },
-            keep_connected: false,
-            allow_shared_servers: false,
-            itself: None,
-            reverse: None,
-        }
-    }
-
-    /// Adds a node at `address` (`host:port`), with an id derived by [`NodeId::from_address`].
-    ///
-    /// A host name is resolved when the manager is created. The id comes from its first IPv4
-    /// address, or its first address if there is none. Use [`node`](Self::node) if the name may not
-    /// resolve yet or its address may change.
-    pub fn address(mut self, address: impl Into<String>) -> Self {
-        self.nodes.push((None, address.into()));
-        self
-    }
-
-    /// Adds a node for each address, as [`address`](Self::address) does.
-    pub fn addresses<A: Into<String>>(mut self, addresses: impl IntoIterator<Item = A>) -> Self {
-        self.nodes
-            .extend(addresses.into_iter().map(|address| (None, address.into())));
-        self
-    }
-
-    /// Adds a node at `address` (`host:port`) with a nonzero `id`.
-    ///
-    /// A host name is resolved on every connection attempt, and all its IP addresses are tried. On
-    /// Unix, `unix:PATH` names a Unix socket, which bypasses the [connector](Self::connector).
-    pub fn node(mut self, id: NodeId, address: impl Into<String>) -> Self {
-        self.nodes.push((Some(id), address.into()));
-        self
-    }
-
     /// Adds a [`node`](Self::node) for each id and address. An id may be a number.
     ///
     /// ```no_run
@@ -137,44 +82,29 @@ impl ManagerBuilder {
         self
     }
 
-    /// Limits the stragglers per node: unanswered requests of quorum calls that are already
-    /// decided. At the limit, the oldest is cancelled. With 0, the remaining requests are cancelled
-    /// as soon as a call is decided.
-    pub fn straggler_limit(mut self, calls: usize) -> Self {
-        self.limits.stragglers.limit = calls;
+    /// Adds a node at `address` (`host:port`) with a nonzero `id`.
+    ///
+    /// A host name is resolved on every connection attempt, and all its IP addresses are tried. On
+    /// Unix, `unix:PATH` names a Unix socket, which bypasses the [connector](Self::connector).
+    pub fn node(mut self, id: NodeId, address: impl Into<String>) -> Self {
+        self.nodes.push((Some(id), address.into()));
         self
     }
 
-    /// Cancels a straggler that is still unanswered `max_lag` after its call was decided.
-    ///
-    /// Without this limit, a replica that is slower than the quorum builds up a backlog. When
-    /// another replica fails, calls need the slow one and wait for that whole backlog. With it,
-    /// they wait for at most `max_lag`, plus the time to send the data already in HTTP/2 and socket
-    /// buffers.
-    ///
-    /// The node may miss a cancelled write. Each cancellation appears in
-    /// [`node_errors`](Manager::node_errors) as `DeadlineExceeded`, and in the call's
-    /// [`Rest`](crate::calls::Rest) if it has one. Undecided calls and one-way messages are not
-    /// affected. Choose a value well above the latency difference between your nearest and farthest
-    /// replica.
-    pub fn max_lag(mut self, max_lag: Duration) -> Self {
-        self.limits.stragglers.max_lag = Some(max_lag.min(MAX_TIMER));
+    /// Adds a node for each address, as [`address`](Self::address) does.
+    pub fn addresses<A: Into<String>>(mut self, addresses: impl IntoIterator<Item = A>) -> Self {
+        self.nodes
+            .extend(addresses.into_iter().map(|address| (None, address.into())));
         self
     }
 
-    /// Limits the unanswered one-way calls per node with [`Transport::Grpc`]. The minimum is 1.
+    /// Adds a node at `address` (`host:port`), with an id derived by [`NodeId::from_address`].
     ///
-    /// At the limit, further one-way calls wait. Each client-streaming method has a separate limit
-    /// of the same size for its queued multicasts. For node streams, see
-    /// [`queue_limit`](Self::queue_limit).
-    pub fn one_way_limit(mut self, calls: usize) -> Self {
-        self.limits.one_way = calls.clamp(1, Semaphore::MAX_PERMITS);
-        self
-    }
-
-    /// Sets the transport for calls. The default is [`Transport::NodeStream`].
-    pub fn transport(mut self, transport: Transport) -> Self {
-        self.connection.transport = transport;
+    /// A host name is resolved when the manager is created. The id comes from its first IPv4
+    /// address, or its first address if there is none. Use [`node`](Self::node) if the name may not
+    /// resolve yet or its address may change.
+    pub fn address(mut self, address: impl Into<String>) -> Self {
+        self.nodes.push((None, address.into()));
         self
     }
 
@@ -188,73 +118,6 @@ impl ManagerBuilder {
     /// streams carry no calls and only track connectivity.
     pub fn keep_connected(mut self) -> Self {
         self.keep_connected = true;
-        self
-    }
-
-    /// Rejects a node that announces a different id than the configured one, as happens when its
-    /// address is reassigned. Calls fail with `FailedPrecondition`, and the message names both ids.
-    ///
-    /// Only members of a [`System`](crate::System) announce an id. With TLS, a certificate that has
-    /// the name `gorums://node/<id>` must have the node's id too, or the connection fails. Other
-    /// servers pass the check. Systems always enable it.
-    pub fn check_node_ids(mut self) -> Self {
-        self.connection.check_node_ids = true;
-        self
-    }
-
-    /// Lets one server count as several nodes, for example a stand-in for a whole cluster in a
-    /// test.
-    ///
-    /// By default, a call counts each server once: if two nodes lead to the same server, the later
-    /// reply fails with `FailedPrecondition`. Several [`Server`](crate::Server)s in one process do
-    /// not need this option, even if they serve clones of one router.
-    pub fn allow_shared_servers(mut self) -> Self {
-        self.allow_shared_servers = true;
-        self
-    }
-
-    /// Adapts the options for a server's calls to its clients.
-    pub(crate) fn of_clients(mut self) -> Self {
-        self.messages.meter = self.messages.meter.of_clients();
-        self
-    }
-
-    /// Removes the nodes and keeps the options.
-    pub(crate) fn without_nodes(mut self) -> Self {
-        self.nodes.clear();
-        self
-    }
-
-    /// Configures the manager of a system member. It sends its identity, checks node ids, keeps all
-    /// nodes connected, and reaches itself through `connector`.
-    pub(crate) fn member(mut self, local_identity: LocalIdentity, connector: Connector) -> Self {
-        self.itself = Some((local_identity.id(), connector));
-        self.connection.local_identity = Some(local_identity);
-        self.keep_connected().check_node_ids()
-    }
-
-    /// Sets the TLS configuration for a system's members, replacing any set by the user.
-    #[cfg(feature = "_tls-any")]
-    pub(crate) fn members_tls(mut self, tls: ClientTls) -> Self {
-        self.connection.tls = Some(tls);
-        self
-    }
-
-    /// Accepts reverse calls from the nodes, and handles them with `service`.
-    pub(crate) fn reverse_service(mut self, service: ReverseService) -> Self {
-        self.reverse = Some(service);
-        self.keep_connected()
-    }
-
-    /// Limits the send queue of each node stream, in messages (at least 1) and bytes.
-    ///
-    /// When the queue is full, a quorum call fails at that node with `ResourceExhausted`.
-    /// Single-node and one-way calls wait for capacity.
-    pub fn queue_limit(mut self, messages: usize, bytes: usize) -> Self {
-        self.limits.queue = Capacity {
-            messages: messages.max(1),
-            bytes,
-        };
         self
     }
 
@@ -320,6 +183,516 @@ impl ManagerBuilder {
             .collect();
         Ok(Manager::new(nodes, dialer))
     }
+}
+
+/// # Calls
+///
+/// These options do not apply to tonic clients on a node's [`channel`](crate::Node::channel).
+impl ManagerBuilder {
+    /// Sets the timeout of calls that have [none of their own](crate::CallOptions::with_timeout).
+    ///
+    /// It applies to every kind of call, including uploads and reply streams. Exempt a long-lived
+    /// call with `with_timeout(Duration::MAX)`. By default, calls have no timeout.
+    pub fn default_timeout(mut self, timeout: Duration) -> Self {
+        self.messages.default_timeout = Some(timeout);
+        self
+    }
+
+    /// Sends `metadata` with every call. A call's own entries replace those with the same key.
+    /// There is none by default.
+    pub fn metadata(mut self, metadata: MetadataMap) -> Self {
+        self.messages.metadata = metadata.into_headers();
+        self
+    }
+
+    /// Adds a [`ClientInterceptor`] to all calls. It runs inside previously added interceptors.
+    pub fn intercept(mut self, interceptor: impl ClientInterceptor) -> Self {
+        self.messages.interceptors.push(interceptor);
+        self
+    }
+
+    /// Records [`metrics`](crate::metrics) for this manager's calls and nodes. Requires the
+    /// `metrics` feature.
+    #[cfg(feature = "metrics")]
+    pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
+        self.messages.meter = crate::observe::metrics::ClientMeter::new(metrics);
+        self.limits.stragglers.reports_lag = true;
+        self
+    }
+
+    /// Cancels a straggler that is still unanswered `max_lag` after its call was decided.
+    ///
+    /// Without this limit, a replica that is slower than the quorum builds up a backlog. When
+    /// another replica fails, calls need the slow one and wait for that whole backlog. With it,
+    /// they wait for at most `max_lag`, plus the time to send the data already in HTTP/2 and socket
+    /// buffers.
+    ///
+    /// The node may miss a cancelled write. Each cancellation appears in
+    /// [`node_errors`](Manager::node_errors) as `DeadlineExceeded`, and in the call's
+    /// [`Rest`](crate::calls::Rest) if it has one. Undecided calls and one-way messages are not
+    /// affected. Choose a value well above the latency difference between your nearest and farthest
+    /// replica.
+    pub fn max_lag(mut self, max_lag: Duration) -> Self {
+        self.limits.stragglers.max_lag = Some(max_lag.min(MAX_TIMER));
+        self
+    }
+
+    /// Limits the load that [retries](crate::Retry) add during an outage, with a token bucket for
+    /// each node. By default, retries are unlimited.
+    ///
+    /// Each call that may retry a node adds `share` tokens to its bucket, up to `max_tokens`. A
+    /// retry takes one token, and without one the node's failure is final. With 0.1 and 10, a node
+    /// that stays down gets one retry per ten calls. This resembles gRPC's retry throttling (gRFC
+    /// A6).
+    ///
+    /// # Panics
+    ///
+    /// Panics if `share` is negative or not finite.
+    pub fn retry_budget(mut self, share: f64, max_tokens: u32) -> Self {
+        self.messages.retry_budget = Some(TokenBucket::new(share, max_tokens));
+        self
+    }
+
+    /// Sheds calls when the nodes are overloaded, so that the remaining calls still succeed.
+    ///
+    /// Use it for servers that do not protect themselves, such as those of Gorums for Go. A
+    /// gorums-rs server [skips late requests](crate::server::Semaphore) instead, which works in
+    /// more cases.
+    ///
+    /// There is no limit until answers get late and calls then keep timing out for longer than one
+    /// timeout. From then on, and until the queue has been gone for one timeout, the manager limits
+    /// the number of concurrent calls, so that they take about half of their timeout, or a little
+    /// more than their usual latency if that is higher. A call over the limit waits in order, for
+    /// up to a third of its timeout. After that it is *shed*: it fails with `ResourceExhausted` (a
+    /// quorum call with [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its
+    /// `may_be_handled()` is `false`. Enable it on all clients of a cluster.
+    ///
+    /// A waiting call is also shed if a later call in its lane reaches one of its nodes first,
+    /// because sending it would break the lane's order. That does not apply to `concurrent` methods
+    /// or plain gRPC.
+    ///
+    /// Each method has a separate limit for each lane, group and destination (a configuration or a
+    /// single node). The limit is at least one call. One-way calls, streaming calls and calls
+    /// without a deadline never wait and are never shed. Exempt others with
+    /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
+    pub fn admission_control(mut self) -> Self {
+        self.messages.admission = Some(Admission::default());
+        self
+    }
+
+    /// Compresses requests with `encoding` if that makes them smaller. Requires the `gzip` or
+    /// `zstd` feature.
+    ///
+    /// On a node stream, requests of at least 1 KiB are compressed, separately for each node, once
+    /// the node has announced that it [accepts](crate::server::ReplicaServer::accept_compressed)
+    /// the encoding. That takes one round trip after the stream opens. Other nodes receive them
+    /// uncompressed.
+    ///
+    /// Over plain gRPC, a request is compressed once per call. A node that does not accept the
+    /// encoding answers `Unimplemented`.
+    #[cfg(any(feature = "gzip", feature = "zstd"))]
+    pub fn send_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
+        self.messages.send_compressed = Some(encoding);
+        self
+    }
+
+    /// Accepts replies compressed with `encoding` on both transports. Call it again to add more
+    /// encodings. Requires the `gzip` or `zstd` feature.
+    #[cfg(any(feature = "gzip", feature = "zstd"))]
+    pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
+        self.messages.accept_compressed.push(encoding);
+        self
+    }
+}
+
+/// # Connections
+impl ManagerBuilder {
+    /// The default of [`connect_timeout`](Self::connect_timeout).
+    pub const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+    /// The default of [`stream_keep_alive`](Self::stream_keep_alive): 5 seconds.
+    pub const DEFAULT_STREAM_KEEP_ALIVE: Duration = ManagerOptions::STREAM_KEEP_ALIVE;
+
+    /// Sets the transport for calls. The default is [`Transport::NodeStream`].
+    pub fn transport(mut self, transport: Transport) -> Self {
+        self.connection.transport = transport;
+        self
+    }
+
+    /// Uses the node stream protocol of Gorums for Go v0.7 to v0.11, for all nodes. Servers of this
+    /// crate accept both protocols, so a configuration can mix them with such Go servers.
+    ///
+    /// That protocol has no reverse calls, cancellation, compression or stream keepalives, and does
+    /// not mark the end of a reply stream. Go servers do not see deadlines, and calling a method
+    /// that they do not know fails all calls on the stream. This has no effect with
+    /// [`Transport::Grpc`].
+    pub fn legacy_protocol(mut self) -> Self {
+        self.messages.is_legacy = true;
+        self
+    }
+
+    /// Sets the timeout of each connection attempt. It covers name resolution, dialing all IP
+    /// addresses, and the TLS and HTTP/2 handshakes. Zero selects the default,
+    /// [`DEFAULT_CONNECT_TIMEOUT`](Self::DEFAULT_CONNECT_TIMEOUT).
+    pub fn connect_timeout(mut self, timeout: Duration) -> Self {
+        self.connection.connect_timeout = timer_or(timeout, Self::DEFAULT_CONNECT_TIMEOUT);
+        self
+    }
+
+    /// Sets the time between failed attempts to connect to a node. The default is
+    /// [`Backoff::default`].
+    ///
+    /// A call made during an attempt waits for it, and fails with `Unavailable` if the attempt
+    /// fails. When an established connection breaks, the next attempt starts without delay.
+    pub fn backoff(mut self, backoff: Backoff) -> Self {
+        self.connection.backoff = backoff;
+        self
+    }
+
+    /// Asks each node for a keepalive message on its stream every `interval`, clamped to between
+    /// one second and one hour. The default is
+    /// [`DEFAULT_STREAM_KEEP_ALIVE`](Self::DEFAULT_STREAM_KEEP_ALIVE), and `None` disables
+    /// keepalives.
+    ///
+    /// After three silent intervals, the stream's calls fail with `Unavailable`, and the next call
+    /// reconnects. This detects a vanished host without HTTP/2 pings, which some servers penalize.
+    /// Go servers send no keepalive messages, and neither does a connection without a stream. After
+    /// two silent intervals, the client therefore asks for an HTTP/2 acknowledgement of another
+    /// kind.
+    ///
+    /// This option has no effect with [`Transport::Grpc`]; use [`keep_alive`](Self::keep_alive)
+    /// there.
+    pub fn stream_keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
+        let (shortest, longest) = (Duration::from_secs(1), Duration::from_secs(60 * 60));
+        let interval = interval.into();
+        self.messages.stream_keep_alive =
+            interval.map(|interval| interval.clamp(shortest, longest));
+        self
+    }
+
+    /// Sends an HTTP/2 ping after `interval` without data from a node, even if no call is in
+    /// flight. If nothing arrives within `timeout`, the connection is closed and its calls fail
+    /// with `Unavailable`. Zero selects the server's defaults: 10 s for `interval` and 5 s for
+    /// `timeout`.
+    ///
+    /// A ping can be delayed by the data ahead of it, so the timeout is extended while the
+    /// connection makes progress.
+    ///
+    /// Node streams do not need pings; see
+    /// [`stream_keep_alive`](Self::stream_keep_alive). With [`Transport::Grpc`], only
+    /// a deadline detects a vanished host: **a call without a deadline waits for as long as the
+    /// operating system keeps the connection**. Set one of the following:
+    ///
+    /// * a timeout for every call, with
+    ///   [`CallOptions::with_timeout`](crate::CallOptions::with_timeout). Nodes that hang need one
+    ///   anyway, because their connections still answer pings;
+    /// * `keep_alive`, as often as the servers allow. Servers of this crate and of tonic allow any
+    ///   interval: `keep_alive(Duration::from_secs(10), Duration::from_secs(5))` detects a vanished
+    ///   node within 15 s. Other servers close the connections of clients that ping too often
+    ///   (`too_many_pings`). `docs/limits.md` in the repository lists settings for them.
+    ///
+    /// Pings are off by default because a plain gRPC client does not know what its servers allow.
+    pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
+        self.connection.keep_alive = Some(KeepAlive {
+            interval: timer_or(interval, Duration::from_secs(10)),
+            timeout: timer_or(timeout, Duration::from_secs(5)),
+        });
+        self
+    }
+
+    /// Sets the HTTP/2 flow control window for replies: the bytes that a node may send on one
+    /// stream before this client has read them. [`Server::window_size`](crate::Server::window_size)
+    /// does the same for requests.
+    ///
+    /// The default is 20 MiB for a node stream, which all calls share, and 2 MiB for each plain
+    /// gRPC call. The [guide](crate::guide::wide_area#flow-control-windows) explains how to choose
+    /// a size.
+    ///
+    /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as
+    /// large, up to 2 GiB. The data in flight starts at 1 MiB, and grows with the bandwidth-delay
+    /// product.
+    ///
+    /// ```
+    /// // 10 Gbit/s with a round trip of 30 ms.
+    /// let builder = gorums_runtime::Manager::builder().window_size(64 * 1024 * 1024);
+    /// ```
+    pub fn window_size(mut self, bytes: usize) -> Self {
+        self.connection.window = Some(Window::new(bytes));
+        self
+    }
+
+    /// Prepends `user_agent`, such as `name/1`, to the default `user-agent` header. The default
+    /// names this crate, or tonic on a node's [channel](crate::Node::channel). Creating the manager
+    /// fails unless the value consists of visible ASCII characters and spaces.
+    pub fn user_agent(mut self, user_agent: impl Into<String>) -> Self {
+        self.connection.user_agent = Some(user_agent.into());
+        self
+    }
+
+    /// Replaces the system resolver. `resolve` receives a node's `host:port` in lower case, and
+    /// returns the socket addresses to try, in order. It is not called for IP addresses.
+    ///
+    /// Names are resolved on every connection attempt, so a node can move, and an unknown name
+    /// fails only that attempt. A panic in `resolve` counts as a failed attempt.
+    ///
+    /// ```no_run
+    /// # fn example(builder: gorums_runtime::ManagerBuilder) -> gorums_runtime::ManagerBuilder {
+    /// // Asks the system's resolver, and prefers IPv6.
+    /// builder.resolver(|address| async move {
+    ///     let mut addresses: Vec<_> = tokio::net::lookup_host(address).await?.collect();
+    ///     addresses.sort_by_key(|address| address.is_ipv4());
+    ///     Ok(addresses)
+    /// })
+    /// # }
+    /// ```
+    pub fn resolver<F, Fut>(mut self, resolve: F) -> Self
+    where
+        F: Fn(String) -> Fut + Send + Sync + 'static,
+        Fut: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
+    {
+        self.connection.resolver = Resolver::new(resolve);
+        self
+    }
+
+    /// Replaces TCP with `connect`, for example for in-memory connections, simulations or tunnels.
+    /// Names are still [resolved](Self::resolver).
+    ///
+    /// A panic in `connect` or its future counts as a failed attempt. A panic in the connection's
+    /// I/O counts as a broken connection.
+    pub fn connector<F, Fut, C>(mut self, connect: F) -> Self
+    where
+        F: Fn(SocketAddr) -> Fut + Send + Sync + 'static,
+        Fut: Future<Output = io::Result<C>> + Send + 'static,
+        C: Connection,
+    {
+        self.connection.connector = Connector::new(connect);
+        self
+    }
+
+    /// Customizes each node's tonic endpoint, for options that this builder lacks. `adjust` runs
+    /// after all other options are applied.
+    ///
+    /// The endpoint's TCP, TLS and executor settings have no effect, because the manager's
+    /// [`connector`](Self::connector) makes the connections.
+    ///
+    /// ```
+    /// # use gorums_runtime::Manager;
+    /// let builder = Manager::builder()
+    ///     .endpoint(|_, endpoint| endpoint.http2_max_header_list_size(64 * 1024));
+    /// ```
+    pub fn endpoint<F>(mut self, adjust: F) -> Self
+    where
+        F: Fn(&NodeSpec, Endpoint) -> Endpoint + Send + Sync + 'static,
+    {
+        self.connection.endpoint_hook = Some(EndpointHook(Arc::new(adjust)));
+        self
+    }
+}
+
+/// # TLS and identity
+impl ManagerBuilder {
+    /// Enables TLS, over TCP or the custom [`connector`](Self::connector). Connections are
+    /// unencrypted by default. Requires the `tls-ring` or `tls-aws-lc` feature.
+    ///
+    /// Each node must present a certificate signed by a CA in `credentials`. It must be valid for
+    /// the host in the node's address, or for the credentials'
+    /// [`server_name`](crate::CredentialsBuilder::server_name). If the credentials include a
+    /// certificate, the manager presents it as its client certificate. [`RotatingCredentials`] can
+    /// be replaced at run time. With [node keys](crate::CredentialsBuilder::node_keys), each node
+    /// must instead prove the key that is listed for its id.
+    ///
+    /// If TLS fails, calls on the node fail with `Unavailable` and a
+    /// [`TlsError`](crate::errors::TlsError), and so does [`connect`](Self::connect).
+    ///
+    /// ```no_run
+    /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
+    /// use gorums_runtime::{Credentials, Manager};
+    ///
+    /// let [certificate, key, authorities] = ["client.pem", "client.key", "ca.pem"].map(std::fs::read);
+    /// let manager = Manager::builder()
+    ///     .address("replica-1.example.com:4000")
+    ///     .tls(Credentials::from_pem(certificate?, key?, authorities?)?)
+    ///     .connect()
+    ///     .await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
+    pub fn tls(mut self, credentials: impl Into<RotatingCredentials>) -> Self {
+        self.connection.tls = Some(ClientTls {
+            credentials: credentials.into(),
+            verify: Verify::Host,
+        });
+        self
+    }
+
+    /// Rejects a node that announces a different id than the configured one, as happens when its
+    /// address is reassigned. Calls fail with `FailedPrecondition`, and the message names both ids.
+    ///
+    /// Only members of a [`System`](crate::System) announce an id. With TLS, a certificate that has
+    /// the name `gorums://node/<id>` must have the node's id too, or the connection fails. Other
+    /// servers pass the check. Systems always enable it.
+    pub fn check_node_ids(mut self) -> Self {
+        self.connection.check_node_ids = true;
+        self
+    }
+
+    /// Lets one server count as several nodes, for example a stand-in for a whole cluster in a
+    /// test.
+    ///
+    /// By default, a call counts each server once: if two nodes lead to the same server, the later
+    /// reply fails with `FailedPrecondition`. Several [`Server`](crate::Server)s in one process do
+    /// not need this option, even if they serve clones of one router.
+    pub fn allow_shared_servers(mut self) -> Self {
+        self.allow_shared_servers = true;
+        self
+    }
+}
+
+/// # Limits
+///
+/// Only `max_header_size` applies to tonic clients on a node's [`channel`](crate::Node::channel).
+impl ManagerBuilder {
+    /// The default of [`max_message_size`](Self::max_message_size): 4 MiB, as everywhere in gRPC.
+    pub const DEFAULT_MAX_MESSAGE_SIZE: usize = MessageSize::DEFAULT_BYTES;
+
+    /// The default number of messages of [`queue_limit`](Self::queue_limit).
+    pub const DEFAULT_QUEUE_MESSAGES: usize = 16_384;
+
+    /// The default number of bytes of [`queue_limit`](Self::queue_limit): 64 MiB.
+    pub const DEFAULT_QUEUE_BYTES: usize = 64 * 1024 * 1024;
+
+    /// The default of [`straggler_limit`](Self::straggler_limit).
+    pub const DEFAULT_STRAGGLER_LIMIT: usize = 16_384;
+
+    /// The default of [`one_way_limit`](Self::one_way_limit).
+    pub const DEFAULT_ONE_WAY_LIMIT: usize = 16_384;
+
+    /// Limits the size of requests and replies on both transports, before compression and excluding
+    /// metadata. The default is [`DEFAULT_MAX_MESSAGE_SIZE`](Self::DEFAULT_MAX_MESSAGE_SIZE), and
+    /// gRPC's maximum is 4 GiB.
+    ///
+    /// A larger request is not sent, and a larger reply is dropped: the call fails on that node
+    /// with `OutOfRange`. The servers have [a limit of their own](crate::Server::max_message_size),
+    /// so raise both.
+    pub fn max_message_size(mut self, bytes: usize) -> Self {
+        self.messages.max_message_size = MessageSize::new(bytes, Side::Client);
+        self
+    }
+
+    /// Limits the size of request headers, counted as in HTTP/2: names and values, plus 32 bytes
+    /// per entry. This includes metadata and gRPC's own headers. The default is 16 KiB, which most
+    /// servers accept. Raise it only if the nodes accept more, because oversized headers can make a
+    /// server close the whole connection.
+    ///
+    /// A larger request fails with `ResourceExhausted` without being sent, even on a node's
+    /// channel. On node streams, the limit applies only to the [manager's
+    /// metadata](Self::metadata); a call's own metadata may have 256 entries and 64 KiB.
+    pub fn max_header_size(mut self, bytes: usize) -> Self {
+        self.messages.max_header_size = bytes;
+        self
+    }
+
+    /// Limits the send queue of each node stream, in messages (at least 1) and bytes.
+    ///
+    /// When the queue is full, a quorum call fails at that node with `ResourceExhausted`.
+    /// Single-node and one-way calls wait for capacity.
+    pub fn queue_limit(mut self, messages: usize, bytes: usize) -> Self {
+        self.limits.queue = Capacity {
+            messages: messages.max(1),
+            bytes,
+        };
+        self
+    }
+
+    /// Limits the streamed replies that a call buffers per node, by count and encoded size. This
+    /// covers unread replies, and replies that the quorum function has seen but not taken. The
+    /// default is 16,384 replies and 64 MiB. A single reply of any size is always accepted.
+    ///
+    /// If a node exceeds the limit, the call fails at that node with `ResourceExhausted`. Its
+    /// earlier replies still count. A node stream cannot make one call's handler wait, so download
+    /// through the tonic client of [`Node::channel`](crate::Node::channel) if the reader may be
+    /// slow.
+    pub fn reply_limit(mut self, replies: usize, bytes: usize) -> Self {
+        self.messages.reply_limit = Capacity {
+            messages: replies,
+            bytes,
+        };
+        self
+    }
+
+    /// Limits the stragglers per node: unanswered requests of quorum calls that are already
+    /// decided. At the limit, the oldest is cancelled. With 0, the remaining requests are cancelled
+    /// as soon as a call is decided.
+    pub fn straggler_limit(mut self, calls: usize) -> Self {
+        self.limits.stragglers.limit = calls;
+        self
+    }
+
+    /// Limits the unanswered one-way calls per node with [`Transport::Grpc`]. The minimum is 1.
+    ///
+    /// At the limit, further one-way calls wait. Each client-streaming method has a separate limit
+    /// of the same size for its queued multicasts. For node streams, see
+    /// [`queue_limit`](Self::queue_limit).
+    pub fn one_way_limit(mut self, calls: usize) -> Self {
+        self.limits.one_way = calls.clamp(1, Semaphore::MAX_PERMITS);
+        self
+    }
+}
+
+impl ManagerBuilder {
+    pub(super) fn new() -> Self {
+        Self {
+            nodes: Vec::new(),
+            connection: ConnectionOptions::new(Self::DEFAULT_CONNECT_TIMEOUT),
+            messages: ManagerOptions::new(Self::DEFAULT_MAX_MESSAGE_SIZE),
+            limits: Limits {
+                stragglers: StragglerPolicy::new(Self::DEFAULT_STRAGGLER_LIMIT),
+                one_way: Self::DEFAULT_ONE_WAY_LIMIT,
+                queue: Capacity {
+                    messages: Self::DEFAULT_QUEUE_MESSAGES,
+                    bytes: Self::DEFAULT_QUEUE_BYTES,
+                },
+            },
+            keep_connected: false,
+            allow_shared_servers: false,
+            itself: None,
+            reverse: None,
+        }
+    }
+
+    /// Adapts the options for a server's calls to its clients.
+    pub(crate) fn of_clients(mut self) -> Self {
+        self.messages.meter = self.messages.meter.of_clients();
+        self
+    }
+
+    /// Removes the nodes and keeps the options.
+    pub(crate) fn without_nodes(mut self) -> Self {
+        self.nodes.clear();
+        self
+    }
+
+    /// Configures the manager of a system member. It sends its identity, checks node ids, keeps all
+    /// nodes connected, and reaches itself through `connector`.
+    pub(crate) fn member(mut self, local_identity: LocalIdentity, connector: Connector) -> Self {
+        self.itself = Some((local_identity.id(), connector));
+        self.connection.local_identity = Some(local_identity);
+        self.keep_connected().check_node_ids()
+    }
+
+    /// Sets the TLS configuration for a system's members, replacing any set by the user.
+    #[cfg(feature = "_tls-any")]
+    pub(crate) fn members_tls(mut self, tls: ClientTls) -> Self {
+        self.connection.tls = Some(tls);
+        self
+    }
+
+    /// Accepts reverse calls from the nodes, and handles them with `service`.
+    pub(crate) fn reverse_service(mut self, service: ReverseService) -> Self {
+        self.reverse = Some(service);
+        self.keep_connected()
+    }
 
     fn dialer(&self) -> Dialer {
         let mut connection = self.connection.clone();
@@ -372,369 +745,10 @@ impl ManagerBuilder {
         check_distinct(destinations.iter().map(|it| &it.address))?;
         Ok(destinations)
     }
-}
-
-/// Connection options.
-impl ManagerBuilder {
-    /// The default of [`connect_timeout`](Self::connect_timeout).
-    pub const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
-    /// Sets the timeout of each connection attempt. It covers name resolution, dialing all IP
-    /// addresses, and the TLS and HTTP/2 handshakes. Zero selects the default,
-    /// [`DEFAULT_CONNECT_TIMEOUT`](Self::DEFAULT_CONNECT_TIMEOUT).
-    pub fn connect_timeout(mut self, timeout: Duration) -> Self {
-        self.connection.connect_timeout = timer_or(timeout, Self::DEFAULT_CONNECT_TIMEOUT);
-        self
-    }
-
-    /// Replaces the system resolver. `resolve` receives a node's `host:port` in lower case, and
-    /// returns the socket addresses to try, in order. It is not called for IP addresses.
-    ///
-    /// Names are resolved on every connection attempt, so a node can move, and an unknown name
-    /// fails only that attempt. A panic in `resolve` counts as a failed attempt.
-    ///
-    /// ```no_run
-    /// # fn example(builder: gorums_runtime::ManagerBuilder) -> gorums_runtime::ManagerBuilder {
-    /// // Asks the system's resolver, and prefers IPv6.
-    /// builder.resolver(|address| async move {
-    ///     let mut addresses: Vec<_> = tokio::net::lookup_host(address).await?.collect();
-    ///     addresses.sort_by_key(|address| address.is_ipv4());
-    ///     Ok(addresses)
-    /// })
-    /// # }
-    /// ```
-    pub fn resolver<F, Fut>(mut self, resolve: F) -> Self
-    where
-        F: Fn(String) -> Fut + Send + Sync + 'static,
-        Fut: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
-    {
-        self.connection.resolver = Resolver::new(resolve);
-        self
-    }
-
-    /// Replaces TCP with `connect`, for example for in-memory connections, simulations or tunnels.
-    /// Names are still [resolved](Self::resolver).
-    ///
-    /// A panic in `connect` or its future counts as a failed attempt. A panic in the connection's
-    /// I/O counts as a broken connection.
-    pub fn connector<F, Fut, C>(mut self, connect: F) -> Self
-    where
-        F: Fn(SocketAddr) -> Fut + Send + Sync + 'static,
-        Fut: Future<Output = io::Result<C>> + Send + 'static,
-        C: Connection,
-    {
-        self.connection.connector = Connector::new(connect);
-        self
-    }
-
-    /// Sets the time between failed attempts to connect to a node. The default is
-    /// [`Backoff::default`].
-    ///
-    /// A call made during an attempt waits for it, and fails with `Unavailable` if the attempt
-    /// fails. When an established connection breaks, the next attempt starts without delay.
-    pub fn backoff(mut self, backoff: Backoff) -> Self {
-        self.connection.backoff = backoff;
-        self
-    }
-
-    /// Sets the HTTP/2 flow control window for replies: the bytes that a node may send on one
-    /// stream before this client has read them. [`Server::window_size`](crate::Server::window_size)
-    /// does the same for requests.
-    ///
-    /// The default is 20 MiB for a node stream, which all calls share, and 2 MiB for each plain
-    /// gRPC call. The [guide](crate::guide::wide_area#flow-control-windows) explains how to choose
-    /// a size.
-    ///
-    /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as
-    /// large, up to 2 GiB. The data in flight starts at 1 MiB, and grows with the bandwidth-delay
-    /// product.
-    ///
-    /// ```
-    /// // 10 Gbit/s with a round trip of 30 ms.
-    /// let builder = gorums_runtime::Manager::builder().window_size(64 * 1024 * 1024);
-    /// ```
-    pub fn window_size(mut self, bytes: usize) -> Self {
-        self.connection.window = Some(Window::new(bytes));
-        self
-    }
-
-    /// Sends an HTTP/2 ping after `interval` without data from a node, even if no call is in
-    /// flight. If nothing arrives within `timeout`, the connection is closed and its calls fail
-    /// with `Unavailable`. Zero selects the server's defaults: 10 s for `interval` and 5 s for
-    /// `timeout`.
-    ///
-    /// A ping can be delayed by the data ahead of it, so the timeout is extended while the
-    /// connection makes progress.
-    ///
-    /// Node streams do not need pings; see
-    /// [`stream_keep_alive`](Self::stream_keep_alive). With [`Transport::Grpc`], only
-    /// a deadline detects a vanished host: **a call without a deadline waits for as long as the
-    /// operating system keeps the connection**. Set one of the following:
-    ///
-    /// * a timeout for every call, with
-    ///   [`CallOptions::with_timeout`](crate::CallOptions::with_timeout). Nodes that hang need one
-    ///   anyway, because their connections still answer pings;
-    /// * `keep_alive`, as often as the servers allow. Servers of this crate and of tonic allow any
-    ///   interval: `keep_alive(Duration::from_secs(10), Duration::from_secs(5))` detects a vanished
-    ///   node within 15 s. Other servers close the connections of clients that ping too often
-    ///   (`too_many_pings`). `docs/limits.md` in the repository lists settings for them.
-    ///
-    /// Pings are off by default because a plain gRPC client does not know what its servers allow.
-    pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
-        self.connection.keep_alive = Some(KeepAlive {
-            interval: timer_or(interval, Duration::from_secs(10)),
-            timeout: timer_or(timeout, Duration::from_secs(5)),
-        });
-        self
-    }
-
-    /// The default of [`stream_keep_alive`](Self::stream_keep_alive): 5 seconds.
-    pub const DEFAULT_STREAM_KEEP_ALIVE: Duration = ManagerOptions::STREAM_KEEP_ALIVE;
-
-    /// Asks each node for a keepalive message on its stream every `interval`, clamped to between
-    /// one second and one hour. The default is
-    /// [`DEFAULT_STREAM_KEEP_ALIVE`](Self::DEFAULT_STREAM_KEEP_ALIVE), and `None` disables
-    /// keepalives.
-    ///
-    /// After three silent intervals, the stream's calls fail with `Unavailable`, and the next call
-    /// reconnects. This detects a vanished host without HTTP/2 pings, which some servers penalize.
-    /// Go servers send no keepalive messages, and neither does a connection without a stream. After
-    /// two silent intervals, the client therefore asks for an HTTP/2 acknowledgement of another
-    /// kind.
-    ///
-    /// This option has no effect with [`Transport::Grpc`]; use [`keep_alive`](Self::keep_alive)
-    /// there.
-    pub fn stream_keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
-        let (shortest, longest) = (Duration::from_secs(1), Duration::from_secs(60 * 60));
-        let interval = interval.into();
-        self.messages.stream_keep_alive =
-            interval.map(|interval| interval.clamp(shortest, longest));
-        self
-    }
-
-    /// Uses the node stream protocol of Gorums for Go v0.7 to v0.11, for all nodes. Servers of this
-    /// crate accept both protocols, so a configuration can mix them with such Go servers.
-    ///
-    /// That protocol has no reverse calls, cancellation, compression or stream keepalives, and does
-    /// not mark the end of a reply stream. Go servers do not see deadlines, and calling a method
-    /// that they do not know fails all calls on the stream. This has no effect with
-    /// [`Transport::Grpc`].
-    pub fn legacy_protocol(mut self) -> Self {
-        self.messages.is_legacy = true;
-        self
-    }
 
     #[cfg(feature = "_simulation")]
     pub(crate) fn without_credit(mut self) -> Self {
         self.messages.support = crate::wire::Support::Extensions;
-        self
-    }
-
-    /// Enables TLS, over TCP or the custom [`connector`](Self::connector). Connections are
-    /// unencrypted by default. Requires the `tls-ring` or `tls-aws-lc` feature.
-    ///
-    /// Each node must present a certificate signed by a CA in `credentials`. It must be valid for
-    /// the host in the node's address, or for the credentials'
-    /// [`server_name`](crate::CredentialsBuilder::server_name). If the credentials include a
-    /// certificate, the manager presents it as its client certificate. [`RotatingCredentials`] can
-    /// be replaced at run time. With [node keys](crate::CredentialsBuilder::node_keys), each node
-    /// must instead prove the key that is listed for its id.
-    ///
-    /// If TLS fails, calls on the node fail with `Unavailable` and a
-    /// [`TlsError`](crate::errors::TlsError), and so does [`connect`](Self::connect).
-    ///
-    /// ```no_run
-    /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-    /// use gorums_runtime::{Credentials, Manager};
-    ///
-    /// let [certificate, key, authorities] = ["client.pem", "client.key", "ca.pem"].map(std::fs::read);
-    /// let manager = Manager::builder()
-    ///     .address("replica-1.example.com:4000")
-    ///     .tls(Credentials::from_pem(certificate?, key?, authorities?)?)
-    ///     .connect()
-    ///     .await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
-    pub fn tls(mut self, credentials: impl Into<RotatingCredentials>) -> Self {
-        self.connection.tls = Some(ClientTls {
-            credentials: credentials.into(),
-            verify: Verify::Host,
-        });
-        self
-    }
-
-    /// Prepends `user_agent`, such as `name/1`, to the default `user-agent` header. The default
-    /// names this crate, or tonic on a node's [channel](crate::Node::channel). Creating the manager
-    /// fails unless the value consists of visible ASCII characters and spaces.
-    pub fn user_agent(mut self, user_agent: impl Into<String>) -> Self {
-        self.connection.user_agent = Some(user_agent.into());
-        self
-    }
-
-    /// Customizes each node's tonic endpoint, for options that this builder lacks. `adjust` runs
-    /// after all other options are applied.
-    ///
-    /// The endpoint's TCP, TLS and executor settings have no effect, because the manager's
-    /// [`connector`](Self::connector) makes the connections.
-    ///
-    /// ```
-    /// # use gorums_runtime::Manager;
-    /// let builder = Manager::builder()
-    ///     .endpoint(|_, endpoint| endpoint.http2_max_header_list_size(64 * 1024));
-    /// ```
-    pub fn endpoint<F>(mut self, adjust: F) -> Self
-    where
-        F: Fn(&NodeSpec, Endpoint) -> Endpoint + Send + Sync + 'static,
-    {
-        self.connection.endpoint_hook = Some(EndpointHook(Arc::new(adjust)));
-        self
-    }
-}
-
-/// Message options. They do not apply to tonic clients on a node's
-/// [`channel`](crate::Node::channel).
-impl ManagerBuilder {
-    /// The default of [`max_message_size`](Self::max_message_size): 4 MiB, as everywhere in gRPC.
-    pub const DEFAULT_MAX_MESSAGE_SIZE: usize = MessageSize::DEFAULT_BYTES;
-
-    /// Sends `metadata` with every call. A call's own entries replace those with the same key.
-    /// There is none by default.
-    pub fn metadata(mut self, metadata: MetadataMap) -> Self {
-        self.messages.metadata = metadata.into_headers();
-        self
-    }
-
-    /// Sets the timeout of calls that have [none of their own](crate::CallOptions::with_timeout).
-    ///
-    /// It applies to every kind of call, including uploads and reply streams. Exempt a long-lived
-    /// call with `with_timeout(Duration::MAX)`. By default, calls have no timeout.
-    pub fn default_timeout(mut self, timeout: Duration) -> Self {
-        self.messages.default_timeout = Some(timeout);
-        self
-    }
-
-    /// Limits the load that [retries](crate::Retry) add during an outage, with a token bucket for
-    /// each node. By default, retries are unlimited.
-    ///
-    /// Each call that may retry a node adds `share` tokens to its bucket, up to `max_tokens`. A
-    /// retry takes one token, and without one the node's failure is final. With 0.1 and 10, a node
-    /// that stays down gets one retry per ten calls. This resembles gRPC's retry throttling (gRFC
-    /// A6).
-    ///
-    /// # Panics
-    ///
-    /// Panics if `share` is negative or not finite.
-    pub fn retry_budget(mut self, share: f64, max_tokens: u32) -> Self {
-        self.messages.retry_budget = Some(TokenBucket::new(share, max_tokens));
-        self
-    }
-
-    /// Limits the size of request headers, counted as in HTTP/2: names and values, plus 32 bytes
-    /// per entry. This includes metadata and gRPC's own headers. The default is 16 KiB, which most
-    /// servers accept. Raise it only if the nodes accept more, because oversized headers can make a
-    /// server close the whole connection.
-    ///
-    /// A larger request fails with `ResourceExhausted` without being sent, even on a node's
-    /// channel. On node streams, the limit applies only to the [manager's
-    /// metadata](Self::metadata); a call's own metadata may have 256 entries and 64 KiB.
-    pub fn max_header_size(mut self, bytes: usize) -> Self {
-        self.messages.max_header_size = bytes;
-        self
-    }
-
-    /// Sheds calls when the nodes are overloaded, so that the remaining calls still succeed.
-    ///
-    /// Use it for servers that do not protect themselves, such as those of Gorums for Go. A
-    /// gorums-rs server [skips late requests](crate::server::Semaphore) instead, which works in
-    /// more cases.
-    ///
-    /// There is no limit until answers get late and calls then keep timing out for longer than one
-    /// timeout. From then on, and until the queue has been gone for one timeout, the manager limits
-    /// the number of concurrent calls, so that they take about half of their timeout, or a little
-    /// more than their usual latency if that is higher. A call over the limit waits in order, for
-    /// up to a third of its timeout. After that it is *shed*: it fails with `ResourceExhausted` (a
-    /// quorum call with [`Overloaded`](crate::errors::QuorumCallErrorKind::Overloaded)), and its
-    /// `may_be_handled()` is `false`. Enable it on all clients of a cluster.
-    ///
-    /// A waiting call is also shed if a later call in its lane reaches one of its nodes first,
-    /// because sending it would break the lane's order. That does not apply to `concurrent` methods
-    /// or plain gRPC.
-    ///
-    /// Each method has a separate limit for each lane, group and destination (a configuration or a
-    /// single node). The limit is at least one call. One-way calls, streaming calls and calls
-    /// without a deadline never wait and are never shed. Exempt others with
-    /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
-    pub fn admission_control(mut self) -> Self {
-        self.messages.admission = Some(Admission::default());
-        self
-    }
-
-    /// Adds a [`ClientInterceptor`] to all calls. It runs inside previously added interceptors.
-    pub fn intercept(mut self, interceptor: impl ClientInterceptor) -> Self {
-        self.messages.interceptors.push(interceptor);
-        self
-    }
-
-    /// Records [`metrics`](crate::metrics) for this manager's calls and nodes. Requires the
-    /// `metrics` feature.
-    #[cfg(feature = "metrics")]
-    pub fn metrics(mut self, metrics: &crate::observe::metrics::Metrics) -> Self {
-        self.messages.meter = crate::observe::metrics::ClientMeter::new(metrics);
-        self.limits.stragglers.reports_lag = true;
-        self
-    }
-
-    /// Limits the size of requests and replies on both transports, before compression and excluding
-    /// metadata. The default is [`DEFAULT_MAX_MESSAGE_SIZE`](Self::DEFAULT_MAX_MESSAGE_SIZE), and
-    /// gRPC's maximum is 4 GiB.
-    ///
-    /// A larger request is not sent, and a larger reply is dropped: the call fails on that node
-    /// with `OutOfRange`. The servers have [a limit of their own](crate::Server::max_message_size),
-    /// so raise both.
-    pub fn max_message_size(mut self, bytes: usize) -> Self {
-        self.messages.max_message_size = MessageSize::new(bytes, Side::Client);
-        self
-    }
-
-    /// Limits the streamed replies that a call buffers per node, by count and encoded size. This
-    /// covers unread replies, and replies that the quorum function has seen but not taken. The
-    /// default is 16,384 replies and 64 MiB. A single reply of any size is always accepted.
-    ///
-    /// If a node exceeds the limit, the call fails at that node with `ResourceExhausted`. Its
-    /// earlier replies still count. A node stream cannot make one call's handler wait, so download
-    /// through the tonic client of [`Node::channel`](crate::Node::channel) if the reader may be
-    /// slow.
-    pub fn reply_limit(mut self, replies: usize, bytes: usize) -> Self {
-        self.messages.reply_limit = Capacity {
-            messages: replies,
-            bytes,
-        };
-        self
-    }
-
-    /// Compresses requests with `encoding` if that makes them smaller. Requires the `gzip` or
-    /// `zstd` feature.
-    ///
-    /// On a node stream, requests of at least 1 KiB are compressed, separately for each node, once
-    /// the node has announced that it [accepts](crate::server::ReplicaServer::accept_compressed)
-    /// the encoding. That takes one round trip after the stream opens. Other nodes receive them
-    /// uncompressed.
-    ///
-    /// Over plain gRPC, a request is compressed once per call. A node that does not accept the
-    /// encoding answers `Unimplemented`.
-    #[cfg(any(feature = "gzip", feature = "zstd"))]
-    pub fn send_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
-        self.messages.send_compressed = Some(encoding);
-        self
-    }
-
-    /// Accepts replies compressed with `encoding` on both transports. Call it again to add more
-    /// encodings. Requires the `gzip` or `zstd` feature.
-    #[cfg(any(feature = "gzip", feature = "zstd"))]
-    pub fn accept_compressed(mut self, encoding: tonic::codec::CompressionEncoding) -> Self {
-        self.messages.accept_compressed.push(encoding);
         self
     }
 }
