@@ -67,7 +67,7 @@ pub(super) struct Streams {
     is_throttled: bool,
     /// The time of the last SETTINGS frame that was inserted.
     changed_at: Option<Instant>,
-    /// Whether that frame, or else h2's, is unacknowledged.
+    /// Whether the latest SETTINGS frame is unacknowledged.
     awaits_ack: bool,
     /// The size and the sizing period of the connection's window, which bound a throttled stream's
     /// too.
@@ -83,15 +83,15 @@ pub(super) struct Streams {
     peak_frames: usize,
     /// The sum of the streams' promises.
     promised: i64,
-    /// Charge those, and the frame memory that is not in use. Neither is a reason to throttle this
-    /// connection.
+    /// The memory for `promised`. Like `spare`, it never throttles this connection.
     grants: Reservation,
+    /// The frame memory that h2 keeps and does not use.
     spare: Reservation,
     /// The data received beyond the windows.
     overrun: i64,
     /// The time since which no expected data has arrived.
     stalled_since: Option<Instant>,
-    /// Charges the unread data.
+    /// The memory for the unread data.
     pub(super) reservation: Reservation,
     /// The account of the connection's plain gRPC messages, from their admission until their
     /// handlers are done with them.
@@ -105,7 +105,7 @@ pub(super) struct Streams {
 struct Stream {
     received: i64,
     consumed: i64,
-    /// The part of both that is not in the body.
+    /// The padding bytes in `received` and `consumed`.
     padding: i64,
     unread_frames: usize,
     /// The sum of the stream's WINDOW_UPDATE frames, and the part of it that is not yet sent.
@@ -113,7 +113,7 @@ struct Stream {
     unsent: i64,
     /// The end of the message that the reader has memory for.
     expected: i64,
-    /// Whether the reader announces its messages in that way.
+    /// Whether the reader sets `expected` for each message.
     is_announcing: bool,
     /// The size of the window during the current throttle, once the stream has been read.
     sizer: Option<Box<WindowSizer>>,
