@@ -4,12 +4,11 @@
 //! errors of the operating system are recorded below redb, and a failure counts as damage only if
 //! there was none.
 
-use std::cell::Cell;
 use std::io;
 use std::io::ErrorKind::{InvalidInput, UnexpectedEof};
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
-use std::sync::{Arc, Once, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use redb::StorageBackend;
 
@@ -28,7 +27,8 @@ pub(super) fn classify<S: StorageBackend, T>(
         storage,
         first_error: Arc::clone(&first_error),
     };
-    let result = catch_panic(|| open(storage));
+    let result = panic::catch_unwind(AssertUnwindSafe(|| open(storage)));
+    let result = result.unwrap_or_else(|_| Err("its structure is inconsistent".into()));
     match first_error.get() {
         Some(error) => Err(StoreError::open(path, copy(error))),
         None => result.map_err(|error| StoreError::damaged(path, error.to_string())),
@@ -77,25 +77,4 @@ impl<S: StorageBackend> StorageBackend for ErrorRecorder<S> {
 
 fn copy(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), error.to_string())
-}
-
-/// Converts a panic in `open` to an error, without printing it.
-fn catch_panic<T>(open: impl FnOnce() -> Result<T, BoxError>) -> Result<T, BoxError> {
-    thread_local! {
-        static IS_SILENT: Cell<bool> = const { Cell::new(false) };
-    }
-    static HOOK: Once = Once::new();
-    HOOK.call_once(|| {
-        let previous = panic::take_hook();
-        panic::set_hook(Box::new(move |panic| {
-            if !IS_SILENT.get() {
-                previous(panic);
-            }
-        }));
-    });
-    // If panics abort, the message is the only explanation that the user gets.
-    IS_SILENT.set(cfg!(panic = "unwind"));
-    let result = panic::catch_unwind(AssertUnwindSafe(open));
-    IS_SILENT.set(false);
-    result.unwrap_or_else(|_| Err("its structure is inconsistent".into()))
 }

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use gorums_runtime::NodeId;
 
+use super::Owner;
 use super::label::FORMAT;
-use super::{Owner, causes};
 use crate::{BoxError, DiskFailed};
 
 /// An error that prevents a member from using its file.
@@ -72,8 +72,9 @@ pub enum StoreError {
         /// The member whose state is lost.
         owner: Box<Owner>,
     },
-    /// A write to the file failed. The message includes the I/O error.
-    #[error("cannot write {}: {}{source}", path.display(), causes::prefix(path))]
+    /// A write to the file failed. [`Store::write_failure`](super::Store::write_failure) returns the
+    /// I/O error.
+    #[error("cannot write {}: {source}", path.display())]
     Write {
         /// The file's path.
         path: PathBuf,
@@ -88,8 +89,7 @@ impl StoreError {
         Self::Open { path, source }
     }
 
-    pub(super) fn write(path: &Path, cause: String) -> Self {
-        causes::record(path, cause);
+    pub(super) fn write(path: &Path) -> Self {
         let (path, source) = (path.to_owned(), DiskFailed);
         Self::Write { path, source }
     }

@@ -315,15 +315,15 @@ mod tests {
         let system = system.bind().await.unwrap();
         store.start().unwrap();
         store.meet(&system).await.unwrap();
+        assert_eq!(store.write_failure(), None);
 
         budget.store(0, Ordering::SeqCst);
         assert_eq!(store.disk().commit(batch()).await, Err(DiskFailed));
         let watched = store.watch(&system).now_or_never().expect("no delay");
         for error in [watched, store.meet(&system).await.unwrap_err()] {
             assert!(matches!(error, StoreError::Write { .. }), "{error}");
-            let text = error.to_string();
-            assert!(text.contains("1.redb: I/O error: injected error"), "{text}");
         }
+        assert_eq!(store.write_failure().unwrap(), "I/O error: injected error");
     }
 
     #[tokio::test]

@@ -125,7 +125,8 @@ impl Store {
 
     /// Waits until a write has failed.
     async fn write_error(&self) -> StoreError {
-        StoreError::write(&self.0.path, self.0.file.writer().failure().await)
+        self.0.file.writer().failed().await;
+        StoreError::write(&self.0.path)
     }
 
     async fn call_members(
@@ -179,7 +180,7 @@ impl Store {
         };
         match durable.await {
             Ok(()) => Ok(()),
-            Err(DiskFailed) => Err(self.write_error().await),
+            Err(DiskFailed) => Err(StoreError::write(&self.0.path)),
         }
     }
 

@@ -1,6 +1,5 @@
 //! A member's state in a file.
 
-mod causes;
 mod damage;
 mod error;
 mod file;
@@ -135,6 +134,12 @@ impl Store {
     /// [`meet`](Self::meet).
     pub fn disk(&self) -> Disk {
         Disk::new(Arc::clone(&self.0.file) as _)
+    }
+
+    /// Returns the cause of a [`StoreError::Write`], such as a full disk, or `None` if no write has
+    /// failed. The event `disk_failed` logs it too.
+    pub fn write_failure(&self) -> Option<String> {
+        self.0.file.writer().failure()
     }
 
     /// Returns the [`Owner::founders`] of this member's first start.

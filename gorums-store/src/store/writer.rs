@@ -76,15 +76,15 @@ impl Writer {
         self.send(Request::Release);
     }
 
-    /// Waits until a write has failed, and returns the cause.
-    pub(super) async fn failure(&self) -> String {
-        let mut failure = self.failure.subscribe();
+    /// Returns the cause of the failed write, if any.
+    pub(super) fn failure(&self) -> Option<String> {
+        self.failure.borrow().clone()
+    }
+
+    /// Waits until a write has failed.
+    pub(super) async fn failed(&self) {
         // The channel cannot close, because `self` has a sender.
-        let cause = failure.wait_for(Option::is_some).await;
-        cause
-            .ok()
-            .and_then(|cause| cause.clone())
-            .unwrap_or_default()
+        let _ = self.failure.subscribe().wait_for(Option::is_some).await;
     }
 
     fn send(&self, request: Request) {
