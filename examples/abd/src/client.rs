@@ -36,6 +36,8 @@ pub struct Client {
     quorums: ReadWrite<NodeId>,
     /// The highest tag number this client has issued. Keeps the tags of concurrent writes distinct.
     last_number: AtomicU64,
+    /// The quorums of phase 1.
+    queried: Quorums<NodeId>,
     flaw: Option<Flaw>,
 }
 
@@ -59,6 +61,7 @@ impl Client {
         Self {
             id,
             replicas,
+            queried: quorums.reads().clone(),
             quorums,
             last_number: AtomicU64::new(0),
             flaw: None,
@@ -67,7 +70,15 @@ impl Client {
 
     /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
-        Self { flaw, ..self }
+        let queried = match flaw {
+            Some(Flaw::SmallQuorum) => Quorums::any(self.replicas.configuration().node_ids()),
+            _ => self.quorums.reads().clone(),
+        };
+        Self {
+            queried,
+            flaw,
+            ..self
+        }
     }
 
     /// Returns the quorums of the two phases.
@@ -133,13 +144,7 @@ impl Client {
         let query = self.replicas.query(QueryRequest {
             key: key.to_owned(),
         });
-        match self.flaw {
-            Some(Flaw::SmallQuorum) => {
-                let any = Quorums::any(self.replicas.configuration().node_ids());
-                query.quorum_of(&any).await
-            }
-            _ => query.quorum_of(self.quorums.reads()).await,
-        }
+        query.quorum_of(&self.queried).await
     }
 
     /// Phase 2: stores a value at a write quorum.
