@@ -78,7 +78,9 @@ impl Client {
     }
 
     async fn newest(&self) -> Result<State, QuorumCallError> {
-        let mut states = self.register.read(ReadRequest {}).majority().await?;
+        // Unlike a write, a read is of no use to the slower peers.
+        let read = self.register.read(ReadRequest {}).cancel_rest();
+        let mut states = read.majority().await?;
         Ok(states.take_max_by_key(State::order).unwrap_or_default())
     }
 }

@@ -5,6 +5,8 @@ mod client;
 mod faults;
 #[cfg(feature = "metrics")]
 mod metrics;
+#[cfg(test)]
+mod overload;
 mod peer;
 mod replica;
 #[cfg(feature = "tls")]

@@ -4,9 +4,9 @@ use std::error::Error;
 use std::path::Path;
 use std::{fs, io};
 
-use gorums_runtime::System;
 use gorums_runtime::server::Router;
-use gorums_store::{Owner, Store};
+use gorums_runtime::{Server, System};
+use gorums_store::{Owner, Store, StoreError};
 
 use crate::Options;
 use crate::register::register_gorums::RegisterReplicaServer;
@@ -14,6 +14,9 @@ use crate::replica::Replica;
 
 /// The kind of system, which each file records.
 pub const SYSTEM: &str = "starter";
+
+/// Bounds the memory for clients. Keep it below the limit on file descriptors.
+const MAX_CONNECTIONS: usize = 900;
 
 /// Runs peer `id` until `stop` completes.
 pub async fn serve(
@@ -54,15 +57,19 @@ pub async fn serve(
     #[cfg(feature = "metrics")]
     let services = services.metrics(&crate::metrics::METRICS);
 
+    let with_cause = |error: StoreError| match store.write_failure() {
+        Some(cause) => format!("{error} ({cause})"),
+        None => error.to_string(),
+    };
     store.start()?;
-    let running = system.serve(services)?;
+    let running = system.serve(Server::new(services).max_connections(MAX_CONNECTIONS))?;
     // The handlers wait until the other peers have confirmed that this file is not outdated.
-    store.meet(&system).await?;
+    store.meet(&system).await.map_err(with_cause)?;
     println!("peer {id} serves");
     tokio::select! {
         () = stop => {}
         // A write has failed, or the file is outdated. Exit, so that a supervisor notices.
-        error = store.watch(&system) => return Err(error.into()),
+        error = store.watch(&system) => return Err(with_cause(error).into()),
     }
     // Let the calls in flight finish.
     Ok(running.stop().await?)

@@ -4,6 +4,7 @@ use std::error::Error;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use gorums_runtime::prost::Message;
+use gorums_runtime::server::Semaphore;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, facts};
 use gorums_store::{Batch, Disk, DiskFailed};
@@ -14,10 +15,16 @@ use crate::register::{ReadRequest, State, WriteResponse};
 /// The key of the state on disk.
 const STATE: &str = "state";
 
+/// The limit on the writes that wait for the disk together. They share a sync, so a lower limit
+/// costs throughput. The disk must finish that many well within the clients' timeout.
+const MAX_PENDING_WRITES: usize = 64;
+
 /// A replica that stores the newest state it has received.
 pub struct Replica {
     state: Mutex<State>,
     disk: Disk,
+    /// Under overload, this skips the writes that would be late, so that the others succeed.
+    writes: Semaphore,
 }
 
 impl State {
@@ -34,7 +41,12 @@ impl Replica {
         let state = stored.find(|(key, _)| key == STATE.as_bytes());
         let (_, state) = state.unwrap_or_default();
         let state = Mutex::new(State::decode(&*state)?);
-        Ok(Self { state, disk })
+        let writes = Semaphore::new(MAX_PENDING_WRITES);
+        Ok(Self {
+            state,
+            disk,
+            writes,
+        })
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -50,7 +62,8 @@ impl RegisterReplica for Replica {
         Ok(state)
     }
 
-    async fn write(&self, _: &Context, written: State) -> Result<WriteResponse, Status> {
+    async fn write(&self, ctx: &Context, written: State) -> Result<WriteResponse, Status> {
+        let _permit = self.writes.acquire(ctx).await?;
         // The simulation fails if two writes ever share a place in the order.
         facts::agree("value", written.order(), &written.value);
         let durable = {
