@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/runbook.md says what to do about each.
+# Alert rules for Prometheus. docs/troubleshooting.md says what to do about each.
 groups:
   - name: gorums
     rules:

@@ -27,6 +27,14 @@
 //!
 //! The `PROTOC_INCLUDE` environment variable adds an include directory.
 //!
+//! protox has further limits. Option values nest at most 95 levels deep, and a custom option cannot
+//! be `nan`. Two options with one number on one element can make it panic. A `/* */` comment after
+//! a field may be missing from the generated documentation.
+//!
+//! Save files as UTF-8 with LF or CRLF line endings. A byte-order mark and Latin-1 comments are
+//! accepted. CR-only line endings are an error, because a `//` comment would hide the rest of the
+//! file.
+//!
 //! # Checked-in code
 //!
 //! To generate code outside a build script, set [`Builder::out_dir`]. [`Parameters::gen_crate`]

@@ -141,6 +141,16 @@ impl<C: Client> Clients<C> {
     ///
     /// By default, an operation's kind consists of the first type and variant names in its `Debug`
     /// output.
+    ///
+    /// That can miss a variant after a long list or joined to long data, and can take short
+    /// unquoted data for a name. The output is cut off with an error, so a `Debug` implementation
+    /// must not unwrap it while it holds a lock.
+    ///
+    /// An operation counts as progress if `perform` returns `Some`, even with an error in it. A
+    /// kind fails the check only after ten losses, or if its attempts have taken half of the
+    /// recovery time, so a rarely drawn kind can escape it. The summary names such kinds. If a test
+    /// calls neither this method nor `tolerates`, the check takes at most 100 s, and a stalled kind
+    /// or a panic in it causes only a warning.
     #[must_use]
     pub fn kinds(mut self, kind: impl Fn(&C::Operation) -> Option<&'static str> + 'static) -> Self {
         self.kind = Some(Box::new(move |operation| {

@@ -1,8 +1,6 @@
 //! Checks that the commands in the documentation produce the output shown there.
 
 use std::error::Error;
-use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 type Outcome = Result<(), Box<dyn Error>>;
@@ -49,14 +47,4 @@ fn check(page: &str) -> Outcome {
 #[test]
 fn readme_output_is_up_to_date() -> Outcome {
     check(include_str!("../README.md"))
-}
-
-/// Skipped in the published package, which does not contain the page.
-#[test]
-fn quorums_page_output_is_up_to_date() -> Outcome {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/quorums.md");
-    if !page.exists() {
-        return Ok(());
-    }
-    check(&fs::read_to_string(page)?)
 }

@@ -28,4 +28,5 @@ chapters! {
     interceptors: "interceptors.md"
     peers: "peers.md"
     testing: "testing.md"
+    glossary: "glossary.md"
 }

@@ -1,10 +1,10 @@
-//! Checks that the runbook, alerts and dashboard only query metrics and labels that exist.
+//! Checks that the manual, alerts and dashboard only query metrics and labels that exist.
 
 use std::collections::BTreeSet;
 
 use gorums_runtime::metrics::{Description, Kind};
 
-const RUNBOOK: &str = include_str!("../../docs/runbook.md");
+const TROUBLESHOOTING: &str = include_str!("../../docs/troubleshooting.md");
 const OPERATIONS: &str = include_str!("../../docs/operations.md");
 const ALERTS: &str = include_str!("../../docs/alerts.yaml");
 const DASHBOARD: &str = include_str!("../../docs/grafana-dashboard.json");
@@ -81,7 +81,7 @@ fn check<'a>(queries: impl Iterator<Item = &'a str>) -> BTreeSet<&'static str> {
 
 #[test]
 fn documented_queries_use_exported_metrics() {
-    let blocks = RUNBOOK.split("```promql\n").skip(1);
+    let blocks = TROUBLESHOOTING.split("```promql\n").skip(1);
     let blocks = blocks.filter_map(|block| block.split_once("```"));
     let queries: Vec<&str> = blocks
         .flat_map(|(block, _)| block.trim().split("\n\n"))

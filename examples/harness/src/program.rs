@@ -54,8 +54,8 @@ enum Mode {
     },
     /// Verify the files of a backup, and make them accept each other
     ///
-    /// This changes the files, so run it on a copy of the backup. docs/runbook.md has the whole
-    /// procedure.
+    /// This changes the files, so run it on a copy of the backup. The README of gorums-store has
+    /// the whole procedure.
     Restore {
         /// The files of all members
         #[arg(value_name = "FILE", required = true)]

@@ -1,5 +1,5 @@
-//! Follows the procedures of `docs/runbook.md` with real processes. The shell commands come from
-//! that page.
+//! Follows the operators' procedures with real processes. The shell commands come from the README
+//! of gorums-store.
 
 use std::fs;
 use std::io::{self, BufRead, BufReader};
@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use crate::run::run_in;
 
-const PAGE: &str = include_str!("../../../docs/runbook.md");
+const PAGE: &str = include_str!("../../../gorums-store/README.md");
 
 const IDS: [u32; 3] = [1, 2, 3];
 

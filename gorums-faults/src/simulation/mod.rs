@@ -45,6 +45,27 @@ use world::Setup;
 /// the system must [make progress](crate#progress) again. The seed determines the faults, the
 /// operations and all delays, provided that the code under test is
 /// [deterministic](crate#determinism).
+///
+/// # Kinds of seed
+///
+/// Three in ten seeds run a *chain*: each fault takes one replica out just after a note, a new
+/// fact, a message or a commit, and lasts until the next one. About one in seven runs a *storm*,
+/// which loses and delays a third of all calls. One in ten runs a *crash loop*, which crashes
+/// replicas around slow commits. All three lose many operations, so an undecided check does not
+/// fail these seeds.
+///
+/// # Limits
+///
+/// * Time has a resolution of 1 ms. Timers may fire late by 2% of the time scale.
+/// * Panics are detected with a panic hook, which is restored at the start of each run and each
+///   replica. A hook that replaces it in between hides panics, and a parallel run can miss one
+///   during that check.
+/// * If a failure causes a panic in the same step, the report may name only that panic.
+/// * Shrinking can keep faults that only lead to a lucky timing. The diagram can omit a distant
+///   cause, and shows only the operations that the report annotates.
+/// * Traces omit the calls of a replica to itself, the method names of plain gRPC calls, and the
+///   client that stated a fact or a note. Those of a failure that does not repeat may lack the
+///   contents of messages and commits.
 pub struct Simulation<C: Client> {
     setup: Setup,
     clients: Clients<C>,

@@ -10,6 +10,12 @@ macro_rules! guide_handlers {
     (@write_future) => { $crate::guide_handlers! { @writes write_future } };
     (@history) => { $crate::guide_handlers! { @streams history } };
     (@follow) => { $crate::guide_handlers! { @streams follow } };
+    (@get) => {
+        async fn get(&self, _: &Context, key: Key) -> Result<Entry, Status> {
+            let entry = Some(self.entries.get(&key)).filter(|entry| entry.version > 0);
+            entry.ok_or_else(|| Status::not_found(format!("no entry {}", key.name)))
+        }
+    };
     (@one_way $method:ident) => {
         async fn $method(&self, _: &Context, entry: Entry) {
             self.entries.put(entry);

@@ -12,7 +12,9 @@ include!("generated/log.rs");
 pub use super::prelude::*;
 pub use follower_gorums::{FollowerConfiguration, FollowerReplica, FollowerReplicaServer};
 pub use log_gorums::{LogConfiguration, LogReplica, LogReplicaServer};
-pub use snapshots_gorums::{SnapshotsConfiguration, SnapshotsReplica, SnapshotsReplicaServer};
+pub use snapshots_gorums::{
+    SnapshotsConfiguration, SnapshotsNode, SnapshotsReplica, SnapshotsReplicaServer,
+};
 
 /// A replica with an empty log, for examples that only need a service.
 #[derive(Clone, Copy, Debug)]

@@ -4,7 +4,6 @@ pub use std::time::Duration;
 
 pub use futures::StreamExt;
 
-pub use crate::calls::Aggregation;
 pub use crate::errors::{
     MulticastError, NodeError, QuorumCallError, QuorumCallErrorKind, ServerError,
 };
@@ -26,7 +25,7 @@ pub use crate::tonic::codec::CompressionEncoding;
 pub use crate::tonic::metadata::MetadataMap;
 pub use crate::tonic::{Code, Status, Streaming};
 pub use crate::{
-    Backoff, CallOptions, Configuration, Context, Correctable, Correction, Manager, NodeId,
+    Backoff, CallOptions, Configuration, Context, Correctable, Correction, Each, Manager, NodeId,
     Replies, ReplySink, Retry, Server, System, Thrifty, Transport,
 };
 

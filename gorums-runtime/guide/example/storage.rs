@@ -87,20 +87,3 @@ pub fn key() -> Key {
     let name = "k".to_owned();
     Key { name }
 }
-
-/// Starts three in-memory replicas that store the value `one`.
-///
-/// # Errors
-///
-/// See [`testing::replicas`].
-pub async fn cluster()
--> Result<(testing::Replicas, StorageConfiguration<Majority>), Box<dyn std::error::Error>> {
-    let start = |_| {
-        let replica = Replica::default();
-        replica.entries.put(entry("one", 1));
-        StorageReplicaServer::new(replica)
-    };
-    let replicas = testing::replicas(3, start).await?;
-    let storage = majority_of(&replicas.configuration());
-    Ok((replicas, storage))
-}

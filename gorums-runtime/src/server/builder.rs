@@ -175,6 +175,10 @@ impl Server {
     /// at 1 MiB, and grows with the bandwidth-delay product as far as the
     /// [`memory_budget`](Self::memory_budget) allows. To use a window in full, give the server a
     /// budget of 16 times its size.
+    ///
+    /// Grown windows share a quarter of the budget, and those of links below 5 ms a sixteenth. With
+    /// compression, a node stream carries at most the bytes of its [backlog](StreamLimits::backlog)
+    /// per round trip, or one window if that is larger.
     pub fn window_size(mut self, bytes: usize) -> Self {
         let window = Window::new(bytes);
         self.transport = with_window(self.transport, window);
@@ -191,7 +195,8 @@ impl Server {
     ///
     /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends
     /// keepalives on its node stream, and loses the stream if it is silent for
-    /// `interval + timeout`.
+    /// `interval + timeout`. For plain gRPC, Go, `legacy_protocol` and older releases, only the
+    /// proxy's timeouts apply.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         let interval = timer_or(interval, PING_INTERVAL);
         let timeout = timer_or(timeout, PING_TIMEOUT);
@@ -272,6 +277,14 @@ impl Server {
     ///
     /// A client has the [`grace`](Self::grace) period to move. Calls and reply streams that have
     /// started keep its old connection open until they end.
+    ///
+    /// A request that the server has not read fails if its client does not move in time, as an
+    /// exception to guarantee 6. So does a reverse call on the old connection. Go clients never
+    /// move, nor do `legacy_protocol` clients and older releases behind an HTTP/2 proxy. Their new
+    /// calls fail after the grace period, and their reply streams end.
+    ///
+    /// The server closes an aged connection one grace period after its last read or write, and any
+    /// proxy may then discard buffered replies. Give the slowest client enough `grace`.
     pub fn max_connection_age(mut self, age: Duration) -> Self {
         self.transport = self
             .transport
@@ -289,6 +302,9 @@ impl Server {
     /// Also serves gRPC's reflection service, which describes the services in `descriptor_set` to
     /// clients such as grpcurl. The set is an encoded `FileDescriptorSet` with all imports.
     /// `gorums_build` writes one, and so does `protoc --include_imports --descriptor_set_out=FILE`.
+    ///
+    /// In a build script, call `gorums_build::configure().descriptor_set_out("descriptors.bin")`,
+    /// and load the file with `include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"))`.
     #[cfg(feature = "reflection")]
     pub fn reflection(mut self, descriptor_set: impl Into<Vec<u8>>) -> Self {
         self.standard.descriptor_sets.push(descriptor_set.into());
@@ -301,8 +317,43 @@ impl Server {
         self
     }
 
-    /// Limits the memory for the requests and replies of all clients, on both transports; see
-    /// [`Router::memory_budget`]. The default is 1 GiB.
+    /// Limits the memory for the requests and replies of all clients together, on both transports.
+    /// The default is 1 GiB, and the minimum 1 MiB. Each connection and node stream can hold 2 MiB
+    /// and two messages more.
+    ///
+    /// The budget covers flow control windows, unread and queued requests, the requests of running
+    /// handlers, and unread replies. A stream or connection may hold requests up to twice the
+    /// memory that is still free, which is about 60 % of the budget if it is alone. Data that no
+    /// handler has asked for may take a quarter as much, in up to 32,768 frames. One that holds
+    /// less than 256 KiB may always send. Replies [wait too](StreamLimits#memory).
+    ///
+    /// # At the limit
+    ///
+    /// The client waits, and the server logs `memory_budget_reached`. Each plain gRPC request above
+    /// 1 KiB then takes one more round trip.
+    ///
+    /// * Handlers that wait for later requests of the same client hang if those do not fit, as when
+    ///   members call each other. After 5 s, they may exceed the backlog limits to make progress.
+    ///   That needs a client that serves calls; with an ordinary manager, send the handlers' calls
+    ///   on a lane of their own.
+    /// * The windows of uploads share an eighth of the budget, and an idle upload keeps its part.
+    ///   Beyond that, an upload sends one message and 1 KiB per round trip.
+    /// * Waiting plain gRPC requests fail with `ResourceExhausted` if the admitted requests of
+    ///   their connection stop arriving for 5 s. That happens behind most HTTP/2 proxies.
+    /// * A client can lose its connection if it has thousands of tiny unread frames, or fills a
+    ///   large window from before an idle period.
+    ///
+    /// # Memory outside the budget
+    ///
+    /// * Decoded messages, which can be larger than their encoding, and a handler's own
+    ///   allocations. That includes a reply while `ReplySink::send` waits.
+    /// * For each open plain gRPC call, a request of up to 1 KiB and 32 KiB of its reply. For a
+    ///   service from `add_service`, the requests that tonic has read, and a window of 16 KiB per
+    ///   call.
+    /// * hyper's send buffers. If a client stops reading its socket, each response holds up to 400
+    ///   KiB, or 10 MiB for a stream of tiny replies. With hostile clients, lower
+    ///   `max_concurrent_streams` and set [`max_connections`](Self::max_connections).
+    /// * The requests of handlers that outlive their stream: one more for each reconnection.
     pub fn memory_budget(mut self, bytes: usize) -> Self {
         self.router = self.router.memory_budget(bytes);
         self

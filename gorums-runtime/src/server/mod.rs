@@ -17,9 +17,9 @@ mod tonic_options;
 
 pub(crate) use builder::Server;
 pub(crate) use error::ServerError;
+pub use handler::{Semaphore, SemaphorePermit};
 pub use limits::StreamLimits;
 pub(crate) use listener::Listener;
-pub use overload::{Semaphore, SemaphorePermit};
 pub use peer::Clients;
 pub(crate) use serve::ended;
 pub use serve::{BoundServer, RunningServer};

@@ -45,6 +45,12 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// You can override individual options afterwards.
 ///
+/// Such a server lacks some protections of a [`Server`](crate::Server). The memory budget covers
+/// neither its windows nor plain gRPC requests, so a connection can leave 480 MiB unread. Its
+/// certificates cannot be replaced, and tonic's `timeout` applies only to plain gRPC. A
+/// `ReplicaServer` in its `add_service` serves only plain gRPC, and its shutdown may not wait for
+/// handlers.
+///
 /// ```no_run
 /// # async fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {
 /// use gorums_runtime::server::recommended_server;

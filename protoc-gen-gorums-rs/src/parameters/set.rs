@@ -148,7 +148,18 @@ parameters! {
     disable_comments: Vec<String> = vec![], Path,
         "omit the proto comments of matching elements";
     /// Uses existing Rust types for a proto package or type instead of generating them. `rust_path`
-    /// must start with `::` or `crate`. A single message can also map to `()` or a primitive type.
+    /// must start with `::` or `crate`.
+    ///
+    /// A message without fields can also map to `()`. A wrapper such as
+    /// `google.protobuf.UInt64Value` can map to a primitive type, `String` or `Bytes`: its only
+    /// field must fit that type and have the number 1. Such a type cannot tell an unset field from
+    /// zero, so the field must default to zero, and not be `required`, in a oneof or proto3
+    /// `optional`.
+    ///
+    /// The generator checks this for the messages in generated fields and methods. It skips types
+    /// named through an alias, replies that map to `()` or belong to one-way methods, and with
+    /// `messages=false`, all fields.
+    ///
     /// See also [`extern_traits`](Self::extern_traits).
     extern_path: Vec<(String, String)> = vec![], Pair(rust_path, "RUST"),
         "use existing Rust types for a package or type";

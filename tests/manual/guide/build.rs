@@ -6,6 +6,9 @@
 //! * `<!-- before: CODE -->` and `<!-- after: CODE -->` run before and after it.
 //! * `<!-- omitted: CODE -->` replaces its `// ...` line.
 //!
+//! An example that uses the cluster also runs with each node down, and with each node hung. It must
+//! succeed then too, or at least end if it is marked `<!-- may-fail -->`.
+//!
 //! As in rustdoc, an example may define `main`, `rust,no_run` is only compiled, and `rust,ignore`
 //! is skipped.
 
@@ -14,9 +17,6 @@ use std::path::Path;
 use std::{env, fs};
 
 const GUIDE: &str = "../../../gorums-runtime/guide";
-
-const STORAGE_SETUP: &str = "let (replicas, storage) = cluster().await?;
-let manager = replicas.manager();";
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={GUIDE}");
@@ -34,10 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// Returns a module for each example in a chapter.
 fn chapter_tests(chapter: &str, markdown: &str) -> String {
-    let (service, setup) = match chapter {
-        "peers" => ("log", ""),
-        _ => ("storage", STORAGE_SETUP),
-    };
+    let service = if chapter == "peers" { "log" } else { "storage" };
     let parts: Vec<&str> = markdown.split("```").collect();
     let mut tests = String::new();
     for index in (1..parts.len()).step_by(2) {
@@ -50,9 +47,20 @@ fn chapter_tests(chapter: &str, markdown: &str) -> String {
         let [before, omitted, after] =
             ["before", "omitted", "after"].map(|kind| hidden_code(parts[index - 1], kind));
         let mut code = format!("{before}\n{}{after}", code.replace("// ...", &omitted));
-        if !code.contains("fn main(") {
+        let has = |words: &[&str]| words.iter().any(|word| code.contains(word));
+        if has(&["storage.", "manager."]) && !has(&["bind(", "Servers::", "builder()"]) {
+            let may_fail = parts[index - 1].contains("<!-- may-fail -->");
             code = format!(
-                "#[tokio::main]\nasync fn main() -> crate::Result {{\n{setup}\n{code}\nOk(())\n}}"
+                "fn main() -> crate::Result {{
+crate::with_each_fault({may_fail}, async |replicas, manager, storage| {{\n{code}\nOk(())\n}})\n}}"
+            );
+        } else if !has(&["fn main("]) {
+            let clock = match has(&["bind(", "connect"]) && !has(&["Servers::"]) {
+                true => "",
+                false => r#"(flavor = "current_thread", start_paused = true)"#,
+            };
+            code = format!(
+                "#[tokio::main{clock}]\nasync fn main() -> crate::Result {{\n{code}\nOk(())\n}}"
             );
         }
         let line = parts[..index].concat().lines().count() + 1;

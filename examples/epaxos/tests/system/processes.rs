@@ -30,7 +30,7 @@ const RUNBOOK: Runbook<'_> = Runbook {
 };
 
 #[test]
-fn backup_is_restored_as_the_runbook_says() -> Result<(), Failure> {
+fn backup_is_restored_as_documented() -> Result<(), Failure> {
     RUNBOOK.restores_a_backup()
 }
 

@@ -14,7 +14,11 @@ fn chapter_quotes_the_sources() {
     let blocks: Vec<_> = chapter.split("```").skip(1).step_by(2).collect();
     assert!(blocks.len() > 5);
     for block in blocks {
-        let (_language, code) = block.split_once('\n').expect("a code block");
+        let (language, code) = block.split_once('\n').expect("a code block");
+        // `tests/manual/guide` runs these.
+        if language == "rust" {
+            continue;
+        }
         for part in code.split("\n\n") {
             assert!(sources.contains(&compact(part)), "{part}");
         }

@@ -30,7 +30,7 @@ const RUNBOOK: Runbook<'_> = Runbook {
 };
 
 #[test]
-fn backup_is_restored_as_the_runbook_says() -> Result<(), Failure> {
+fn backup_is_restored_as_documented() -> Result<(), Failure> {
     RUNBOOK.restores_a_backup()
 }
 
@@ -50,6 +50,6 @@ fn incomplete_backup_is_refused() -> Result<(), Failure> {
 }
 
 #[test]
-fn start_with_an_old_directory_is_remedied_as_the_runbook_says() -> Result<(), Failure> {
+fn start_with_an_old_directory_is_remedied_as_documented() -> Result<(), Failure> {
     RUNBOOK.recovers_from_a_start_with_an_old_directory()
 }

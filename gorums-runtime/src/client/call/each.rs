@@ -112,7 +112,8 @@ pub trait Each {
 /// The node's handle has the call's options and deadline, and does not keep the node connected.
 /// Interceptors, retries and admission control apply to the calls on that handle. As in any call to
 /// many nodes, they fail instead of waiting if the node's send queue is full. All nodes are
-/// contacted, even if the options are thrifty.
+/// contacted, even if the options are thrifty. Each step is a separate request, so the steps of
+/// other calls can run in between.
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct EachCall<T>(EachSetup, PhantomData<fn() -> T>);
 

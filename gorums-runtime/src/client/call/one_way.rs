@@ -21,10 +21,8 @@ use crate::util::{Panicked, catch_panic, debug_fields};
 /// its [limit](crate::ManagerBuilder::one_way_limit) of one-way calls, the request waits for
 /// capacity. The deadline bounds the wait for capacity, connections and replicas.
 ///
-/// If a node stream fails later, the node may have missed any message sent since the last call that
-/// it answered. Its [`last_error`](Node::last_error) then reports how many one-way messages may be
-/// lost. Over plain gRPC, each request that is unanswered at its deadline is reported in the same
-/// way.
+/// [`Node::lost_messages`] counts the messages that fail later, such as those of a broken
+/// connection.
 ///
 /// # Client-streaming methods
 ///
@@ -37,6 +35,10 @@ use crate::util::{Panicked, catch_panic, debug_fields};
 /// The stream ends when the connection fails or the replica responds. Requests that were sent but
 /// not yet handled are then lost, and queued requests fail. Nothing is retried; the next multicast
 /// opens a new stream. The node's [`last_error`](Node::last_error) reports why the stream ended.
+///
+/// An oversized message fails the messages behind it, and an open stream makes the server's
+/// shutdown last its whole grace period, as an exception to guarantee 6. The stream also waits for
+/// its failure reports, so unread reply streams on the connection can stall it.
 ///
 /// # Cancel safety
 ///

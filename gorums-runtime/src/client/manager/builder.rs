@@ -241,9 +241,9 @@ impl ManagerBuilder {
     /// each node. By default, retries are unlimited.
     ///
     /// Each call that may retry a node adds `share` tokens to its bucket, up to `max_tokens`. A
-    /// retry takes one token, and without one the node's failure is final. With 0.1 and 10, a node
-    /// that stays down gets one retry per ten calls. This resembles gRPC's retry throttling (gRFC
-    /// A6).
+    /// retry takes one token, and without one the node's failure is final, as an exception to
+    /// guarantee 6. With 0.1 and 10, a node that stays down gets one retry per ten calls. This
+    /// resembles gRPC's retry throttling (gRFC A6).
     ///
     /// # Panics
     ///
@@ -275,6 +275,17 @@ impl ManagerBuilder {
     /// single node). The limit is at least one call. One-way calls, streaming calls and calls
     /// without a deadline never wait and are never shed. Exempt others with
     /// [`CallOptions::never_shed`](crate::CallOptions::never_shed).
+    ///
+    /// A call may thus wait or fail unsent, as an exception to guarantee 7. Up to 4096 calls of a
+    /// limit wait, and they are sent only while they are polled.
+    ///
+    /// A client sees only its own calls, so admission control:
+    ///
+    /// * cannot protect a cluster from many clients with few calls each;
+    /// * may not start from about three times the capacity, because too few answers arrive;
+    /// * cannot tell fast and slow calls of one method apart, such as cache hits and misses;
+    /// * can mistake a pause or a gradual slowdown for overload, and then costs calls for up to two
+    ///   timeouts after the nodes recover.
     pub fn admission_control(mut self) -> Self {
         self.messages.admission = Some(Admission::default());
         self
@@ -344,6 +355,9 @@ impl ManagerBuilder {
     ///
     /// A call made during an attempt waits for it, and fails with `Unavailable` if the attempt
     /// fails. When an established connection breaks, the next attempt starts without delay.
+    ///
+    /// A node that sends GOAWAY on every connection but never ends its streams can make the manager
+    /// open 20 connections per second.
     pub fn backoff(mut self, backoff: Backoff) -> Self {
         self.connection.backoff = backoff;
         self
@@ -362,6 +376,11 @@ impl ManagerBuilder {
     ///
     /// This option has no effect with [`Transport::Grpc`]; use [`keep_alive`](Self::keep_alive)
     /// there.
+    ///
+    /// A slow stream must deliver one HTTP/2 frame, of up to 128 KiB, in three intervals. Other
+    /// implementations do not report their progress, so they must drain this client's socket buffer
+    /// in that time. Behind an HTTP/2 proxy, the client observes only the proxy until a gorums-rs
+    /// server has answered. An upload fails 5 s after its node's stream.
     pub fn stream_keep_alive(mut self, interval: impl Into<Option<Duration>>) -> Self {
         let (shortest, longest) = (Duration::from_secs(1), Duration::from_secs(60 * 60));
         let interval = interval.into();
@@ -389,9 +408,12 @@ impl ManagerBuilder {
     /// * `keep_alive`, as often as the servers allow. Servers of this crate and of tonic allow any
     ///   interval: `keep_alive(Duration::from_secs(10), Duration::from_secs(5))` detects a vanished
     ///   node within 15 s. Other servers close the connections of clients that ping too often
-    ///   (`too_many_pings`). `docs/limits.md` in the repository lists settings for them.
+    ///   (`too_many_pings`). Use 15 s and 5 s for grpc-go with an `EnforcementPolicy` of 10 s and
+    ///   `PermitWithoutStream`. The defaults of gRPC for Go, C++ and Java need 6 min and 20 s, and
+    ///   let an idle connection ping only once in two hours.
     ///
     /// Pings are off by default because a plain gRPC client does not know what its servers allow.
+    /// With pings, its calls use tonic's slower channel.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         self.connection.keep_alive = Some(KeepAlive {
             interval: timer_or(interval, Duration::from_secs(10)),
@@ -411,6 +433,10 @@ impl ManagerBuilder {
     /// The value is clamped to between 64 KiB and 1 GiB. The connection window is 24 times as
     /// large, up to 2 GiB. The data in flight starts at 1 MiB, and grows with the bandwidth-delay
     /// product.
+    ///
+    /// h2 charges small frames at a multiple of their size, and closes the default connection at
+    /// about a million that are unread or belong to cancelled calls. Unary calls move to a new
+    /// connection long before that, but reply streams and tonic clients do not.
     ///
     /// ```
     /// // 10 Gbit/s with a round trip of 30 ms.
@@ -543,6 +569,19 @@ impl ManagerBuilder {
     /// By default, a call counts each server once: if two nodes lead to the same server, the later
     /// reply fails with `FailedPrecondition`. Several [`Server`](crate::Server)s in one process do
     /// not need this option, even if they serve clones of one router.
+    ///
+    /// The check has limits:
+    ///
+    /// * The server still receives a request once per node. Single-node and one-way calls do not
+    ///   fail.
+    /// * Only servers built from a `Router` announce an instance id. Go servers, older releases and
+    ///   a `ReplicaServer` in tonic's `add_service` can count twice. So can a server that restarts
+    ///   between its two replies, unless node ids are checked.
+    /// * With TLS, servers differ if their certificates prove different ids or have different
+    ///   names, so that a node cannot exclude another by copying its instance id. After its names
+    ///   have changed, a server can count twice until both nodes have reconnected.
+    ///
+    /// This option also disables the report on a node that leads to several servers.
     pub fn allow_shared_servers(mut self) -> Self {
         self.allow_shared_servers = true;
         self
@@ -575,6 +614,9 @@ impl ManagerBuilder {
     /// A larger request is not sent, and a larger reply is dropped: the call fails on that node
     /// with `OutOfRange`. The servers have [a limit of their own](crate::Server::max_message_size),
     /// so raise both.
+    ///
+    /// A node stream reads a whole message, up to this size, before a method's lower limit rejects
+    /// it. The requests of an upload are checked against that limit only by the server.
     pub fn max_message_size(mut self, bytes: usize) -> Self {
         self.messages.max_message_size = MessageSize::new(bytes, Side::Client);
         self
@@ -624,6 +666,9 @@ impl ManagerBuilder {
     /// Limits the stragglers per node: unanswered requests of quorum calls that are already
     /// decided. At the limit, the oldest is cancelled. With 0, the remaining requests are cancelled
     /// as soon as a call is decided.
+    ///
+    /// The stragglers of a [`Rest`](crate::calls::Rest) count only once it is dropped. Over node
+    /// streams, the unfinished steps of `each` have a count of their own.
     pub fn straggler_limit(mut self, calls: usize) -> Self {
         self.limits.stragglers.limit = calls;
         self

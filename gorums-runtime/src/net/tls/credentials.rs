@@ -31,7 +31,11 @@ use crate::util::RwLock;
 ///
 /// Requires the feature `tls-ring` or `tls-aws-lc`. Unless the process has installed a
 /// [`CryptoProvider`](https://docs.rs/rustls/0.23/rustls/crypto/struct.CryptoProvider.html), ring
-/// is used if `tls-ring` is enabled, and aws-lc-rs otherwise.
+/// is used if `tls-ring` is enabled, and aws-lc-rs otherwise. With rustls 0.23.49, ring prefers
+/// P-384 for the key exchange, which takes more CPU time than X25519. If nodes reconnect often,
+/// install a provider with other `kx_groups` before you create any credentials.
+///
+/// A peer's certificate is rejected if it has over 64 KiB or more than 1024 names.
 #[derive(Clone)]
 pub struct Credentials(Arc<CredentialsParts>);
 
@@ -228,6 +232,9 @@ impl RotatingCredentials {
 
     /// Replaces the credentials of new connections, and closes the connections of node keys that
     /// have left.
+    ///
+    /// Connections that a CA has vouched for stay open. If the names in a node's certificate change
+    /// together with its IP address, the calls on its older connections fail.
     ///
     /// # Errors
     ///

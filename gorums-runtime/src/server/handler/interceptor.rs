@@ -13,8 +13,8 @@ use tonic::metadata::MetadataMap;
 use super::context::Context;
 use super::future::{HandlerFuture, failed};
 use super::per_identity::HandlerQuota;
+use super::semaphore::Semaphore;
 use crate::rpc::{AnyMessage, MethodDescriptor};
-use crate::server::overload::Semaphore;
 use crate::server::request::panicked_before_handler;
 use crate::util::{catch_panic, catch_panic_async, debug_fields};
 

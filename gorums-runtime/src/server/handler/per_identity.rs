@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tonic::Status;
 
 use super::context::Context;
-use crate::server::overload::{Semaphore, SemaphorePermit};
+use super::semaphore::{Semaphore, SemaphorePermit};
 
 /// A function that returns the semaphore of a call's identity, if it has one.
 pub(crate) type HandlerQuota = Arc<dyn Fn(&Context) -> Option<Arc<Semaphore>> + Send + Sync>;

@@ -19,7 +19,7 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 ///
 /// # Memory
 ///
-/// The [memory budget](crate::server::Router::memory_budget) bounds all clients together, and these
+/// The [memory budget](crate::Server::memory_budget) bounds all clients together, and these
 /// limits apply in addition. Clients without an IP address, such as those on Unix sockets, are not
 /// subject to the limits per peer.
 ///
@@ -104,9 +104,11 @@ impl StreamLimits {
     }
 
     /// Limits the number and total size of the requests queued on one stream. At the limit, the
-    /// client may send one more [window](crate::Server::window_size), and then waits. Its
-    /// cancellations and replies wait too if it is written in Go, uses the legacy protocol, or is a
-    /// release up to 856d98c. The minimum for each is 1.
+    /// client may send one more [window](crate::Server::window_size), and then waits. The minimum
+    /// for each is 1.
+    ///
+    /// If the client is written in Go, uses the legacy protocol or is an older release, its
+    /// cancellations and replies wait too, as an exception to guarantee 7.
     ///
     /// `bytes` also limits the small requests that a client-streaming plain gRPC handler may leave
     /// unread. Beyond that, its request stream yields `ResourceExhausted`.

@@ -21,6 +21,10 @@ use crate::wire::StreamMessage;
 /// the node stream that the client opened, so the client does not need to listen and may be behind
 /// a firewall. For example, a multicast to all clients notifies subscribers:
 ///
+/// A client with two connections counts twice, and its calls end with their connection, as an
+/// exception to guarantees 3 and 6. A shutdown at either end can therefore fail them. A client that
+/// removes the server's node cancels their one-way handlers.
+///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
 /// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), Box<dyn std::error::Error>> {

@@ -100,17 +100,8 @@ impl Router {
         self
     }
 
-    /// Limits the memory that the server uses for the requests and replies of all its clients
-    /// together. The default is 1 GiB, and the minimum 1 MiB.
-    ///
-    /// The budget covers flow control windows, unread and queued requests, the requests of running
-    /// handlers, and unread replies. Messages count with their encoded size. One stream or
-    /// connection may fill about 60 % of the budget, and less as others fill it too. Its client
-    /// then waits, except that each may hold one more message, so that it always makes progress.
-    /// Replies [wait too](StreamLimits#memory).
-    ///
-    /// If handlers wait for later requests of their own client, the budget must have room for all
-    /// of those requests.
+    /// Limits the memory for the requests and replies of all clients; see
+    /// [`Server::memory_budget`](crate::Server::memory_budget).
     ///
     /// In a tonic server of your own, the budget covers neither windows nor plain gRPC requests.
     pub fn memory_budget(mut self, bytes: usize) -> Self {

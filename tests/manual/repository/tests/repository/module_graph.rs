@@ -38,7 +38,7 @@ pub(crate) const LAYERS: [(&str, &[&str]); 11] = [
     (
         "server",
         &[
-            "limits", "peer", "request", "handler", "overload", "grpc", "stream", "service",
+            "limits", "peer", "request", "overload", "handler", "grpc", "stream", "service",
             "accept",
         ],
     ),

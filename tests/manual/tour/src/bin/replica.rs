@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use gorums_runtime::prost::Message;
+use gorums_runtime::server::Semaphore;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, Server};
 #[cfg(unix)]
@@ -17,7 +18,11 @@ use register::register_gorums::{RegisterReplica, RegisterReplicaServer};
 use register::{ReadRequest, State, WriteResponse};
 
 /// Keeps the newest state in memory, and in a file in the given directory.
-struct Replica(PathBuf, Mutex<State>);
+struct Replica {
+    dir: PathBuf,
+    state: Mutex<State>,
+    disk: Semaphore,
+}
 
 impl Replica {
     fn open(dir: PathBuf) -> io::Result<Self> {
@@ -27,7 +32,7 @@ impl Replica {
             Err(error) if error.kind() == ErrorKind::NotFound => State::default(),
             Err(error) => return Err(error),
         };
-        Ok(Self(dir, Mutex::new(state)))
+        Ok(Self { dir, state: Mutex::new(state), disk: Semaphore::new(1) })
     }
 }
 
@@ -44,16 +49,16 @@ fn save(dir: &Path, state: &State) -> io::Result<()> {
 
 impl RegisterReplica for Replica {
     async fn read(&self, _: &Context, _: ReadRequest) -> Result<State, Status> {
-        Ok(self.1.lock().unwrap().clone())
+        Ok(self.state.lock().unwrap().clone())
     }
 
-    async fn write(&self, _: &Context, written: State) -> Result<WriteResponse, Status> {
-        let mut current = self.1.lock().unwrap();
-        if written.timestamp > current.timestamp {
+    async fn write(&self, ctx: &Context, written: State) -> Result<WriteResponse, Status> {
+        let _permit = self.disk.acquire(ctx).await?;
+        if written.timestamp > self.state.lock().unwrap().timestamp {
             // Make the write durable before acknowledging it.
-            block_in_place(|| save(&self.0, &written))
+            block_in_place(|| save(&self.dir, &written))
                 .map_err(|error| Status::internal(error.to_string()))?;
-            *current = written;
+            *self.state.lock().unwrap() = written;
         }
         Ok(WriteResponse {})
     }

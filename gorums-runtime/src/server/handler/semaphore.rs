@@ -6,8 +6,8 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tonic::Status;
 
-use super::rule::{OverloadRule, Turn, Waiter};
-use crate::server::handler::Context;
+use super::context::Context;
+use crate::server::overload::{OverloadRule, Turn, Waiter};
 use crate::util::{Mutex, debug_fields};
 
 /// A fair semaphore for a resource that handlers share, such as a disk, which stays useful under
@@ -34,6 +34,15 @@ use crate::util::{Mutex, debug_fields};
 /// deadline starts two timeouts in which a request with a similar timeout is skipped if half of
 /// that timeout is over. This ends when the queue is empty. One-way messages and requests without a
 /// deadline are never skipped.
+///
+/// A stream's backlog follows the same rule, and after 64 timeouts an overload has to be detected
+/// again. The rule has limits:
+///
+/// * A slight overload takes longest to detect, because the queue hovers around the timeout.
+/// * Replicas can skip different calls, so far beyond twice the capacity, fewer calls reach a
+///   quorum than each replica serves.
+/// * The server does not know the round trip. If that is 30 % of the timeout, about a quarter of
+///   the capacity is wasted.
 ///
 /// Clones share the permits.
 #[derive(Clone)]

@@ -2,6 +2,10 @@
 
 #![allow(unused, reason = "examples define items and values only to show them")]
 
-type Result = std::result::Result<(), Box<dyn std::error::Error>>;
+mod setup;
+
+use setup::*;
+
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
 
 include!(concat!(env!("OUT_DIR"), "/examples.rs"));

@@ -1,0 +1,23 @@
+// The test of the replicated log in the chapter on peers, which includes this file.
+
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn test() -> crate::Result {
+    let systems = testing::systems(3, Log::of).await?;
+    systems.connected().await;
+    let [one, two, three] = [1, 2, 3].map(NodeId::new);
+    let timeout = CallOptions::new().with_timeout(Duration::from_secs(2));
+    let log = LogConfiguration::new(systems.system(two).configuration()).with_options(timeout);
+    let (leader, follower) = (log.node(one)?, log.node(two)?);
+    let propose = |text: &str| leader.propose(Command { text: text.into() });
+
+    assert_eq!(propose("a").await?.index, 1);
+    systems.cut_off(three);
+    assert_eq!(propose("b").await?.index, 2);
+    assert_eq!(follower.read(()).await?.texts, ["a", "b"]);
+    systems.kill(three);
+    assert_eq!(propose("c").await?.index, 3);
+    assert_eq!(follower.read(()).await?.texts, ["a", "b", "c"]);
+    systems.cut_off(one);
+    propose("d").await.expect_err("the leader is cut off");
+    Ok(())
+}
