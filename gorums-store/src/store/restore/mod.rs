@@ -81,7 +81,7 @@ pub struct RestoreOptions {
     /// Whether to accept copies that others would reject as [lost state](crate#lost-state).
     ///
     /// **An accepted member forgets what it did after its copy was made.** That is
-    /// [unsafe](crate#backups).
+    /// [unsafe](crate#backup-and-restore).
     pub accept_outdated: bool,
 }
 
