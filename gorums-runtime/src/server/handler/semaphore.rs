@@ -75,6 +75,9 @@ debug_fields!(SemaphorePermit, |it| (it
 impl Semaphore {
     /// Creates a semaphore that lets `permits` handlers use the resource at a time. A value of 0
     /// counts as 1.
+    ///
+    /// With all permits in use, a handler must still finish in less than half of the callers'
+    /// timeout. Otherwise the requests that the queue admits are late too.
     pub fn new(permits: usize) -> Self {
         let permits = permits.clamp(1, tokio::sync::Semaphore::MAX_PERMITS);
         Self {
