@@ -176,9 +176,10 @@ impl Server {
     /// [`memory_budget`](Self::memory_budget) allows. To use a window in full, give the server a
     /// budget of 16 times its size.
     ///
-    /// Grown windows share a quarter of the budget, and those of links below 5 ms a sixteenth. With
-    /// compression, a node stream carries at most the bytes of its [backlog](StreamLimits::backlog)
-    /// per round trip, or one window if that is larger.
+    /// A window follows a round trip of up to 600 ms. Grown windows share a quarter of the budget,
+    /// and those of links below 5 ms a sixteenth. With compression, a node stream carries at most
+    /// the bytes of its [backlog](StreamLimits::backlog) per round trip, or one window if that is
+    /// larger.
     pub fn window_size(mut self, bytes: usize) -> Self {
         let window = Window::new(bytes);
         self.transport = with_window(self.transport, window);

@@ -137,7 +137,7 @@ impl Store {
     }
 
     /// Returns the cause of a [`StoreError::Write`], such as a full disk, or `None` if no write has
-    /// failed. The event `disk_failed` logs it too.
+    /// failed. It is also logged as an error.
     pub fn write_failure(&self) -> Option<String> {
         self.0.file.writer().failure()
     }

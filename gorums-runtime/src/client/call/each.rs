@@ -101,8 +101,9 @@ pub trait Each {
 /// # }
 /// ```
 ///
-/// The closure is cloned for each node, so capture large values in an `Arc`. Its error is a
-/// [`NodeError`], a `Status` or anything else that converts into one. A panic fails only that node.
+/// The closure is cloned for each node, so write `async move`, and put large values in an `Arc`.
+/// Its error is a [`NodeError`], a `Status` or anything else that converts into one. A panic fails
+/// only that node.
 ///
 /// The deadline, cancellation, stragglers and shutdown are those of a
 /// [`QuorumCall`](crate::QuorumCall). A straggler runs all its remaining steps in a background

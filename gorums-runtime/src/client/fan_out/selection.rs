@@ -269,7 +269,8 @@ impl Selection {
         // may hang.
         let probes_spares = budget.is_full() || quorum.iter().any(|&it| view.is_demoted(it));
         // If no node is healthy, repeated probes would bypass the hedging budget.
-        let is_outage = self.thrifty.hedges() && quorum.iter().all(|&it| view.is_demoted(it));
+        let is_outage =
+            self.thrifty.initial_delay().is_some() && quorum.iter().all(|&it| view.is_demoted(it));
         let is_affordable = |index: usize| {
             let is_free = view.standings[index].awaits_first_probe && preferred.contains(&index);
             !is_outage || is_free || budget.take(1) == 1

@@ -16,6 +16,8 @@ use crate::net::dial::Backoff;
 /// Only methods with `option idempotency_level = IDEMPOTENT` or `NO_SIDE_EFFECTS` are retried.
 /// One-way calls, streaming calls and calls shed by admission control are never retried.
 ///
+/// A call with this policy keeps a copy of its request until it ends.
+///
 /// **Retries reorder writes.** A node may handle a retried request more than once, and after the
 /// requests of calls that started later, even if all these calls succeed. Retry reads, or writes
 /// that carry a version which the replica compares.

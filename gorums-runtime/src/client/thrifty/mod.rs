@@ -222,11 +222,6 @@ impl Thrifty {
         self.0.strategy.pick()
     }
 
-    /// Returns whether hedging is enabled.
-    pub(crate) fn hedges(&self) -> bool {
-        self.0.delay.is_some()
-    }
-
     /// Returns the hedging delay for an unmeasured node, or `None` if hedging is disabled.
     pub(crate) fn initial_delay(&self) -> Option<Duration> {
         Some(match self.0.delay.as_ref()? {

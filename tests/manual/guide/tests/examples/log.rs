@@ -12,11 +12,24 @@ async fn test() -> crate::Result {
 
     assert_eq!(propose("a").await?.index, 1);
     systems.cut_off(three);
-    assert_eq!(propose("b").await?.index, 2);
-    assert_eq!(follower.read(()).await?.texts, ["a", "b"]);
+    // More than the link buffers, so that the rest waits at the leader.
+    let large = "b".repeat(32 * 1024);
+    for index in 2..=100 {
+        assert_eq!(propose(&large).await?.index, index);
+    }
+    assert_eq!(follower.read(()).await?.texts.len(), 100);
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    systems.heal();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let logs = log.fetch(()).all().await?;
+    assert_eq!(
+        Vec::from_iter(logs.messages().map(|it| it.texts.len())),
+        [100; 3]
+    );
+
     systems.kill(three);
-    assert_eq!(propose("c").await?.index, 3);
-    assert_eq!(follower.read(()).await?.texts, ["a", "b", "c"]);
+    assert_eq!(propose("c").await?.index, 101);
+    assert_eq!(follower.read(()).await?.texts.len(), 101);
     systems.cut_off(one);
     propose("d").await.expect_err("the leader is cut off");
     Ok(())
