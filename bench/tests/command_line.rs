@@ -164,7 +164,6 @@ fn a_comparison_is_shown_and_written() {
         "with mutual TLS",
         "one replica of 3 slow by 10 ms",
         "10000 calls in flight to 3",
-        "node streams: p50 / tonic by hand, n=3, 16 B, c=1",
     ] {
         assert!(table.contains(line), "no {line:?} in {table}");
     }
@@ -177,7 +176,6 @@ fn a_comparison_is_shown_and_written() {
     );
     assert_eq!(json["slow"].as_array().map(Vec::len), Some(2));
     assert_eq!(json["waiting"].as_array().map(Vec::len), Some(5));
-    assert!(!json["targets"].as_array().expect("targets").is_empty());
     let svg = std::fs::read_to_string(svg).expect("it is written");
     assert!(svg.starts_with("<svg"));
 }

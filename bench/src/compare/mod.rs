@@ -5,7 +5,6 @@ mod options;
 mod results;
 mod svg;
 mod table;
-mod targets;
 
 use crate::args::{Compare, Memory, Setup, System, majority};
 use crate::error::Error;
@@ -50,7 +49,6 @@ pub(crate) fn run(args: &Compare) -> Result<(), Error> {
         options: Vec::new(),
         slow: Vec::new(),
         waiting: Vec::new(),
-        targets: Vec::new(),
         notes: Vec::new(),
     };
     if extras {
@@ -67,7 +65,6 @@ pub(crate) fn run(args: &Compare) -> Result<(), Error> {
         let note = "remote servers cannot be reconfigured; skipped the measurements of options, of a slow replica and of memory";
         comparison.notes.push(note.to_string());
     }
-    comparison.targets = targets::check(&comparison);
     output(&comparison, args)
 }
 

@@ -42,7 +42,6 @@ pub(crate) struct Comparison {
     pub(crate) options: Vec<OptionCell>,
     pub(crate) slow: Vec<SlowCell>,
     pub(crate) waiting: Vec<(System, Waiting)>,
-    pub(crate) targets: Vec<Checked>,
     pub(crate) notes: Vec<String>,
 }
 
@@ -156,15 +155,6 @@ pub(crate) struct Slow {
     pub(crate) p99: Option<Spread>,
 }
 
-/// A target and the measured value.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct Checked {
-    pub(crate) target: String,
-    pub(crate) bound: String,
-    pub(crate) measured: f64,
-    pub(crate) met: bool,
-}
-
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
@@ -235,7 +225,6 @@ pub(crate) mod tests {
                 (System::Streams, waiting(600.0)),
                 (System::Tonic, waiting(6000.0)),
             ],
-            targets: Vec::new(),
             notes: vec!["a note".to_string()],
         }
     }

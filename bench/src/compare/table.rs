@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::results::{Cell, Checked, Comparison, OptionCell, Ratios, SLOW, SlowCell, WAITING};
+use super::results::{Cell, Comparison, OptionCell, Ratios, SLOW, SlowCell, WAITING};
 use crate::args::System;
 use crate::report::{mebibytes, some, whole};
 use crate::stats::{Figure, Spread, Summary, Waiting};
@@ -38,9 +38,6 @@ pub(crate) fn of_all(comparison: &Comparison) -> String {
     }
     if !comparison.waiting.is_empty() {
         add_waiting(&mut text, &comparison.waiting);
-    }
-    if !comparison.targets.is_empty() {
-        add_targets(&mut text, &comparison.targets);
     }
     if !comparison.notes.is_empty() {
         text.push('\n');
@@ -199,20 +196,6 @@ fn add_waiting(text: &mut String, waiting: &[(System, Waiting)]) {
     }
 }
 
-fn add_targets(text: &mut String, targets: &[Checked]) {
-    let _ = writeln!(text, "\n{:<66} {:>14} {:>9}", "target", "bound", "measured");
-    for target in targets {
-        let _ = writeln!(
-            text,
-            "{:<66} {:>14} {:>9.2} {}",
-            target.target,
-            target.bound,
-            target.measured,
-            if target.met { "met" } else { "missed" },
-        );
-    }
-}
-
 /// Describes a setting.
 pub(super) fn title(cell: &Cell) -> String {
     format!(
@@ -232,13 +215,6 @@ fn spread(ratio: Option<Spread>) -> String {
 mod tests {
     use super::*;
     use crate::compare::results::tests::comparison;
-    use crate::compare::targets;
-
-    fn shown() -> String {
-        let mut comparison = comparison();
-        comparison.targets = targets::check(&comparison);
-        of_all(&comparison)
-    }
 
     /// Returns the line that begins with `start`, with normalized whitespace.
     fn line(text: &str, start: &str) -> String {
@@ -251,7 +227,7 @@ mod tests {
 
     #[test]
     fn comparison_shows_medians_and_ranges() {
-        let text = shown();
+        let text = of_all(&comparison());
         assert!(text.contains("\nn = 3, q = 2, 16 B, 1 call in flight\n"));
         assert!(text.contains("\nn = 3, q = 2, 16 B, 10 calls per second\n"));
         assert_eq!(
@@ -266,8 +242,8 @@ mod tests {
     }
 
     #[test]
-    fn slow_replicas_waiting_calls_targets_and_notes_are_shown() {
-        let text = shown();
+    fn slow_replicas_waiting_calls_and_notes_are_shown() {
+        let text = of_all(&comparison());
         assert!(text.contains("one replica of 3 slow by 10 ms, q = 2, 970 calls per second"));
         assert!(text.contains("2.00 (2.00 - 2.00)"));
         let (_, waiting) = text
@@ -277,16 +253,12 @@ mod tests {
             line(waiting, "tonic by hand"),
             "tonic by hand 6000 5990 30.0"
         );
-        assert_eq!(
-            line(&text, "node streams: bytes"),
-            "node streams: bytes per call and node, 10000 calls in flight at most 2048 600.00 met"
-        );
         assert!(text.ends_with("\na note\n"));
     }
 
     #[test]
     fn columns_align_with_headings() {
-        let text = shown();
+        let text = of_all(&comparison());
         let header = text.lines().find(|line| line.starts_with("system"));
         let row = text.lines().find(|line| line.starts_with("raw TCP"));
         assert_eq!(header.map(str::len), row.map(str::len));

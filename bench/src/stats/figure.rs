@@ -13,7 +13,6 @@ pub(crate) enum Figure {
     P99,
     ClientCpu,
     ServerCpu,
-    Allocations,
 }
 
 impl Figure {
@@ -33,7 +32,6 @@ impl Figure {
             Self::P99 => "p99",
             Self::ClientCpu => "client CPU",
             Self::ServerCpu => "server CPU",
-            Self::Allocations => "allocations",
         }
     }
 
@@ -44,7 +42,6 @@ impl Figure {
             Self::P99 => Some(measured.p99),
             Self::ClientCpu => measured.client_cpu,
             Self::ServerCpu => measured.server_cpu,
-            Self::Allocations => measured.allocations,
         }
     }
 }
@@ -104,9 +101,8 @@ mod tests {
     }
 
     #[test]
-    fn missing_values_have_no_ratio() {
+    fn division_by_zero_has_no_ratio() {
         let (of, to) = (summary(&[1.0]), summary(&[0.0]));
-        assert_eq!(Spread::of_ratio(&of, &to, Figure::Allocations), None);
         assert_eq!(Spread::of_ratio(&of, &to, Figure::PerSecond), None);
     }
 }
