@@ -34,7 +34,7 @@ pub(crate) fn run(args: &Links) -> Result<(), Error> {
     }
 }
 
-/// Measures every case of a scenario on every system, each with a new runtime and cluster.
+/// Measures every case of a scenario on every system.
 fn measure(scenario: Scenario, systems: &[System], network: Network) -> Result<Table, Error> {
     let plan = scenarios::plan(scenario);
     let mut systems = systems.to_vec();
@@ -45,12 +45,11 @@ fn measure(scenario: Scenario, systems: &[System], network: Network) -> Result<T
     let mut rows = Vec::new();
     for case in plan.cases {
         let values = systems.iter().map(|&system| {
-            let setup = Setup {
+            case.measure(Setup {
                 network,
                 system,
                 tuning: plan.tuning.filter(|_| system.is_tuned()),
-            };
-            network.runtime()?.block_on((case.measure)(setup))
+            })
         });
         rows.push(Row {
             values: values.collect::<Result<_, _>>()?,

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use fastrand::Rng;
 use futures::future::try_join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
@@ -26,17 +27,15 @@ const PEAK: Duration = Duration::from_secs(10);
 /// The time without a failed call after which a system has recovered.
 const RECOVERED_AFTER: Duration = Duration::from_secs(5);
 
-const SEED: u64 = 1;
-
 pub(super) fn overload() -> Plan {
     let mut plan = Plan::new(
-        "Successful calls during a load peak, as a share of capacity",
+        "Successful calls during a load peak of 10 s, as a share of capacity",
         Some(Tuning::AdmissionControl),
     );
     for load in [1.2, 2.0] {
         for callers in Callers::all() {
             let name = format!("{load:.1} x capacity, {callers}");
-            plan.add(name, move |setup| goodput(setup, callers, load));
+            plan.add_seeded(name, move |setup, rng| goodput(setup, rng, callers, load));
         }
     }
     plan
@@ -53,18 +52,17 @@ pub(super) fn load() -> Plan {
     };
     for load in OFFERED_LOADS {
         let name = format!("{load:.1} x capacity");
-        plan.add(name, move |setup| goodput(setup, callers, load));
+        plan.add_seeded(name, move |setup, rng| goodput(setup, rng, callers, load));
     }
     plan
 }
 
-/// Counts the calls that succeed in the second half of a peak, when the queues have filled.
-async fn goodput(setup: Setup, callers: Callers, load: f64) -> Outcome {
-    let mut generator = Generator::warmed_up(setup, callers).await?;
-    let window = PEAK / 2;
-    generator.offer(load, PEAK - window).await;
-    let successes = generator.offer(load, window).await.successes;
-    let capacity = CAPACITY_PER_SECOND * window.as_secs_f64();
+/// Counts the calls that succeed during a whole peak. Any part of it would favour the system whose
+/// losses fall outside that part.
+async fn goodput(setup: Setup, rng: Rng, callers: Callers, load: f64) -> Outcome {
+    let mut generator = Generator::warmed_up(setup, rng, callers).await?;
+    let successes = generator.offer(load, PEAK).await.successes;
+    let capacity = CAPACITY_PER_SECOND * PEAK.as_secs_f64();
     Ok(Some(f64::from(successes) / capacity))
 }
 
@@ -74,15 +72,15 @@ pub(super) fn recovery() -> Plan {
         Some(Tuning::AdmissionControl),
     );
     for callers in Callers::all() {
-        plan.add(callers.to_string(), move |setup| {
-            recovery_seconds(setup, callers)
+        plan.add_seeded(callers.to_string(), move |setup, rng| {
+            recovery_seconds(setup, rng, callers)
         });
     }
     plan
 }
 
-async fn recovery_seconds(setup: Setup, callers: Callers) -> Outcome {
-    let mut generator = Generator::warmed_up(setup, callers).await?;
+async fn recovery_seconds(setup: Setup, rng: Rng, callers: Callers) -> Outcome {
+    let mut generator = Generator::warmed_up(setup, rng, callers).await?;
     generator.offer(2.0, PEAK).await;
     let peak_end = Instant::now();
     let mut recovered = peak_end;
@@ -127,7 +125,7 @@ impl fmt::Display for Callers {
 struct Generator {
     clients: Vec<Client>,
     call: Call,
-    rng: fastrand::Rng,
+    rng: Rng,
     /// The calls in flight. A failed call returns its start time.
     calls: JoinSet<Result<(), Instant>>,
     _hosts: Vec<Host>,
@@ -142,7 +140,7 @@ struct Completed {
 }
 
 impl Generator {
-    async fn warmed_up(setup: Setup, callers: Callers) -> Result<Self, Error> {
+    async fn warmed_up(setup: Setup, rng: Rng, callers: Callers) -> Result<Self, Error> {
         let hosts = Host::start_all(setup, [LinkSpec::new(1000.0, 10); 3]).await?;
         let clients = (0..callers.clients).map(|_| Client::connect(setup, &hosts));
         let mut generator = Self {
@@ -156,7 +154,7 @@ impl Generator {
                 lane: None,
                 ordered: callers.ordered,
             },
-            rng: fastrand::Rng::with_seed(SEED),
+            rng,
             calls: JoinSet::new(),
             _hosts: hosts,
         };
