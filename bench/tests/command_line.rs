@@ -518,6 +518,20 @@ fn links_serves_every_healthy_workload() {
 }
 
 #[test]
+fn links_applies_each_straggler_policy_to_both_clients() {
+    let text = succeed(&["links", "lagging", "--systems", "streams,tonic"]);
+    // Delivering builds a backlog of one timeout at the slow replica, and cancelling builds none.
+    for (policy, seconds) in [("cancel", 0.0..0.5), ("deliver", 1.0..1.5)] {
+        let case = format!("writes, {policy} stragglers, 1 s timeout");
+        let row = text.lines().find_map(|line| line.strip_prefix(&case));
+        for outage in row.expect("a row").split_whitespace() {
+            let outage: f64 = outage.parse().expect("a number");
+            assert!(seconds.contains(&outage), "{text}");
+        }
+    }
+}
+
+#[test]
 fn links_rejects_simulated_scenarios_over_tcp() {
     let error = fail(&["links", "restart", "--tcp"]);
     assert!(error.contains("omit --tcp"), "{error}");

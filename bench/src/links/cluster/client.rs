@@ -5,12 +5,12 @@ use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt, TryFutureExt};
 use gorums_runtime::{CallOptions, Manager, Transport};
 use hyper_util::rt::TokioIo;
-use tonic::Request;
 use tonic::transport::Channel;
+use tonic::{Request, Status};
 
 use super::host::Host;
 use super::proto::Work;
@@ -30,6 +30,15 @@ pub(crate) struct Call {
     pub(crate) lane: Option<&'static str>,
     /// Selects the ordered method. Only node streams order calls.
     pub(crate) ordered: bool,
+    /// Overrides the client's default: gorums-rs delivers stragglers, and tonic cancels them.
+    pub(crate) stragglers: Option<Stragglers>,
+}
+
+/// The treatment of requests that are unanswered when their call has its quorum.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stragglers {
+    Deliver,
+    Cancel,
 }
 
 #[derive(Clone)]
@@ -99,12 +108,7 @@ impl Client {
     pub(crate) async fn call(&self, call: &Call) -> Result<(), String> {
         match self {
             Self::Gorums(store) => call_gorums(store, call).await,
-            Self::Tonic(clients) => {
-                // tonic's own timeout does not cover the response body.
-                let timeout = call.timeout.unwrap_or(Duration::MAX);
-                let result = tokio::time::timeout(timeout, call_tonic(clients, call)).await;
-                result.map_err(|elapsed| elapsed.to_string())?
-            }
+            Self::Tonic(clients) => call_tonic(clients, call).await,
         }
     }
 }
@@ -117,6 +121,9 @@ async fn call_gorums(store: &StoreConfiguration, call: &Call) -> Result<(), Stri
     if let Some(lane) = call.lane {
         options = options.with_lane(lane);
     }
+    if call.stragglers == Some(Stragglers::Cancel) {
+        options = options.cancel_rest();
+    }
     let store = store.with_options(options);
     let result = if call.ordered {
         store.ordered(call.work.clone()).majority().await
@@ -126,7 +133,6 @@ async fn call_gorums(store: &StoreConfiguration, call: &Call) -> Result<(), Stri
     result.map(drop).map_err(|error| error.to_string())
 }
 
-/// Returns at the quorum, which cancels the remaining request.
 async fn call_tonic(clients: &[PlainStoreClient<Channel>], call: &Call) -> Result<(), String> {
     let mut replies = FuturesUnordered::new();
     for client in clients {
@@ -135,7 +141,20 @@ async fn call_tonic(clients: &[PlainStoreClient<Channel>], call: &Call) -> Resul
         if let Some(timeout) = call.timeout {
             request.set_timeout(timeout);
         }
-        replies.push(async move { client.concurrent(request).await });
+        // tonic's own timeout does not cover the response body.
+        let limit = call.timeout.unwrap_or(Duration::MAX);
+        let reply = async move {
+            let reply = tokio::time::timeout(limit, client.concurrent(request)).await;
+            reply.map_err(|elapsed| Status::deadline_exceeded(elapsed.to_string()))?
+        };
+        // Returning at the quorum cancels a request, unless it has its own task.
+        replies.push(if call.stragglers == Some(Stragglers::Deliver) {
+            let task = tokio::spawn(reply);
+            task.unwrap_or_else(|error| Err(Status::cancelled(error.to_string())))
+                .left_future()
+        } else {
+            reply.right_future()
+        });
     }
     let mut missing = majority(clients.len());
     while missing > 0

@@ -15,7 +15,7 @@ mod proto {
     gorums_runtime::include_proto!("links");
 }
 
-pub(super) use client::{Call, Client};
+pub(super) use client::{Call, Client, Stragglers};
 pub(super) use host::Host;
 pub(super) use proto::Work;
 pub(super) use setup::{LinkSpec, Network, Setup, Tuning};

@@ -10,7 +10,7 @@ use tokio::time::{Instant, interval, sleep};
 use super::plan::{Outcome, Plan};
 use super::traffic::{KIB, Operation, START_INTERVAL, closed_loop};
 use crate::error::Error;
-use crate::links::cluster::{Call, Client, Host, LinkSpec, Setup, Tuning};
+use crate::links::cluster::{Call, Client, Host, LinkSpec, Setup, Stragglers, Tuning};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -19,10 +19,25 @@ pub(super) fn lagging() -> Plan {
         "Longest time without a successful call when one replica lags and another crashes, in s",
         Some(Tuning::MaxLag(Duration::from_millis(500))),
     );
-    for (timeout, label) in [(Some(TIMEOUT), "1 s timeout"), (None, "no timeout")] {
+    // A client that delivers stragglers keeps the slow replica up to date, but builds a backlog.
+    // Each row gives all systems the same guarantee.
+    for (label, stragglers, timeout) in [
+        (
+            "cancel stragglers, 1 s timeout",
+            Stragglers::Cancel,
+            Some(TIMEOUT),
+        ),
+        (
+            "deliver stragglers, 1 s timeout",
+            Stragglers::Deliver,
+            Some(TIMEOUT),
+        ),
+        ("deliver stragglers, no timeout", Stragglers::Deliver, None),
+    ] {
         for operation in Operation::ALL {
             let call = Call {
                 timeout,
+                stragglers: Some(stragglers),
                 ..operation.of(64 * KIB)
             };
             let name = format!("{operation}, {label}");

@@ -77,8 +77,8 @@ fn write(disk_ms: u32) -> Call {
             ..Work::default()
         },
         timeout: Some(TIMEOUT),
-        lane: None,
         ordered: true,
+        ..Call::default()
     }
 }
 

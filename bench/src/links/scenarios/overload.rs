@@ -151,8 +151,8 @@ impl Generator {
                     ..Work::default()
                 },
                 timeout: Some(TIMEOUT),
-                lane: None,
                 ordered: callers.ordered,
+                ..Call::default()
             },
             rng,
             calls: JoinSet::new(),
