@@ -54,14 +54,14 @@ async fn outage_seconds(setup: Setup, call: Call) -> Outcome {
     let links = [100.0, 100.0, 10.0].map(|megabits| LinkSpec::new(megabits, 10));
     let mut hosts = Host::start_all(setup, links).await?;
     let client = Client::connect(setup, &hosts).await?;
-    let mut successes = closed_loop(&client, 4, START_INTERVAL, &call);
+    let mut successes = closed_loop(&client, 4, START_INTERVAL, move || call.clone());
     sleep(BEFORE_CRASH).await;
     hosts[0].crash().await;
 
     let crash = Instant::now();
     let (mut latest, mut longest_gap) = (crash, Duration::ZERO);
     while latest < crash + AFTER_CRASH
-        && let Some(success) = successes.next().await
+        && let Some((success, _)) = successes.next().await
     {
         longest_gap = longest_gap.max(success.saturating_duration_since(latest));
         latest = latest.max(success);

@@ -1,6 +1,7 @@
 //! Reads and writes of a given size, and callers that repeat them.
 
 use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures::Stream;
@@ -49,22 +50,25 @@ impl fmt::Display for Operation {
     }
 }
 
-/// Starts callers that repeat `call` until the returned stream is dropped. The stream yields the
-/// time of each success.
-pub(super) fn closed_loop(
+/// Starts callers that make the calls from `next_call` until the returned stream is dropped. The
+/// stream yields the time and the payload bytes of each success.
+pub(super) fn closed_loop<F: FnMut() -> Call + Send + 'static>(
     client: &Client,
     callers: usize,
     start_interval: Duration,
-    call: &Call,
-) -> impl Stream<Item = Instant> + use<> {
+    next_call: F,
+) -> impl Stream<Item = (Instant, usize)> + use<F> {
     let (sender, successes) = mpsc::unbounded();
+    let next_call = Arc::new(Mutex::new(next_call));
     for caller in 0..callers as u32 {
-        let (client, call, sender) = (client.clone(), call.clone(), sender.clone());
+        let (client, next_call, sender) = (client.clone(), Arc::clone(&next_call), sender.clone());
         tokio::spawn(async move {
             sleep(caller * start_interval).await;
             while !sender.is_closed() {
+                let call = next_call.lock().unwrap_or_else(PoisonError::into_inner)();
+                let bytes = call.work.data.len() + call.work.reply_bytes as usize;
                 match client.call(&call).await {
-                    Ok(()) => _ = sender.unbounded_send(Instant::now()),
+                    Ok(()) => _ = sender.unbounded_send((Instant::now(), bytes)),
                     Err(_) => sleep(RETRY_DELAY).await,
                 }
             }

@@ -10,6 +10,9 @@ use super::plan::{Outcome, Plan};
 use super::traffic::{KIB, MIB, Operation, START_INTERVAL, closed_loop, latency};
 use crate::links::cluster::{Call, Client, Host, LinkSpec, Setup, Tuning};
 
+/// The mean payload of the calls that fill a fast link.
+const PAYLOAD_BYTES: usize = 256 * KIB;
+
 pub(super) fn bandwidth() -> Plan {
     let mut plan = Plan::new(
         "Share of a 1 Gbit/s link used by 128 callers of 256 KiB",
@@ -20,7 +23,8 @@ pub(super) fn bandwidth() -> Plan {
         for operation in Operation::ALL {
             let name = format!("{operation}, {round_trip_ms} ms round trip");
             plan.add(name, move |setup| {
-                link_share(setup, link, operation, 128, START_INTERVAL)
+                let call = operation.of(PAYLOAD_BYTES);
+                link_share(setup, link, 128, START_INTERVAL, move || call.clone())
             });
         }
     }
@@ -37,7 +41,19 @@ pub(super) fn callers() -> Plan {
         for callers in [64, 128, 256] {
             let name = format!("{operation}, {callers} callers");
             plan.add(name, move |setup| {
-                link_share(setup, link, operation, callers, Duration::ZERO)
+                let call = operation.of(PAYLOAD_BYTES);
+                link_share(setup, link, callers, Duration::ZERO, move || call.clone())
+            });
+        }
+        // Multiplexed calls of equal size end together, which keeps their callers in step.
+        for percent in [10, 50] {
+            let name = format!("{operation}, 64 callers, sizes vary by {percent} %");
+            let spread = PAYLOAD_BYTES * percent / 100;
+            let sizes = PAYLOAD_BYTES - spread..=PAYLOAD_BYTES + spread;
+            plan.add_seeded(name, move |setup, mut rng| {
+                let sizes = sizes.clone();
+                let next_call = move || operation.of(rng.usize(sizes.clone()));
+                link_share(setup, link, 64, Duration::ZERO, next_call)
             });
         }
     }
@@ -47,27 +63,21 @@ pub(super) fn callers() -> Plan {
 async fn link_share(
     setup: Setup,
     link: LinkSpec,
-    operation: Operation,
     callers: usize,
     start_interval: Duration,
+    next_call: impl FnMut() -> Call + Send + 'static,
 ) -> Outcome {
-    const PAYLOAD_BYTES: usize = 256 * KIB;
     // Multiplexed calls complete in waves, so measure whole waves instead of a fixed time.
     let (warmup_calls, calls) = (4 * callers, 8 * callers);
 
     let hosts = Host::start_all(setup, [link; 3]).await?;
     let client = Client::connect(setup, &hosts).await?;
-    let successes = closed_loop(
-        &client,
-        callers,
-        start_interval,
-        &operation.of(PAYLOAD_BYTES),
-    );
-    let times: Vec<_> = successes.skip(warmup_calls).take(calls + 1).collect().await;
-    let ideal = link.time_for(calls * PAYLOAD_BYTES);
-    Ok(times
-        .get(calls)
-        .map(|&end| ideal.div_duration_f64(end - times[0])))
+    let successes = closed_loop(&client, callers, start_interval, next_call);
+    let successes: Vec<_> = successes.skip(warmup_calls).take(calls + 1).collect().await;
+    Ok(successes.get(calls).map(|&(end, _)| {
+        let bytes = successes[1..].iter().map(|(_, bytes)| bytes).sum();
+        link.time_for(bytes).div_duration_f64(end - successes[0].0)
+    }))
 }
 
 pub(super) fn mixed() -> Plan {
@@ -95,7 +105,7 @@ async fn empty_call_ms(setup: Setup, bulk: Option<Operation>) -> Outcome {
             lane: (setup.tuning == Some(Tuning::BulkLane)).then_some("bulk"),
             ..operation.of(2 * MIB)
         };
-        closed_loop(&client, 16, START_INTERVAL, &call)
+        closed_loop(&client, 16, START_INTERVAL, move || call.clone())
     });
     let probes = (0..PROBES).map(async |probe| {
         sleep(WARMUP + probe * PROBE_INTERVAL).await;
