@@ -88,7 +88,7 @@ pub(crate) struct Systems {
     #[arg(long, value_name = "MS", default_value_t = 300)]
     pub(crate) warmup: u64,
 
-    /// Number of rounds; each measures the system and its floor, and the medians are reported
+    /// Number of rounds; each measures every system and its floor, and the medians are reported
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) rounds: u16,
 

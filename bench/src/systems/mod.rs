@@ -50,12 +50,9 @@ pub(crate) fn run(args: &Systems) -> Result<(), Error> {
     };
     let mut cells = Vec::new();
     for setting in settings {
-        let rows = candidates
-            .iter()
-            .map(|candidate| session.row(candidate.as_ref(), setting));
         cells.push(Cell {
             setting,
-            rows: rows.collect::<Result<_, _>>()?,
+            rows: session.rows(&candidates, setting)?,
         });
     }
     session.progress.end();
@@ -132,21 +129,31 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    /// Measures a system in each storage mode, and its floor. The runs are interleaved so that
-    /// background load affects all alike.
-    fn row(&self, candidate: &dyn Candidate, setting: Setting) -> Result<Row, Error> {
-        let rounds = candidate.rounds(setting.n.into());
-        let states = states(self.args, candidate);
-        let mut variants: Vec<_> = states.map(|state| (state, Vec::new())).collect();
-        let mut floors = Vec::new();
-        for _ in 0..self.args.rounds {
-            for (state, measurements) in &mut variants {
-                measurements.push(self.measure(candidate, setting, Some(*state))?);
-            }
-            floors.push(self.measure(&Floor(rounds), setting, None)?);
+    /// Measures each system in each storage mode, and its floor. Every round runs all of them, so
+    /// that background load affects them alike.
+    fn rows(&self, candidates: &[Box<dyn Candidate>], setting: Setting) -> Result<Vec<Row>, Error> {
+        let mut samples = Vec::new();
+        for candidate in candidates {
+            let states = states(self.args, candidate.as_ref());
+            let variants: Vec<_> = states.map(|state| (state, Vec::new())).collect();
+            let rounds = candidate.rounds(setting.n.into());
+            samples.push((candidate.as_ref(), variants, rounds, Vec::new()));
         }
-        let row = Row::of(candidate.name(), variants, rounds, floors);
-        row.ok_or_else(|| unreachable!("there is at least one round"))
+        for _ in 0..self.args.rounds {
+            for (candidate, variants, rounds, floors) in &mut samples {
+                for (state, measurements) in variants {
+                    measurements.push(self.measure(*candidate, setting, Some(*state))?);
+                }
+                floors.push(self.measure(&Floor(*rounds), setting, None)?);
+            }
+        }
+        let rows = samples
+            .into_iter()
+            .map(|(candidate, variants, rounds, floors)| {
+                let row = Row::of(candidate.name(), variants, rounds, floors);
+                row.unwrap_or_else(|| unreachable!("there is at least one round"))
+            });
+        Ok(rows.collect())
     }
 
     /// Measures once. A floor has no state.
