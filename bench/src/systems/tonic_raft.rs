@@ -1,16 +1,20 @@
 //! A plain tonic transport for openraft: a stream of entries to each follower, and unary calls for
-//! everything else.
+//! everything else. It paces and appends entries as the example's transport does, so that only the
+//! RPC layer differs.
 
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Display;
+use std::future::ready;
+use std::sync::{Arc, OnceLock};
 
 use futures::stream::BoxStream;
-use futures::{FutureExt, Stream, StreamExt};
+use futures::{FutureExt, Stream, StreamExt, TryStreamExt};
 use gorums_runtime::server::Router;
 use gorums_runtime::{Context, Server, System};
 use openraft::async_runtime::WatchReceiver;
 use openraft::base::BoxFuture;
+use openraft::entry::RaftEntry;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
@@ -18,13 +22,14 @@ use openraft::raft::{
     VoteResponse,
 };
 use openraft::storage::Snapshot;
-use openraft::type_config::alias::{SnapshotOf, VoteOf};
+use openraft::type_config::alias::{SnapshotOf, VoteOf, WatchReceiverOf};
 use openraft::{
     BasicNode, Config, OptionalSend, Raft, RaftMetrics, RaftNetworkFactory, RaftNetworkV2,
 };
-use openraft_kv::{Log, Put, StateMachine, Types, config};
+use openraft_kv::{Log, Put, StateMachine, Types, Unanswered, config};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::task::coop::unconstrained;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -32,6 +37,9 @@ use crate::tonic_raft::tonic_raft_client::TonicRaftClient;
 use crate::tonic_raft::tonic_raft_server::{TonicRaft, TonicRaftServer};
 use crate::tonic_raft::writes_gorums::{WritesReplica, WritesReplicaServer};
 use crate::tonic_raft::{Body, Pair};
+
+/// The maximum number of requests that a follower appends at a time. The example has the same limit.
+const MAX_APPENDS_IN_FLIGHT: usize = 16;
 
 /// Builds the server of one replica.
 pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Send + Sync>> {
@@ -47,7 +55,9 @@ pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Sen
         ..config()
     };
     let (log, machine) = (Log::default(), StateMachine::default());
-    let raft = Raft::new(id, config.into(), Network, log, machine).await?;
+    let network = Network::default();
+    let raft = Raft::new(id, config.into(), network.clone(), log, machine).await?;
+    network.metrics.get_or_init(|| raft.metrics());
     if leads {
         raft.initialize(nodes).await?;
     }
@@ -62,6 +72,15 @@ pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Sen
 struct Replica(Raft<Types, StateMachine>);
 
 impl Replica {
+    async fn append_one(self, body: Body) -> Result<Body, Status> {
+        let request: AppendEntriesRequest<Types> = decode(&body)?;
+        let before = request.prev_log_id;
+        let last = request.entries.last().map(RaftEntry::log_id).or(before);
+        // A forced yield could reorder the requests.
+        let appended = unconstrained(self.0.append_entries(request)).await;
+        encode(&appended.map_err(aborted)?.into_stream_result(before, last))
+    }
+
     async fn write(&self, pair: Pair) -> Result<(), Status> {
         let Self(raft) = self;
         let may_write =
@@ -94,13 +113,13 @@ impl TonicRaft for Replica {
         &self,
         requests: Request<Streaming<Body>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        // End the stream at the first failed or malformed request.
-        let requests = requests.into_inner().map(|body| decode(&body?));
-        let requests = requests.take_while(|it| std::future::ready(it.is_ok()));
-        let requests = requests.filter_map(|it| std::future::ready(it.ok()));
-        let replies = self.0.stream_append(requests);
-        let replies = replies.map(|reply| encode(&reply.map_err(aborted)?));
-        Ok(Response::new(replies.boxed()))
+        let replica = self.clone();
+        let replies = requests
+            .into_inner()
+            .map_ok(move |body| replica.clone().append_one(body));
+        Ok(Response::new(
+            replies.try_buffered(MAX_APPENDS_IN_FLIGHT).boxed(),
+        ))
     }
 
     async fn vote(&self, request: Request<Body>) -> Result<Response<Body>, Status> {
@@ -121,13 +140,20 @@ impl TonicRaft for Replica {
 }
 
 /// Connects replicas.
-struct Network;
+#[derive(Clone, Default)]
+struct Network {
+    /// Set once openraft has started.
+    metrics: Arc<OnceLock<WatchReceiverOf<Types, RaftMetrics<Types>>>>,
+}
 
 impl RaftNetworkFactory<Types> for Network {
     type Network = Peer;
 
     async fn new_client(&mut self, _: u64, node: &BasicNode) -> Peer {
-        Peer(TonicRaftClient::new(channel(&node.addr)))
+        Peer {
+            client: TonicRaftClient::new(channel(&node.addr)),
+            network: self.clone(),
+        }
     }
 }
 
@@ -138,7 +164,10 @@ pub(super) fn channel(address: &str) -> Channel {
     endpoint.connect_lazy()
 }
 
-struct Peer(TonicRaftClient<Channel>);
+struct Peer {
+    client: TonicRaftClient<Channel>,
+    network: Network,
+}
 
 type Reply<T> = Result<T, RPCError<Types>>;
 
@@ -165,15 +194,19 @@ impl RaftNetworkV2<Types> for Peer {
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         let appended = async {
-            // An encoding error ends the stream.
-            let bodies = requests
-                .map(|it| encode(&it))
-                .take_while(|it| std::future::ready(it.is_ok()));
-            let bodies = bodies.filter_map(|it| std::future::ready(it.ok()));
-            let replies = self.0.append(bodies).await.map_err(failed)?.into_inner();
+            let unanswered = Unanswered::default();
+            let sent = unanswered.clone();
+            let bodies = unanswered
+                .pace(requests, self.network.metrics.get().cloned())
+                .inspect(move |request| sent.add(1, !request.entries.is_empty()))
+                // An encoding error ends the stream.
+                .scan((), |(), request| ready(encode(&request).ok()));
+            let replies = self.client.append(bodies).await.map_err(failed)?;
             let results = replies
+                .into_inner()
                 .map(|body| decode(&body?))
-                .map(|it| it.map_err(failed));
+                .map_err(failed);
+            let results = results.try_filter(move |it| ready(unanswered.may_report(it)));
             Ok(results.boxed())
         };
         appended.boxed()
@@ -184,7 +217,7 @@ impl RaftNetworkV2<Types> for Peer {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Reply<VoteResponse<Types>> {
-        let voted = async { decode(self.0.vote(encode(&request)?).await?.get_ref()) };
+        let voted = async { decode(self.client.vote(encode(&request)?).await?.get_ref()) };
         voted.await.map_err(failed)
     }
 
@@ -197,7 +230,7 @@ impl RaftNetworkV2<Types> for Peer {
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let installed = async {
             let body = encode(&(vote, snapshot.meta, snapshot.snapshot))?;
-            decode(self.0.install(body).await?.get_ref())
+            decode(self.client.install(body).await?.get_ref())
         };
         installed.await.map_err(|status| failed(status).into())
     }

@@ -296,7 +296,7 @@ impl network::NetStreamAppend<Types> for Peer {
             // calls of this function, do not wait behind them. Whatever follows entries must stay
             // in order with them.
             let mut lane = "default";
-            let unanswered = Unanswered::new();
+            let unanswered = Unanswered::default();
             let sent = unanswered.clone();
             let requests = unanswered.pace(requests, self.metrics.get().cloned());
             let messages = requests.map(move |request| {
@@ -330,29 +330,26 @@ impl network::NetStreamAppend<Types> for Peer {
 /// openraft matches replies to requests by log id. A request without entries has the log id of its
 /// predecessor, so the predecessor's reply would count for both, and could confirm a read that
 /// began after the member sent that reply.
-#[derive(Clone)]
-struct Unanswered(watch::Sender<VecDeque<bool>>);
+#[derive(Clone, Debug, Default)]
+pub struct Unanswered(watch::Sender<VecDeque<bool>>);
 
 impl Unanswered {
-    fn new() -> Self {
-        Self(watch::Sender::default())
-    }
-
-    fn add(&self, messages: usize, has_entries: bool) {
+    /// Records that `messages` messages were sent.
+    pub fn add(&self, messages: usize, has_entries: bool) {
         let added = iter::repeat_n(has_entries, messages);
         self.0.send_modify(|queue| queue.extend(added));
     }
 
     /// Removes the oldest message. Returns false if its result must be left to the next reply,
     /// which implies it.
-    fn may_report(&self, result: &raft::StreamAppendResult<Types>) -> bool {
+    pub fn may_report(&self, result: &raft::StreamAppendResult<Types>) -> bool {
         self.0.send_modify(|queue| _ = queue.pop_front());
         result.is_err() || self.0.borrow().front() != Some(&false)
     }
 
     /// Takes a request behind unanswered ones only if the log has new entries, so that few results
     /// have to wait.
-    fn pace<S: Stream<Item = Append> + Unpin>(
+    pub fn pace<S: Stream<Item = Append> + Unpin>(
         &self,
         requests: S,
         metrics: Option<MetricsReceiver>,
