@@ -32,7 +32,7 @@ pub(super) fn overload() -> Plan {
         "Successful calls during a load peak of 10 s, as a share of capacity",
         Some(Tuning::AdmissionControl),
     );
-    for load in [1.2, 2.0] {
+    for load in [1.1, 2.0] {
         for callers in Callers::all() {
             let name = format!("{load:.1} x capacity, {callers}");
             plan.add_seeded(name, move |setup, rng| goodput(setup, rng, callers, load));
