@@ -12,7 +12,7 @@ use crate::client::Client;
 use crate::register::register_gorums::RegisterReplicaServer;
 use crate::replica::Replica;
 
-const WRITE_TIME: Duration = Duration::from_millis(10);
+const WRITE_TIME: Duration = Duration::from_millis(5);
 
 /// A disk that writes one batch at a time, and is busy until the given instant.
 #[derive(Debug)]
@@ -43,12 +43,12 @@ async fn overloaded_disks_still_complete_writes() {
         let replica = RegisterReplicaServer::new(Replica::open(disk).unwrap());
         (replica, Link::new())
     }));
-    let managers = join_all((0..100).map(|_| servers.client().connect())).await;
+    let managers = join_all((0..200).map(|_| servers.client().connect())).await;
     let managers: Vec<_> = managers.into_iter().map(Result::unwrap).collect();
 
     // Twice the capacity, for 12 seconds.
     let mut writes = Vec::new();
-    for (number, manager) in managers.iter().cycle().take(2400).enumerate() {
+    for (number, manager) in managers.iter().cycle().take(4800).enumerate() {
         let mut client = Client::new(manager.clone());
         let write = async move { client.write("value".into()).await.is_ok() };
         writes.push(tokio::spawn(write));
@@ -56,8 +56,8 @@ async fn overloaded_disks_still_complete_writes() {
             sleep(WRITE_TIME).await;
         }
     }
-    // The disks can take 500 of the last 1,000 writes.
-    let results = join_all(writes.split_off(1400)).await;
+    // The disks can take 1,000 of the last 2,000 writes.
+    let results = join_all(writes.split_off(2800)).await;
     let successes = results.iter().filter(|it| matches!(it, Ok(true))).count();
-    assert!(successes >= 400, "{successes} writes succeeded");
+    assert!(successes >= 800, "{successes} writes succeeded");
 }

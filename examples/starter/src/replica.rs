@@ -17,7 +17,7 @@ const STATE: &str = "state";
 
 /// The limit on the writes that wait for the disk together. They share a sync, so a lower limit
 /// costs throughput. The disk must finish that many in less than half of the clients' timeout.
-const MAX_PENDING_WRITES: usize = 32;
+const MAX_PENDING_WRITES: usize = 64;
 
 /// A replica that stores the newest state it has received.
 pub struct Replica {
