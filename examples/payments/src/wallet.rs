@@ -47,19 +47,15 @@ impl Wallet {
         }
     }
 
-    /// Moves the wallet and its `manager` to the epoch of `committee`.
+    /// Moves the wallet and its `manager` to the epoch of `next`.
     ///
     /// # Errors
     ///
     /// If the manager is closed.
-    pub fn enter(
-        &mut self,
-        committee: Arc<Committee>,
-        manager: &Manager,
-    ) -> Result<(), ManagerError> {
-        let nodes = committee.members.iter().map(|it| (it.id, &it.address));
+    pub fn enter(&mut self, next: Arc<Committee>, manager: &Manager) -> Result<(), ManagerError> {
+        let nodes = next.members.iter().map(|it| (it.id, &it.address));
         manager.set_untrusted_nodes(nodes)?;
-        self.committee = committee;
+        self.committee = next;
         Ok(())
     }
 

@@ -20,7 +20,8 @@ pub(super) fn lagging() -> Plan {
         Some(Tuning::MaxLag(Duration::from_millis(500))),
     );
     // A client that delivers stragglers keeps the slow replica up to date, but builds a backlog.
-    // Each row gives all systems the same guarantee.
+    // The rows with a timeout give all systems the same guarantee. Without one, a node stream's
+    // full queue drops further writes, which shortens its outage.
     for (label, stragglers, timeout) in [
         (
             "cancel stragglers, 1 s timeout",

@@ -8,11 +8,13 @@ use gorums_runtime::server::RunningServer;
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{CredentialsBuilder, SystemBuilder};
 use rcgen::{CertificateParams, KeyPair, SanType};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::Result;
 
 const SECOND: Duration = Duration::from_secs(1);
+/// Longer than any example may take.
+const HANG: Duration = Duration::from_secs(30);
 const FIRST: NodeId = NodeId::new(1);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -22,7 +24,7 @@ enum Fault {
     Hung(u32),
 }
 
-/// An interceptor that hangs every handler once it is set.
+/// An interceptor that delays every handler by [`HANG`] once it is set.
 #[derive(Clone, Default)]
 struct Hang(Arc<AtomicBool>);
 
@@ -33,7 +35,7 @@ impl ServerInterceptor for Hang {
         next: Next<'_>,
     ) -> std::result::Result<AnyMessage, Status> {
         if self.0.load(Ordering::Relaxed) {
-            std::future::pending::<()>().await;
+            sleep(HANG).await;
         }
         next.run(call).await
     }
@@ -131,7 +133,7 @@ pub(crate) async fn assert_wallet_reaches_only(public: &RunningServer, system: &
     Ok(())
 }
 
-/// Checks that a hung handler behind `interceptor` does not block the call after it.
+/// Checks that `interceptor` drops a hung read, but not a late one-way message.
 pub(crate) async fn assert_drops_cancelled_handlers(interceptor: impl ServerInterceptor) -> Result {
     let hang = Hang::default();
     let server = server().intercept(interceptor).intercept(hang.clone());
@@ -142,5 +144,11 @@ pub(crate) async fn assert_drops_cancelled_handlers(interceptor: impl ServerInte
     storage.read(key()).await.expect_err("the handler hangs");
     hang.0.store(false, Ordering::Relaxed);
     storage.read(key()).await?;
+
+    hang.0.store(true, Ordering::Relaxed);
+    storage.spread(entry("late", 1)).await?;
+    sleep(HANG + SECOND).await;
+    hang.0.store(false, Ordering::Relaxed);
+    assert_eq!(storage.read(key()).await?.value, "late");
     Ok(())
 }
