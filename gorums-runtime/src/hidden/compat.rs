@@ -2,17 +2,22 @@
 
 // Re-exports rather than type aliases, so that glob imports of both the root and `errors` are not
 // ambiguous. The compiler cannot mark a re-export as deprecated.
+#[doc(hidden)]
 pub use crate::calls::{
     Aggregated, Aggregation, AllReplies, CorrectableCall, Decide, Decided, Decision, FirstReply,
     MulticastCall, NodeCallFuture, QuorumCallFuture, QuorumCallHandle, Responses,
     SuccessfulResponses, Threshold, WithNodeIds as WithNodes, WithNodeIdsFuture as WithNodesFuture,
 };
+#[doc(hidden)]
 pub use crate::errors::{
     ConfigurationError, LastError, ManagerError, MulticastError, NodeError, NodeErrors,
     QuorumCallError, QuorumCallErrorKind, ServerError, UnknownNode,
 };
+#[doc(hidden)]
 pub use crate::server::limits::StreamLimits;
+#[doc(hidden)]
 pub use crate::server::service::{ReplicaServer, Router, ServiceName};
+#[doc(hidden)]
 pub use crate::server::{BoundServer, RunningServer};
 
 use std::time::Duration;

@@ -48,7 +48,9 @@ fn chapter_tests(chapter: &str, markdown: &str) -> String {
             ["before", "omitted", "after"].map(|kind| hidden_code(parts[index - 1], kind));
         let mut code = format!("{before}\n{}{after}", code.replace("// ...", &omitted));
         let has = |words: &[&str]| words.iter().any(|word| code.contains(word));
-        if has(&["storage.", "manager."]) && !has(&["bind(", "Servers::", "builder()"]) {
+        if has(&["storage.", "manager."])
+            && !has(&["bind(", "Servers::", "builder()", "\"storage."])
+        {
             let may_fail = parts[index - 1].contains("<!-- may-fail -->");
             code = format!(
                 "fn main() -> crate::Result {{
