@@ -262,7 +262,9 @@ impl Runbook<'_> {
             .try_for_each(|size| site.write(&"x".repeat(*size)));
         let stderr = member.failure();
         first?;
-        contains(&stderr?, "I/O error: File too large")?;
+        let stderr = stderr?;
+        contains(&stderr, "1.redb: the disk has failed")?;
+        contains(&stderr, "I/O error: File too large")?;
         let mut member = site.member("old", 1);
         member.start()?;
         site.write("continued")

@@ -62,7 +62,7 @@ fn documented_functions_exist_in_the_named_files() {
         }
         checked += 1;
     }
-    assert!(checked > 25, "{checked} functions");
+    assert!(checked > 30, "{checked} functions");
 }
 
 #[test]
