@@ -60,7 +60,7 @@ impl Links {
 pub(crate) enum Scenario {
     /// Throughput on a fast link with a long round trip
     Bandwidth,
-    /// The same, with callers that start together, and with equal or varying sizes
+    /// Throughput on a long link when callers start together, with equal or varying payloads
     Callers,
     /// Latency of small calls during bulk transfers
     Mixed,

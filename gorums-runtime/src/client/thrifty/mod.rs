@@ -191,8 +191,8 @@ impl Thrifty {
     /// After half of its timeout, a call also contacts the remaining nodes without tokens, if a
     /// node has fallen silent while others reply. If no node replies, one call may borrow the
     /// tokens to find out whether all are slow. The next can do so once the debt is paid, a node
-    /// has replied within the hedging delay, or twenty timeouts have passed. A call without
-    /// a timeout acts as if it had one of 2 s, or of 40 times the delay or fallback if that is more.
+    /// has replied within the hedging delay, or twenty timeouts have passed. A call without a
+    /// timeout acts as if it had one of 40 times the delay or fallback, and at least 2 s.
     ///
     /// A single hung node therefore fails no call, provided that a reply takes less than half of
     /// the timeout. With a quorum of one, it must take less than a quarter, and a call can still
