@@ -29,6 +29,10 @@ use crate::util::debug_fields;
 /// `Unavailable`. As with other calls, a member of a system sends its identity, and a response from
 /// the wrong node is an error.
 ///
+/// Stop reading a tonic client's reply stream at its first error. After an oversized or undecodable
+/// reply, tonic 0.14 resumes in the middle of the message, and can yield replies that the node did
+/// not send.
+///
 /// The channel, and each call in flight on it, keep the node connected.
 #[derive(Clone)]
 pub struct NodeChannel {
