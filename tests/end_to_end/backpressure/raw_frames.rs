@@ -2,19 +2,15 @@
 
 use std::io;
 
+use gorums_runtime::Server;
 use gorums_runtime::testing::{Link, Socket};
-use gorums_runtime::{Context, Server};
 use prost::Message;
 use tests::courier::{Courier, Host, MIB, parcel};
-use tests::generated::courier::courier_gorums::{CourierReplica, CourierReplicaServer};
-use tests::generated::courier::{Parcel, Task};
-use tests::waiting::Events;
+use tests::generated::courier::Task;
 use tests::{SECOND, soon};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::{Instant, sleep};
 use tonic::codegen::http;
-use tonic::{Status, Streaming};
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
@@ -227,43 +223,6 @@ async fn waiting_requests_fail_if_the_admitted_ones_stop_arriving() {
     }
     assert_eq!(start.elapsed().as_secs(), 5);
     assert!(header[8] > 20, "the first requests were admitted");
-}
-
-/// A replica whose uploads read on after an error, and report whether each of three reads
-/// succeeded.
-struct Persistent(UnboundedSender<bool>);
-
-impl CourierReplica for Persistent {
-    async fn call(&self, _: &Context, request: Parcel) -> Result<Parcel, Status> {
-        Ok(request)
-    }
-
-    async fn post(&self, _: &Context, _: Parcel) {}
-
-    async fn upload(&self, _: &Context, mut requests: Streaming<Parcel>) -> Result<Parcel, Status> {
-        for _ in 0..3 {
-            self.0
-                .send(requests.message().await.is_ok())
-                .expect("the test waits");
-        }
-        Ok(Parcel::default())
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn upload_yields_no_message_after_one_that_does_not_decode() {
-    let (reads, mut results) = Events::channel();
-    let host = Host::start(Server::new(CourierReplicaServer::new(Persistent(reads))));
-    let mut socket = connect(&host).await;
-    let headers = frame(HEADERS, END_HEADERS, 1, &header_block("Upload"));
-    let messages = frame(DATA, 0, 1, &[0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff]);
-    socket
-        .write_all(&[headers, messages].concat())
-        .await
-        .expect("it is open");
-    for is_ok in [true, false, false] {
-        assert_eq!(results.next().await, is_ok);
-    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -22,4 +22,5 @@ mod quorums;
 mod reverse_calls;
 mod started_call;
 mod streamed_replies;
+mod upload_errors;
 mod uploads;

@@ -2,7 +2,7 @@
 //!
 //! tonic 0.14 allocates a message's buffer as soon as it knows the length, and keeps it until the
 //! call ends. So the messages are assembled here. tonic sees an empty message in place of each, and
-//! the decoder takes the real one from the [`CallMemory`].
+//! the real one bypasses it.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -20,7 +20,7 @@ use super::memory::{Admission, CallMemory};
 use crate::rpc::{AnyCodec, MessageSize, PREFIX_BYTES, decode_prefix};
 use crate::server::limits::PolledFrame;
 
-const EMPTY_MESSAGE: &[u8] = &[0; PREFIX_BYTES];
+pub(super) const EMPTY_MESSAGE: &[u8] = &[0; PREFIX_BYTES];
 
 /// The charge of a compressed message between its admission and its decompression, unless the size
 /// limit is lower.
@@ -28,7 +28,8 @@ const PROVISIONAL_BYTES: usize = 4 * 1024 * 1024;
 
 /// A reader that takes each message from a request body once its call has memory for it.
 pub(crate) struct Assembler {
-    memory: CallMemory,
+    /// `None` if no budget applies to the call.
+    memory: Option<CallMemory>,
     encoding: Option<CompressionEncoding>,
     limit: MessageSize,
     stage: Stage,
@@ -56,9 +57,20 @@ enum Stage {
 impl Assembler {
     pub(crate) fn new(memory: CallMemory, headers: &HeaderMap, limit: MessageSize) -> Self {
         memory.expect(0);
+        let encoding = headers.get("grpc-encoding").and_then(encoding_of);
         Self {
-            memory,
-            encoding: headers.get("grpc-encoding").and_then(encoding_of),
+            memory: Some(memory),
+            ..Self::without_budget(encoding, limit)
+        }
+    }
+
+    pub(super) fn without_budget(
+        encoding: Option<CompressionEncoding>,
+        limit: MessageSize,
+    ) -> Self {
+        Self {
+            memory: None,
+            encoding,
             limit,
             stage: Stage::Prefix,
             is_first: true,
@@ -69,17 +81,13 @@ impl Assembler {
         }
     }
 
-    pub(super) fn memory(&self) -> CallMemory {
-        self.memory.clone()
-    }
-
     /// Reads the `body` of a call with one request, which stays charged until the [`CallMemory`] is
     /// dropped.
     pub(crate) fn single(self, body: Body) -> Body {
         Body::new(SingleRequest(self, body))
     }
 
-    /// Returns the next frame for tonic. `next` polls the body.
+    /// Returns the next whole message, or the trailers. `next` polls the body.
     pub(crate) fn poll_frame(
         &mut self,
         cx: &mut Context<'_>,
@@ -99,7 +107,7 @@ impl Assembler {
                 }
                 Stage::Delivered => {
                     (self.stage, self.is_first) = (Stage::Prefix, false);
-                    self.memory.release(self.rest.len());
+                    (self.memory.iter()).for_each(|it| it.release(self.rest.len()));
                     continue;
                 }
             };
@@ -146,8 +154,11 @@ impl Assembler {
             // An exhausted `Bytes` still owns its buffer.
             self.rest = Bytes::new();
         }
-        if moved < missing && self.stage != Stage::Prefix {
-            self.memory.expect(self.offset + (missing - moved) as u64);
+        if moved < missing
+            && self.stage != Stage::Prefix
+            && let Some(memory) = &self.memory
+        {
+            memory.expect(self.offset + (missing - moved) as u64);
         }
         moved == missing
     }
@@ -162,11 +173,13 @@ impl Assembler {
             }
             Stage::Prefix => {
                 self.stage = Stage::Payload(PREFIX_BYTES + len);
-                self.memory.charge(self.rest.len());
-                if len > self.rest.len() && self.memory.has_arrived() {
-                    self.memory.charge(len);
-                } else if len > self.rest.len() {
-                    self.admission = self.memory.reserve(len, self.is_first);
+                if let Some(memory) = &self.memory {
+                    memory.charge(self.rest.len());
+                    if len > self.rest.len() && memory.has_arrived() {
+                        memory.charge(len);
+                    } else if len > self.rest.len() {
+                        self.admission = memory.reserve(len, self.is_first);
+                    }
                 }
             }
             _ if flag == 0 && len <= self.limit.max_bytes() => {
@@ -175,7 +188,8 @@ impl Assembler {
             _ => {
                 self.stage = Stage::Decompression;
                 let bytes = len.max(PROVISIONAL_BYTES).min(self.limit.max_frame_bytes());
-                self.admission = self.memory.reserve(bytes, self.is_first);
+                self.admission =
+                    (self.memory.as_ref()).and_then(|it| it.reserve(bytes, self.is_first));
             }
         }
         None
@@ -195,9 +209,8 @@ impl Assembler {
 
     fn deliver(&mut self, message: Bytes) -> Frame<Bytes> {
         self.stage = Stage::Delivered;
-        self.memory.charge(message.len() + self.rest.len());
-        self.memory.put_message(message);
-        Frame::data(Bytes::from_static(EMPTY_MESSAGE))
+        (self.memory.iter()).for_each(|it| it.charge(message.len() + self.rest.len()));
+        Frame::data(message)
     }
 }
 
@@ -230,8 +243,15 @@ impl http_body::Body for SingleRequest {
             let frame = ready!(next(cx)?);
             return Poll::Ready(frame.map(|it| Ok(it.map_data(|_| Bytes::new()))));
         }
-        let frame = ready!(assembler.poll_frame(cx, next));
-        Poll::Ready(frame.or_else(|| assembler.check_end().err().map(Err)))
+        let Some(frame) = ready!(assembler.poll_frame(cx, next)?) else {
+            return Poll::Ready(assembler.check_end().err().map(Err));
+        };
+        Poll::Ready(Some(Ok(frame.map_data(|message| {
+            if let Some(memory) = &assembler.memory {
+                memory.put_message(message);
+            }
+            Bytes::from_static(EMPTY_MESSAGE)
+        }))))
     }
 }
 

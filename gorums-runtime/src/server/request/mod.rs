@@ -3,6 +3,7 @@
 mod assembler;
 mod decode;
 mod memory;
+mod relay;
 mod streaming;
 
 pub(crate) use assembler::{Assembler, encoding_of};

@@ -2,7 +2,6 @@
 
 use std::error::Error;
 use std::future::poll_fn;
-use std::marker::PhantomData;
 use std::mem;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -10,7 +9,7 @@ use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use http::{HeaderMap, HeaderValue, StatusCode};
+use http::HeaderMap;
 use http_body::{Body as _, Frame};
 use tokio::time::{Sleep, sleep};
 use tonic::body::Body;
@@ -18,8 +17,8 @@ use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
 use super::assembler::{Assembler, encoding_of};
-use super::decode::RequestDecoder;
 use super::memory::CallMemory;
+use super::relay;
 use crate::rpc::status::is_transport_error;
 use crate::rpc::{Deadline, DeadlineTimer, MessageSize, Method};
 use crate::server::limits::{QuotaGuard, StreamLimits};
@@ -79,18 +78,22 @@ impl RequestStream {
 
     /// Returns the stream of decoded requests for the handler of `M`.
     pub(crate) fn decode<M: Method>(&self) -> Streaming<M::Request> {
-        let memory = match &*self.body.lock() {
-            RequestBody::Open { assembler, .. } => assembler.as_deref().map(Assembler::memory),
-            _ => None,
-        };
-        // Decoded as a response, because tonic 0.14 swallows `Cancelled` errors in request streams.
-        Streaming::new_response(
-            RequestDecoder::<M>(memory, self.max_message_size, PhantomData),
-            self.clone(),
-            StatusCode::OK,
-            self.encoding,
-            Some(self.max_message_size.max_frame_bytes()),
-        )
+        relay::requests::<M>(self.messages())
+    }
+
+    fn messages(&self) -> Messages {
+        let is_raw = matches!(
+            *self.body.lock(),
+            RequestBody::Open {
+                assembler: None,
+                ..
+            }
+        );
+        Messages {
+            body: Arc::clone(&self.body),
+            assembler: is_raw
+                .then(|| Assembler::without_budget(self.encoding, self.max_message_size)),
+        }
     }
 
     /// Runs `handler` while buffering the requests that it has not read yet. h2 0.4 closes a
@@ -187,13 +190,10 @@ impl RequestBody {
         Poll::Ready(self.end(trailers))
     }
 
-    /// Returns the body's final frame: OK trailers if it is complete, or an error.
-    fn end(&self, mut trailers: HeaderMap) -> Result<Frame<Bytes>, Status> {
+    /// Returns the body's final frame: its trailers if it is complete, or an error.
+    fn end(&self, trailers: HeaderMap) -> Result<Frame<Bytes>, Status> {
         match self {
-            Self::Complete => {
-                trailers.insert(Status::GRPC_STATUS, HeaderValue::from_static("0"));
-                Ok(Frame::trailers(trailers))
-            }
+            Self::Complete => Ok(Frame::trailers(trailers)),
             Self::Overflow => Err(Status::resource_exhausted(
                 "the handler has left too many requests unread (StreamLimits::backlog)",
             )),
@@ -204,19 +204,26 @@ impl RequestBody {
     }
 }
 
-impl http_body::Body for RequestStream {
-    type Data = Bytes;
-    type Error = Status;
+debug_fields!(RequestStream, |_| {});
 
-    fn poll_frame(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        self.body.lock().poll_frame(cx).map(Some)
-    }
+/// A reader of the encoded messages in a [`RequestStream`].
+pub(super) struct Messages {
+    body: Arc<Mutex<RequestBody>>,
+    /// The assembler of a call without a memory budget. It outlives an aborted body, so that the
+    /// handler still gets the other messages of the current frame.
+    assembler: Option<Assembler>,
 }
 
-debug_fields!(RequestStream, |_| {});
+impl Messages {
+    /// Polls for the next whole message, or for the trailers of a complete stream.
+    pub(super) fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Next> {
+        let next = |cx: &mut Context<'_>| self.body.lock().poll_frame(cx).map(Some);
+        match &mut self.assembler {
+            Some(assembler) => assembler.poll_frame(cx, next),
+            None => next(cx),
+        }
+    }
+}
 
 /// h2 0.4 charges `256 - len` bytes for each unread DATA frame shorter than this, and closes the
 /// whole connection when the total is too high.
@@ -229,7 +236,7 @@ const READ_AHEAD_STEP_BYTES: usize = 1024 * 1024;
 /// Time that the handler must be idle before the next read-ahead step.
 const READ_AHEAD_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Max bytes passed to the decoder at once.
+/// Max bytes passed to the assembler at once.
 const MAX_CHUNK_BYTES: usize = 64 * 1024;
 
 /// Max frames read before yielding.
