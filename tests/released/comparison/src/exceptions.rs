@@ -1,0 +1,112 @@
+//! The kinds of workload in which the current code cannot match every release.
+
+use gorums_runtime::Transport;
+use workloads::{Kind, Record, Workload};
+
+use crate::verdict::{self, MAX_NEW_FAILURES, Measure, Regression};
+
+/// A reason why a regression is accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Exception {
+    /// The expected replies of a client's long polls exceed the memory budget, so its later calls
+    /// wait for up to a second. 73e1716e started all handlers, and failed as many slow reads.
+    PollsBeyondTheBudget,
+    /// Reads hold half of the memory budget, so a plain gRPC sink buffers only 1 MiB. The deeper
+    /// buffers of 73e1716e let paused downloads block other calls.
+    WatchWhileMemoryIsShort,
+    /// The release failed reads that now succeed, and other calls wait behind their replies.
+    BehindReadsThatUsedToFail,
+    /// Slow reads start together, as on 73e1716e, and other calls wait behind their replies.
+    /// 2f6c8fcc started them in waves, and so held up long polls, which look the same.
+    BehindSlowReads,
+}
+
+/// Returns the exception for a `regression` against the record `before`. `released` has the records
+/// of all releases.
+pub(crate) fn find(
+    workload: &Workload,
+    regression: &Regression,
+    before: &Record,
+    released: &[&Record],
+    now: &Record,
+) -> Option<Exception> {
+    let index = regression.activity;
+    let (activity, outcome) = (workload.activities[index], now.outcomes[index]);
+    let matches_a_release = |extra_failures| {
+        released.iter().any(|other| {
+            let regressions = verdict::regressions(workload, other, now);
+            outcome.failures <= other.outcomes[index].failures + extra_failures
+                && regressions.iter().all(|it| it.activity != index)
+        })
+    };
+    let budget = (workload.memory_budget_mib as u64) << 20;
+    if workload.transport == Transport::Grpc {
+        let is_short =
+            matches!(activity.kind, Kind::Publish { .. }) && read_bytes(workload) > budget / 2;
+        return (is_short && matches_a_release(0)).then_some(Exception::WatchWhileMemoryIsShort);
+    }
+
+    let (mut all_polls, mut slow_reads, mut has_mended_reads) = (0, 0, false);
+    for (index, neighbour) in workload.activities.iter().enumerate() {
+        match neighbour.kind {
+            _ if neighbour.client != activity.client => {}
+            Kind::LongPolls { polls, .. } => all_polls += u64::from(polls),
+            Kind::Reads {
+                in_flight, work_ms, ..
+            } => {
+                slow_reads += if work_ms > 100 {
+                    u64::from(in_flight)
+                } else {
+                    0
+                };
+                has_mended_reads |= now.outcomes[index].failures < before.outcomes[index].failures;
+            }
+            _ => {}
+        }
+    }
+    // 2f6c8fcc escapes this wait only if small replies happen to lower the expected size first.
+    let is_one_wait = matches!(activity.kind, Kind::LongPolls { .. })
+        && regression.measure == Measure::Latency
+        && outcome.latency_ms < 1000;
+    let expected_bytes = max_expected_bytes(workload);
+    if all_polls * expected_bytes > budget && (is_one_wait || matches_a_release(0)) {
+        Some(Exception::PollsBeyondTheBudget)
+    } else if has_mended_reads && matches_a_release(0) {
+        Some(Exception::BehindReadsThatUsedToFail)
+    } else if slow_reads * expected_bytes > budget / 2
+        && before != released[0]
+        && matches_a_release(MAX_NEW_FAILURES)
+    {
+        Some(Exception::BehindSlowReads)
+    } else {
+        None
+    }
+}
+
+/// Returns the largest reply of the method that long polls and concurrent reads share.
+fn max_expected_bytes(workload: &Workload) -> u64 {
+    let sizes = workload.activities.iter().map(|it| match it.kind {
+        Kind::LongPolls { bytes, .. }
+        | Kind::Reads {
+            bytes,
+            is_ordered: false,
+            ..
+        } => bytes,
+        _ => 0,
+    });
+    sizes.max().unwrap_or(0).into()
+}
+
+/// Returns the size of the replies to all reads that can be in flight at once.
+fn read_bytes(workload: &Workload) -> u64 {
+    let sizes = workload.activities.iter().map(|it| match it.kind {
+        Kind::Reads {
+            calls,
+            in_flight,
+            bytes,
+            ..
+        } => u64::from(calls.min(in_flight) * bytes),
+        _ => 0,
+    });
+    sizes.sum()
+}
