@@ -21,9 +21,10 @@ const MIN_SAMPLES: usize = 2;
 /// other calls.
 const OUTAGE_TIMEOUTS: u32 = 20;
 
-/// A call without a deadline hedges as if its timeout were this many hedging delays, and at least
-/// [`MIN_ASSUMED_TIMEOUT`].
+/// A call without a deadline hedges as if its timeout were the longest of these: a number of hedging
+/// delays, a multiple of the usual latency, and a minimum.
 const ASSUMED_TIMEOUT_DELAYS: u32 = 40;
+const ASSUMED_TIMEOUT_LATENCIES: u32 = 4;
 const MIN_ASSUMED_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// No wait is shorter than this. For the wait for tokens, that also avoids a busy loop.
@@ -178,6 +179,9 @@ impl Selection {
             self.wake_at = None;
             return Vec::new();
         }
+        if self.timeout.is_none() && self.is_last_chance(now) {
+            self.extend_assumed_timeout(&self.view(states, nodes, now));
+        }
         self.wake_at = self.last_chance_after(now);
         let is_awaiting = states.iter().any(|state| is_awaited(*state));
         let is_hedging = states.contains(&NodeState::Late) || self.is_last_chance(now);
@@ -201,6 +205,21 @@ impl Selection {
             self.hedges(&view, is_awaiting, now)
         } else {
             contacts
+        }
+    }
+
+    /// Postpones the last hedge if even the fastest quorum usually takes too long for it.
+    fn extend_assumed_timeout(&mut self, view: &View<'_>) {
+        let latency = |index: usize| view.standings[index].latency;
+        let fastest = self.pick(view, |index| {
+            (view.standings[index].samples > 0).then(|| cost::of(latency(index)))
+        });
+        let usual = fastest.into_iter().map(latency).max().unwrap_or_default();
+        if let Some(last_chance) = &mut self.last_chance
+            && let Some(more) = (usual * ASSUMED_TIMEOUT_LATENCIES).checked_sub(last_chance.timeout)
+        {
+            last_chance.timeout += more;
+            last_chance.at += more / 2;
         }
     }
 

@@ -192,7 +192,8 @@ impl Thrifty {
     /// node has fallen silent while others reply. If no node replies, one call may borrow the
     /// tokens to find out whether all are slow. The next can do so once the debt is paid, a node
     /// has replied within the hedging delay, or twenty timeouts have passed. A call without a
-    /// timeout acts as if it had one of 40 times the delay or fallback, and at least 2 s.
+    /// timeout acts as if it had one of 40 times the delay or fallback, but at least 2 s and four
+    /// times the usual latency of the fastest quorum.
     ///
     /// A single hung node therefore fails no call, provided that a reply takes less than half of
     /// the timeout. With a quorum of one, it must take less than a quarter, and a call can still

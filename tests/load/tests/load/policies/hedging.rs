@@ -96,6 +96,27 @@ async fn call_without_a_deadline_ends_while_a_quorum_is_healthy() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_calls_without_a_deadline_keep_to_the_budget_and_survive_a_hung_replica() {
+    for delay in [1500 * MS, 10 * SECOND] {
+        let cluster = Cluster::start(Transport::NodeStream, [2, 4, 6, 8, 10]);
+        let (_manager, disk) = cluster.connect().await;
+        let majority = Quorums::majority(ids::<5>());
+        let thrifty = Thrifty::in_order(&majority, ids::<5>()).hedge_after(20 * MS);
+        (0..5).for_each(|index| cluster.replica(index).delay = delay);
+        read_in_turn(&disk, &thrifty, 100).await;
+        let requests = cluster
+            .take_request_counts()
+            .into_iter()
+            .reduce(|a, b| a + b);
+        assert!(requests < Some(340), "{delay:?}: {requests:?}");
+
+        cluster.replica(0).delay = FOREVER;
+        let read = timeout(4 * delay, read(&disk, &thrifty, 1)).await;
+        read.expect("the last hedge replaces it");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn fastest_quorum_ignores_one_slow_call_but_follows_a_lasting_change() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [2, 4, 10]);
