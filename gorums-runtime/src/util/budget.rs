@@ -46,6 +46,8 @@ pub(crate) enum Purpose {
     /// out the data that handlers need.
     Unread,
     Replies,
+    /// The expected replies of slow handlers, which get as much room as their requests.
+    SetAside,
     /// The growth of a window. Short links gain little from it, so they leave most of the room to
     /// long ones.
     Window {
@@ -107,7 +109,9 @@ impl MemoryBudget {
             (for_requests / 2).min((self.limit / divisor).saturating_sub(promised.load(Relaxed)))
         };
         match purpose {
-            Purpose::Requests => for_requests.saturating_mul(2).max(MIN_SHARE_BYTES),
+            Purpose::Requests | Purpose::SetAside => {
+                for_requests.saturating_mul(2).max(MIN_SHARE_BYTES)
+            }
             Purpose::Unread => (for_requests / 2).max(MIN_SHARE_BYTES),
             Purpose::Replies => (self.free() / 2).max(MIN_SHARE_BYTES),
             Purpose::Window { is_long: true } => promisable(&self.windows, 4),
@@ -127,7 +131,7 @@ impl MemoryBudget {
         match purpose {
             Purpose::Window { .. } => Some(&self.windows),
             Purpose::Grants => Some(&self.grants),
-            Purpose::Requests | Purpose::Unread | Purpose::Replies => None,
+            Purpose::Requests | Purpose::Unread | Purpose::Replies | Purpose::SetAside => None,
         }
     }
 
@@ -223,9 +227,17 @@ impl ByteBudget {
         self.bytes() < self.limit.saturating_mul(factor)
     }
 
-    /// Returns whether a reply that cannot wait may be added, even if the account is full.
-    pub(crate) fn may_overdraw(&self) -> bool {
-        (self.memory.as_ref()).is_none_or(|(memory, _)| self.bytes() < memory.max_overdraft())
+    /// Returns whether a holder of `bytes` may add a reply that cannot wait, even if this account
+    /// is full.
+    pub(crate) fn may_overdraw(&self, bytes: usize) -> bool {
+        (self.memory.as_ref()).is_none_or(|(memory, _)| bytes < memory.max_overdraft())
+    }
+
+    /// Returns whether half of this account and of the shared budget is free. Returns `false`
+    /// without a shared budget.
+    pub(crate) fn has_plenty(&self) -> bool {
+        (self.memory.as_ref()).is_some_and(|(memory, _)| memory.free() > memory.limit / 2)
+            && self.bytes() < self.max_bytes() / 2
     }
 
     fn add(&self, bytes: usize) {
@@ -381,6 +393,7 @@ mod tests {
             Purpose::Requests,
             Purpose::Unread,
             Purpose::Replies,
+            Purpose::SetAside,
             Purpose::Window { is_long: true },
             Purpose::Window { is_long: false },
             Purpose::Grants,

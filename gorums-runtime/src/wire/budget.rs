@@ -14,17 +14,21 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
-use crate::util::{ByteBudget, Reservation};
+use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
 
 /// The size up to which the limits on the number of calls bound replies well enough.
 pub(crate) const MAX_SMALL_REPLY_BYTES: usize = 16 * 1024;
+
+/// The bytes that a sink may buffer whatever the client's other sinks hold.
+pub(crate) const SINK_BUFFER_BYTES: usize = 1024 * 1024;
 
 /// The bounds on the time for which one sender can hold up the others. A handler may be waiting for
 /// a later request, and a sink's future may no longer be polled.
 const MIN_HOLD_UP: Duration = Duration::from_millis(100);
 const MAX_HOLD_UP: Duration = Duration::from_secs(1);
 
-/// The multiple of its peer's limit up to which a call without unread replies passes the others.
+/// The multiple of its peer's limit up to which a call without unread replies passes the others,
+/// and up to which expected replies are set aside.
 const MAX_SHARES: usize = 3;
 
 /// The limits of a queue.
@@ -34,12 +38,44 @@ pub(crate) struct Capacity {
     pub(crate) bytes: usize,
 }
 
+/// The accounts for the replies to one IP address.
+#[derive(Clone, Debug)]
+pub(crate) struct AddressReplies {
+    unread: Arc<ByteBudget>,
+    /// The expected replies of slow handlers. They take memory, but hold up no other call.
+    set_aside: Arc<ByteBudget>,
+}
+
+impl AddressReplies {
+    pub(crate) fn new(limit: usize, memory: &Arc<MemoryBudget>) -> Self {
+        let account = |limit, purpose| Arc::new(ByteBudget::new(limit).within(memory, purpose));
+        Self {
+            unread: account(limit, Purpose::Replies),
+            set_aside: account(limit.saturating_mul(MAX_SHARES), Purpose::SetAside),
+        }
+    }
+
+    pub(crate) fn unlimited() -> Self {
+        let account = || Arc::new(ByteBudget::new(usize::MAX));
+        Self {
+            unread: account(),
+            set_aside: account(),
+        }
+    }
+
+    #[cfg(feature = "metrics")]
+    pub(crate) fn bytes(&self) -> usize {
+        self.unread.bytes() + self.set_aside.bytes()
+    }
+}
+
 /// The room for the unread replies of one node stream, or of one connection's plain gRPC calls.
 #[derive(Debug)]
 pub(crate) struct ReplyBudget {
     /// The account of these replies, and its parent: that of the client's IP address.
     own: Arc<ByteBudget>,
     address: Arc<ByteBudget>,
+    set_aside: Arc<ByteBudget>,
     /// Whether a node stream's reply queue is at its own limits.
     is_queue_full: AtomicBool,
     /// Held by the first of the waiting senders.
@@ -47,10 +83,11 @@ pub(crate) struct ReplyBudget {
 }
 
 impl ReplyBudget {
-    pub(crate) fn new(address: &Arc<ByteBudget>) -> Arc<Self> {
+    pub(crate) fn new(address: &AddressReplies) -> Arc<Self> {
         Arc::new(Self {
-            own: Arc::new(ByteBudget::part_of(address, usize::MAX)),
-            address: Arc::clone(address),
+            own: Arc::new(ByteBudget::part_of(&address.unread, usize::MAX)),
+            address: Arc::clone(&address.unread),
+            set_aside: Arc::clone(&address.set_aside),
             is_queue_full: AtomicBool::new(false),
             turn: Mutex::new(()),
         })
@@ -68,7 +105,10 @@ impl ReplyBudget {
         let may_pass = async {
             // Every reply that is read wakes the waiters of the address, so keep those few.
             call.wait_until(|| call.bytes() == 0).await;
-            let has_memory = || self.address.is_within(MAX_SHARES) && self.address.may_overdraw();
+            let has_memory = || {
+                self.address.is_within(MAX_SHARES)
+                    && self.address.may_overdraw(self.address.bytes())
+            };
             let may_pass = || call.bytes() == 0 && has_memory();
             self.address.wait_until(may_pass).await;
         };
@@ -83,6 +123,45 @@ impl ReplyBudget {
     /// Charges `bytes` without waiting.
     pub(crate) fn charge(&self, bytes: usize) -> Reservation {
         Reservation::new(&self.own, bytes)
+    }
+
+    /// Charges the expected reply of a handler that starts, unless its method's replies are small.
+    ///
+    /// A slow handler keeps its reservation for long, and may be a long poll that waits for a later
+    /// request. Its reply is therefore set aside, as long as the memory can afford it.
+    pub(crate) fn charge_expected(&self, size: &ReplySize) -> Option<Reservation> {
+        let bytes = size.get()?;
+        let is_slow = size.hold_up() > MIN_HOLD_UP;
+        Some(if is_slow && !self.set_aside.is_full() {
+            Reservation::new(&self.set_aside, bytes)
+        } else {
+            self.charge(bytes)
+        })
+    }
+
+    /// Returns the current limit of the address.
+    pub(super) fn max_bytes(&self) -> usize {
+        self.address.max_bytes()
+    }
+
+    pub(super) fn free_bytes(&self) -> usize {
+        self.max_bytes().saturating_sub(self.address.bytes())
+    }
+
+    /// Returns whether half of the address's limit and of the memory is free. Only then do sinks
+    /// buffer more than [`SINK_BUFFER_BYTES`], so that deep buffers make no other call wait.
+    pub(super) fn has_plenty(&self) -> bool {
+        self.address.has_plenty()
+    }
+
+    /// Returns the size up to which a plain gRPC call may buffer without a turn. It is a small part
+    /// of the address's limit, because a paused download keeps it.
+    pub(crate) fn spare_bytes(&self) -> usize {
+        if self.has_plenty() {
+            self.max_bytes() / 16
+        } else {
+            0
+        }
     }
 
     /// Returns whether another reply may be made. A client without unread replies has room for one,
@@ -123,7 +202,13 @@ impl ReplyBudget {
     pub(crate) fn admit(&self, bytes: usize, reserved: Option<Reservation>) -> Result<(), Status> {
         let reserved = reserved.map_or(0, |it| it.bytes());
         let is_expected = bytes <= MAX_SMALL_REPLY_BYTES.max(2 * reserved);
-        if is_expected || self.own.bytes() == 0 || self.address.may_overdraw() {
+        // Within the limit of their address, clients do not fail for each other's replies.
+        let holder = if self.address.is_within(1) {
+            &self.own
+        } else {
+            &self.address
+        };
+        if is_expected || self.own.bytes() == 0 || self.address.may_overdraw(holder.bytes()) {
             return Ok(());
         }
         Err(Status::resource_exhausted(
@@ -159,6 +244,12 @@ impl ReplySize {
         }
     }
 
+    /// Returns the time for which a handler keeps its reservation.
+    fn hold_up(&self) -> Duration {
+        let usual = Duration::from_millis(self.millis.load(Relaxed));
+        (2 * usual).clamp(MIN_HOLD_UP, MAX_HOLD_UP)
+    }
+
     /// Runs a `handler`, and returns its reply with the size that `len` finds. If the handler takes
     /// unusually long, as a long poll does, it loses its `reservation` and counts as a small reply.
     pub(crate) async fn observe<F: Future>(
@@ -168,9 +259,8 @@ impl ReplySize {
         reservation: &mut Option<Reservation>,
     ) -> (F::Output, usize) {
         let (start, mut handler) = (Instant::now(), pin!(handler));
-        let usual = Duration::from_millis(self.millis.load(Relaxed));
         let in_time = match reservation {
-            Some(_) => timeout((2 * usual).clamp(MIN_HOLD_UP, MAX_HOLD_UP), &mut handler).await,
+            Some(_) => timeout(self.hold_up(), &mut handler).await,
             None => Ok(handler.as_mut().await),
         };
         let reply = match in_time {

@@ -14,7 +14,10 @@ use peak_alloc::PeakAlloc;
 use prost::Message;
 use prost::bytes::Bytes;
 use tests::courier::{Courier, Host, MIB, parcel};
+use tests::feed::{Feed, Reader, query};
 use tests::generated::courier::{Parcel, Task};
+use tests::generated::feed::Query;
+use tests::generated::feed::feed_gorums::FeedReplicaServer;
 use tests::wire::StreamMessage;
 use tests::{MS, SECOND};
 use tokio::task::JoinSet;
@@ -55,10 +58,19 @@ impl Flood {
         }
     }
 
+    /// Makes `calls` of a method of the feed on a node stream, each with its own id.
+    fn feed(method: &'static str, query: Query, calls: u64) -> Self {
+        let calls = (1..=calls).flat_map(|id| framed(&StreamMessage::call(id, method, &query)));
+        Self {
+            message: calls.collect(),
+            ..Self::node_stream(&Parcel::default(), 1)
+        }
+    }
+
     fn plain(
         path: &'static str,
         streams: usize,
-        request: &Parcel,
+        request: &impl Message,
         messages_per_stream: usize,
     ) -> Self {
         Self {
@@ -131,7 +143,29 @@ async fn twenty_greedy_clients_stay_near_the_budget_and_another_is_served() {
         ..Flood::node_stream(&blocked, 100)
     };
     let flood = |flood: Flood| -> Client { Box::new(move |host| flood.clone().run(host).boxed()) };
-    let cases: [(&str, Client); 9] = [
+    let (slow, download) = (query(1, MIB, 600), query(u32::MAX, MIB / 16, 0));
+    let cases: [(&str, Client); 13] = [
+        (
+            "slow replies",
+            flood(Flood::feed("feed.Feed.Read", slow, 300)),
+        ),
+        (
+            "slow plain replies",
+            flood(Flood::plain("/feed.Feed/Read", 100, &slow, 1)),
+        ),
+        (
+            "downloads",
+            flood(Flood::feed("feed.Feed.Watch", download, 20)),
+        ),
+        (
+            "plain downloads",
+            flood(Flood::plain(
+                "/feed.Feed/Watch",
+                2,
+                &query(u32::MAX, MIB / 2, 0),
+                1,
+            )),
+        ),
         ("credit", Box::new(|host| post(host).boxed())),
         ("ignored credit", flood(liar)),
         (
@@ -167,7 +201,13 @@ async fn twenty_greedy_clients_stay_near_the_budget_and_another_is_served() {
             let before = MEMORY.current_usage();
             MEMORY.reset_peak_usage();
             let courier = Courier::default();
-            let host = Host::start(Server::new(courier.router()).memory_budget(BUDGET));
+            let router = courier.router().add_replica(FeedReplicaServer::new(Feed));
+            let host = Host::start(Server::new(router).memory_budget(BUDGET));
+            // The server learns that this method is slow.
+            for transport in [Transport::NodeStream, Transport::Grpc] {
+                let reader = Reader::connect(&host, transport).await;
+                reader.read(slow).await.expect("it succeeds");
+            }
             let mut clients = JoinSet::new();
             for number in 0..CLIENTS {
                 let link = Link::new().with_delay(MS);

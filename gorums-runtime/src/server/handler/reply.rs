@@ -2,12 +2,13 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
 use futures::{FutureExt, Stream};
 use prost::Message;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tonic::Status;
 
 use super::context::Context;
@@ -20,16 +21,9 @@ use crate::rpc::{AnyMessage, Deadline, Encode, MessageSize, MethodDescriptor};
 use crate::server::limits::QuotaGuard;
 use crate::util::{ByteBudget, Mutex, Reservation, catch_panic, debug_fields, delayable};
 use crate::wire::{
-    CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyBudget, ReplyTo, RpcStatus,
+    AddressReplies, CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyBudget, ReplyTo,
+    RpcStatus, SINK_BUFFER_BYTES,
 };
-
-/// The bytes after which a sink waits for its own replies to be sent, so that one call neither
-/// delays nor crowds out the client's others.
-const MAX_QUEUED_BYTES: usize = 1024 * 1024;
-
-/// The bytes that a sink on a node stream may send in one turn, unless the queue is small. A watch
-/// would otherwise pass only one event for each large reply.
-const MAX_TURN_BYTES: usize = 16 * 1024;
 
 /// The size up to which [`ReplySink::CAPACITY`] bounds the replies of a plain gRPC call well
 /// enough.
@@ -37,10 +31,24 @@ const MAX_UNCHARGED_BYTES: usize = 1024;
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
-/// The stream ends once the handler has returned and the sink is dropped. The sink applies
-/// backpressure: it buffers about 1 MiB, and over plain gRPC up to [`CAPACITY`](Self::CAPACITY)
-/// replies. At the client's [limits](crate::server::StreamLimits#memory), it takes turns with the
-/// client's other calls.
+/// The stream ends once the handler has returned and the sink is dropped.
+///
+/// # Backpressure
+///
+/// A sink buffers about 1 MiB, and less near the client's
+/// [limits](crate::server::StreamLimits#memory). It buffers more while half of the server's memory
+/// and of its peer's share is free:
+///
+/// * The sinks of a node stream together buffer a quarter of the stream's
+///   [limit](crate::server::StreamLimits::replies), which is 16 MiB by default.
+/// * A plain gRPC call buffers 1 MiB, plus [`CAPACITY`](Self::CAPACITY) replies of any size, up to
+///   a 16th of the peer's share.
+///
+/// # Order
+///
+/// The replies of one call arrive in order, followed by its end or error. A node stream also keeps
+/// the order between calls until about 1 MiB of streamed replies is unsent. Beyond that, reply
+/// streams take equal turns, and single replies overtake them.
 pub struct ReplySink<T>(AnySink, fn(T) -> AnyMessage);
 
 /// A [`ReplySink`] of any type.
@@ -54,26 +62,18 @@ pub(crate) struct StreamSink {
     queue: Arc<Queue>,
     encoder: ReplyEncoder,
     context: Context,
-    share: Mutex<QueueShare>,
+    /// See [`Queue::push_streamed`].
+    prepaid_bytes: AtomicUsize,
     /// Dropping this ends the reply stream, and sending a status fails the call. The receiver is
     /// dropped when the call ends.
     done: Mutex<Option<oneshot::Sender<Status>>>,
 }
 
-/// A sink's part of its stream's reply queue.
-#[derive(Clone, Copy, Default)]
-struct QueueShare {
-    /// The bytes queued since the sink last waited for them to leave, and the position of their
-    /// end.
-    queued: usize,
-    end: u64,
-    /// The bytes that are left of the sink's last turn.
-    turn_bytes: usize,
-}
-
 /// The sender for the replies of a plain gRPC call.
 pub(crate) struct ResponseSink {
-    replies: mpsc::Sender<BufferedReply>,
+    replies: mpsc::UnboundedSender<BufferedReply>,
+    /// The permits for [`ReplySink::CAPACITY`] replies. Further ones need plenty of memory.
+    slots: Arc<Semaphore>,
     budget: Arc<ReplyBudget>,
     /// The call's part of the budget.
     unread: Arc<ByteBudget>,
@@ -87,8 +87,7 @@ impl<T: Message + 'static> From<AnySink> for ReplySink<T> {
 }
 
 impl<T> ReplySink<T> {
-    /// The number of small replies that a plain gRPC call buffers before [`send`](Self::send)
-    /// waits.
+    /// The number of small replies that a plain gRPC call buffers even if memory is short.
     pub const CAPACITY: usize = 16;
 }
 
@@ -128,7 +127,7 @@ impl StreamSink {
             queue,
             encoder,
             context,
-            share: Mutex::default(),
+            prepaid_bytes: AtomicUsize::new(0),
             done: Mutex::new(Some(done)),
         };
         (sink, finished.map(|failed| failed.map_or(Ok(()), Err)))
@@ -155,31 +154,14 @@ impl StreamSink {
                 // Fails only if the call has ended.
                 let _ = done.take().map(|done| done.send(status.clone()));
             })?;
+        let push = self
+            .queue
+            .push_streamed(frame, encoder.reply_to(), &self.prepaid_bytes);
         tokio::select! {
             biased;
-            () = self.push(frame) => Ok(()),
+            () = push => Ok(()),
             () = context.cancelled() => Err(cancelled()),
         }
-    }
-
-    async fn push(&self, mut frame: GrpcFrame) {
-        let (budget, len) = (self.queue.budget(), frame.as_slice().len());
-        let (mut share, mut _room) = (*self.share.lock(), None);
-        if share.queued >= MAX_QUEUED_BYTES {
-            frame = frame.shrink();
-            self.queue.until_taken(share.end).await;
-            share.queued = 0;
-        }
-        if len > share.turn_bytes && !budget.has_room() {
-            frame = frame.shrink();
-            _room = Some(budget.reserve(len).await);
-            share.turn_bytes = MAX_TURN_BYTES.min(self.queue.capacity().bytes / 1024);
-        }
-        *self.share.lock() = QueueShare {
-            queued: share.queued + len,
-            end: self.queue.push_reply(&frame, self.encoder.reply_to()),
-            turn_bytes: share.turn_bytes.saturating_sub(len),
-        };
     }
 }
 
@@ -188,7 +170,7 @@ impl ResponseSink {
     /// own, because waiting for the client's would hold up the next message.
     pub(crate) fn for_failures(self) -> Self {
         const MAX_UNREAD_BYTES: usize = 8 * 1024;
-        let budget = ReplyBudget::new(&Arc::new(ByteBudget::new(usize::MAX)));
+        let budget = ReplyBudget::new(&AddressReplies::unlimited());
         Self {
             unread: budget.for_call(MAX_UNREAD_BYTES),
             budget,
@@ -197,22 +179,41 @@ impl ResponseSink {
     }
 
     async fn send(&self, reply: AnyMessage) -> Result<(), Status> {
-        let permit = self.replies.reserve().await.map_err(|_| cancelled())?;
         let bytes = reply.encoded_len();
-        if let Err(status) = self.max.check("reply", bytes) {
-            permit.send((Err(status.clone()), None));
-            return Err(status);
-        }
-        let reservation = match bytes {
-            0..=MAX_UNCHARGED_BYTES => None,
-            _ => tokio::select! {
-                biased;
-                reservation = self.budget.reserve_for(&self.unread, bytes) => Some(reservation),
-                () = self.replies.closed() => return Err(cancelled()),
-            },
+        let checked = self.max.check("reply", bytes);
+        let bytes = if checked.is_ok() { bytes } else { 0 };
+        let room = tokio::select! {
+            biased;
+            room = self.reserve(bytes) => room,
+            room = self.reserve_spare(bytes) => room,
+            () = self.replies.closed() => return Err(cancelled()),
         };
-        permit.send((Ok(reply), reservation));
-        Ok(())
+        let reply = checked.clone().map(|()| reply);
+        self.replies.send((reply, room)).map_err(|_| cancelled())?;
+        checked
+    }
+
+    /// Waits for one of the call's slots, and for its turn at the budget.
+    async fn reserve(&self, bytes: usize) -> Room {
+        let slot = Arc::clone(&self.slots).acquire_owned().await.ok();
+        match bytes {
+            0..=MAX_UNCHARGED_BYTES => (slot, None),
+            _ => (
+                slot,
+                Some(self.budget.reserve_for(&self.unread, bytes).await),
+            ),
+        }
+    }
+
+    /// Waits for room beyond the slots, so that a client's pause does not block the sender at once.
+    async fn reserve_spare(&self, bytes: usize) -> Room {
+        // The minimum charge bounds the number of replies.
+        let bytes = bytes.max(MAX_UNCHARGED_BYTES);
+        let max_bytes =
+            SINK_BUFFER_BYTES.saturating_add(bytes.saturating_mul(ReplySink::<()>::CAPACITY));
+        let has_room = || self.unread.bytes() + bytes <= max_bytes.min(self.budget.spare_bytes());
+        self.unread.wait_until(has_room).await;
+        (None, Some(Reservation::new(&self.unread, bytes)))
     }
 }
 
@@ -220,12 +221,15 @@ fn cancelled() -> Status {
     Status::cancelled("the call was cancelled or has ended")
 }
 
-/// A buffered reply or status. A reply reserves its size in the client's byte budget.
-type BufferedReply = (Result<AnyMessage, Status>, Option<Reservation>);
+/// A buffered reply or status.
+type BufferedReply = (Result<AnyMessage, Status>, Room);
+
+/// A reply's slot in its sink, and its charge to the client's budget.
+type Room = (Option<OwnedSemaphorePermit>, Option<Reservation>);
 
 /// The replies and final status of a server-streaming plain gRPC call.
 pub(crate) struct ReplyStream {
-    replies: mpsc::Receiver<BufferedReply>,
+    replies: mpsc::UnboundedReceiver<BufferedReply>,
     unread: Arc<ByteBudget>,
     context: Context,
     limit: Option<HandlerTimeout>,
@@ -242,12 +246,13 @@ impl ReplyStream {
         limit: Option<Duration>,
         handle: impl FnOnce(ResponseSink) -> HandlerFuture,
     ) -> Self {
-        let (sender, replies) = mpsc::channel(ReplySink::<()>::CAPACITY);
+        let (sender, replies) = mpsc::unbounded_channel();
         let quota = shared.quotas.quota(context.peer_address(), &shared.limits);
         let budget = Arc::clone(&quota.replies);
-        let unread = budget.for_call(MAX_QUEUED_BYTES);
+        let unread = budget.for_call(SINK_BUFFER_BYTES);
         let handler = handle(ResponseSink {
             replies: sender.clone(),
+            slots: Arc::new(Semaphore::new(ReplySink::<()>::CAPACITY)),
             budget: Arc::clone(&budget),
             unread: Arc::clone(&unread),
             max: shared.max_message_size.for_replies(context.method()),
@@ -268,7 +273,7 @@ impl ReplyStream {
             }
             if let Err(status) = handler.await {
                 // Fails only if the call was cancelled.
-                let _ = sender.send((Err(status), None)).await;
+                let _ = sender.send((Err(status), Room::default()));
             }
         }));
         Self {

@@ -7,8 +7,8 @@ use std::sync::{Arc, Weak};
 use tonic::Status;
 
 use super::StreamLimits;
-use crate::util::{ByteBudget, MemoryBudget, Mutex, Purpose};
-use crate::wire::ReplyBudget;
+use crate::util::{ByteBudget, MemoryBudget, Mutex};
+use crate::wire::{AddressReplies, ReplyBudget};
 
 /// Max running handlers of cancelled plain gRPC calls per address. HTTP/2's stream limit no longer
 /// covers them.
@@ -29,7 +29,7 @@ struct AddressEntry {
     cancelled_handlers: usize,
     /// The number of live [`QuotaGuard`]s. The entry is removed when it reaches zero.
     guards: usize,
-    unread: Arc<ByteBudget>,
+    unread: AddressReplies,
     /// The parts of `unread` for the plain gRPC calls of each connection, by source port.
     connections: HashMap<u16, Weak<ReplyBudget>>,
     backlog: Arc<ByteBudget>,
@@ -42,7 +42,7 @@ pub(crate) struct QuotaGuard {
     peer: Option<SocketAddr>,
     usage: Usage,
     /// The address's budget for unread replies.
-    pub(crate) unread: Arc<ByteBudget>,
+    pub(crate) unread: AddressReplies,
     /// The part of it for the connection's plain gRPC calls.
     pub(crate) replies: Arc<ReplyBudget>,
     /// The address's budget for queued requests.
@@ -92,9 +92,7 @@ impl AddressQuotas {
             streams: Vec::new(),
             cancelled_handlers: 0,
             guards: 0,
-            unread: Arc::new(
-                ByteBudget::new(limits.peer_reply_bytes).within(&self.memory, Purpose::Replies),
-            ),
+            unread: AddressReplies::new(limits.peer_reply_bytes, &self.memory),
             connections: HashMap::new(),
             backlog: Arc::new(ByteBudget::new(limits.peer_backlog_bytes)),
         };
@@ -119,7 +117,7 @@ impl AddressQuotas {
             peer: address,
             replies,
             usage: Usage::Call,
-            unread: Arc::clone(&entry.unread),
+            unread: entry.unread.clone(),
             backlog: Arc::clone(&entry.backlog),
         }
     }

@@ -3,6 +3,7 @@
 mod budget;
 mod credit;
 mod replies;
+mod reply_streams;
 mod small_frames;
 mod stalls;
 mod windows;

@@ -12,14 +12,14 @@ use tests::{MS, SECOND, on_both, soon};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-fn link(megabits: u64) -> Link {
+pub(super) fn link(megabits: u64) -> Link {
     Link::new()
         .with_rate(megabits * 1_000_000)
         .with_delay(5 * MS)
 }
 
 /// Keeps `calls` reads in flight.
-fn keep_reading(reader: &Reader, calls: usize, query: Query) -> JoinSet<()> {
+pub(super) fn keep_reading(reader: &Reader, calls: usize, query: Query) -> JoinSet<()> {
     let readers = vec![reader.clone(); calls].into_iter();
     JoinSet::from_iter(readers.map(move |reader| async move {
         loop {
@@ -219,6 +219,36 @@ async fn long_polls_of_a_method_with_large_replies_hold_up_small_calls_only_brie
             let read = timeout(max_delay, reader.read(query(1, 16, 0))).await;
             read.expect("it is in time").expect("it succeeds");
         }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_polls_whose_expected_replies_fit_the_memory_hold_up_no_call() {
+    on_both(async |transport| {
+        for polls in [100, 240] {
+            let reader = Reader::connect(&Host::start(Feed::server()), transport).await;
+            reader
+                .read(query(1, 3 * MIB, 600))
+                .await
+                .expect("it succeeds");
+            let _polls = keep_reading(&reader, polls, query(1, 16, 3_600_000));
+            sleep(10 * MS).await;
+            let read = timeout(10 * MS, reader.read(query(1, 16, 0))).await;
+            read.expect("it is in time").expect("it succeeds");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_reads_of_several_clients_at_one_address_succeed() {
+    on_both(async |transport| {
+        let host = Host::behind(link(1000), Feed::server().memory_budget(256 * MIB));
+        let readers = join_all((0..4).map(|_| Reader::connect(&host, transport))).await;
+        let reads = readers.iter().flat_map(|reader| [reader; 50]);
+        let reads = join_all(reads.map(|reader| reader.read(query(1, MIB, 10)))).await;
+        assert_eq!(reads.into_iter().filter(Result::is_err).count(), 0);
     })
     .await;
 }

@@ -1,0 +1,327 @@
+//! Buffers the streamed replies of a node stream, and passes them to its send queue in turns.
+//!
+//! The send queue is first in, first out. It must be short, or downloads would delay every other
+//! call. Yet sinks need deep buffers, or a client that pauses would block the handlers that feed
+//! its watches. So each call's replies wait apart, as the data of HTTP/2 streams does:
+//!
+//! ```text
+//! single replies, and light streams ──────────────────►┐
+//! call 1: ■■■■■■■■ ──┐                                 ├──► send queue ──► HTTP/2
+//! call 2: ■■■ ───────┴──► one round, in equal turns ──►┘
+//! ```
+//!
+//! The queue's writer starts a round once it has taken the previous one. Turns follow deficit round
+//! robin, so they are equal in bytes whatever the size of the replies.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use tokio::sync::OwnedSemaphorePermit;
+
+use super::budget::{Capacity, ReplyBudget, SINK_BUFFER_BYTES};
+use super::buffer::GrpcFrame;
+use super::ids::CallId;
+use super::send_buffer::{ReplyTo, SendBuffer};
+
+/// The size of a round, and the max size of the queued replies that have bypassed the rounds.
+const ROUND_BYTES: usize = 1024 * 1024;
+
+/// The bytes that a call earns in each turn.
+const TURN_BYTES: usize = 16 * 1024;
+
+/// A call's own buffer takes at most this fraction of the room that is still free, so that any
+/// number of calls leave room for handlers to start.
+const FREE_ROOM_DIVISOR: usize = 8;
+
+/// The size of a call's buffer while it competes with handlers for the last room.
+const MIN_BUFFER_BYTES: usize = 256 * 1024;
+
+/// The memory that a call with waiting replies is charged for its bookkeeping.
+const CALL_BYTES: usize = 512;
+
+/// The streamed replies that have not entered the send queue. This does no I/O.
+#[derive(Debug)]
+pub(super) struct ReplyStreams {
+    /// The limits of the send queue and these replies together.
+    capacity: Capacity,
+    /// The calls with waiting replies, and the order of their turns.
+    calls: BTreeMap<Option<CallId>, Box<WaitingCall>>,
+    turns: VecDeque<Option<CallId>>,
+    messages: usize,
+    bytes: usize,
+    /// The bytes that have left the send queue, which is the position of its front.
+    front: u64,
+    /// The position at which the next round is due.
+    round_end: u64,
+    /// The end position and size of each queued reply that has bypassed the rounds, and their sum.
+    bypassed: VecDeque<(u64, usize)>,
+    bypassed_bytes: usize,
+}
+
+#[derive(Debug, Default)]
+struct WaitingCall {
+    replies: SendBuffer,
+    /// The bytes that the call has earned and not yet sent.
+    earned_bytes: usize,
+    overdraft: Option<OwnedSemaphorePermit>,
+}
+
+/// The condition for buffering another reply of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Admission {
+    Now,
+    /// Few replies are waiting, so the sink competes with handlers for the [`ReplyBudget`].
+    AfterBudget,
+    /// Other calls hold the room. One call at a time may exceed its share, or large replies would
+    /// starve beside small ones.
+    AfterOverdraft,
+    /// The call holds its share.
+    AfterRound,
+}
+
+impl ReplyStreams {
+    pub(super) fn new(capacity: Capacity) -> Self {
+        Self {
+            capacity,
+            calls: BTreeMap::new(),
+            turns: VecDeque::new(),
+            messages: 0,
+            bytes: 0,
+            front: 0,
+            round_end: 0,
+            bypassed: VecDeque::new(),
+            bypassed_bytes: 0,
+        }
+    }
+
+    /// Returns the number and memory of the replies here and in `queue`.
+    pub(super) fn usage(&self, queue: &SendBuffer) -> (usize, usize) {
+        let bytes = self.bytes + self.calls.len() * CALL_BYTES;
+        (queue.len() + self.messages, queue.bytes() + bytes)
+    }
+
+    /// Decides when `call` may buffer a reply of `len` bytes.
+    pub(super) fn admission(
+        &self,
+        call: ReplyTo,
+        len: usize,
+        queue: &SendBuffer,
+        budget: &ReplyBudget,
+    ) -> Admission {
+        if self.calls.is_empty() {
+            return Admission::AfterBudget;
+        }
+        let own = self.calls.get(&call.call_id).map(|it| &it.replies);
+        let (own_messages, own_bytes) = own.map_or((0, 0), |it| (it.len(), it.bytes()));
+        let (max, (messages, bytes)) = (self.capacity, self.usage(queue));
+        let free_messages = max.messages.saturating_sub(messages);
+        let free_bytes = max.bytes.saturating_sub(bytes).min(budget.free_bytes());
+
+        let fits_count =
+            self.has_few_messages(queue) || own_messages < free_messages / FREE_ROOM_DIVISOR;
+        let fits_own_buffer =
+            own_bytes < SINK_BUFFER_BYTES && own_bytes + len <= free_bytes / FREE_ROOM_DIVISOR;
+        let fits_shared_buffer =
+            self.bytes + len <= (max.bytes / 4).min(free_bytes) && budget.has_plenty();
+        let few_wait =
+            self.messages < max.messages / 8 && self.bytes < max.bytes.min(budget.max_bytes()) / 4;
+        if fits_count && (fits_own_buffer || fits_shared_buffer) {
+            Admission::Now
+        } else if few_wait && own_bytes < MIN_BUFFER_BYTES {
+            Admission::AfterBudget
+        } else if own.is_none() {
+            Admission::AfterOverdraft
+        } else {
+            Admission::AfterRound
+        }
+    }
+
+    /// Returns whether over a quarter of the limit on the number of replies is free.
+    fn has_few_messages(&self, queue: &SendBuffer) -> bool {
+        queue.len() + self.messages < self.capacity.messages - self.capacity.messages / 4
+    }
+
+    /// Adds a message behind the earlier ones of its call. `overdraft` is held until the call next
+    /// sends.
+    pub(super) fn push(
+        &mut self,
+        frame: &GrpcFrame,
+        call: ReplyTo,
+        overdraft: Option<OwnedSemaphorePermit>,
+        queue: &mut SendBuffer,
+    ) {
+        let len = frame.as_slice().len();
+        if self.may_bypass(call, len, queue) {
+            queue.push_reply(frame, call);
+            self.bypassed.push_back((self.back(queue), len));
+            self.bypassed_bytes += len;
+            return;
+        }
+        if self.calls.is_empty()
+            && let Some(&(end, _)) = self.bypassed.back()
+        {
+            // Those replies stand in for the first round.
+            self.round_end = self.round_end.max(end);
+        }
+        let waiting = self.calls.entry(call.call_id).or_insert_with(|| {
+            self.turns.push_back(call.call_id);
+            Box::default()
+        });
+        waiting.replies.push_reply(frame, call);
+        if overdraft.is_some() {
+            waiting.overdraft = overdraft;
+        }
+        self.messages += 1;
+        self.bytes += len;
+    }
+
+    /// Returns whether a reply may go straight to the queue. An event then precedes the reply of the
+    /// handler that sent it, also beside downloads.
+    fn may_bypass(&self, call: ReplyTo, len: usize, queue: &SendBuffer) -> bool {
+        let fits = if self.calls.is_empty() {
+            self.bypassed_bytes < self.round_bytes()
+        } else {
+            self.bypassed_bytes + len <= self.round_bytes()
+        };
+        fits && self.has_few_messages(queue) && !self.has_waiting(call)
+    }
+
+    pub(super) fn has_waiting(&self, call: ReplyTo) -> bool {
+        self.calls.contains_key(&call.call_id)
+    }
+
+    /// Moves the next round to `queue` if it is due, and returns whether it was.
+    pub(super) fn start_round(&mut self, queue: &mut SendBuffer) -> bool {
+        if self.calls.is_empty() || self.front < self.round_end {
+            return false;
+        }
+        // A round waits behind the queued single replies. It grows with them, or continuous reads
+        // would leave many streams only the share of one.
+        let min_bytes = self.round_bytes();
+        let bytes = (queue.bytes() - self.bypassed_bytes.min(queue.bytes()))
+            .clamp(min_bytes, min_bytes.saturating_mul(self.calls.len()));
+        let end = self.back(queue) + bytes as u64;
+        while self.back(queue) < end
+            && let Some(call_id) = self.turns.pop_front()
+        {
+            self.take_turn(call_id, queue);
+        }
+        self.round_end = self.back(queue);
+        true
+    }
+
+    fn take_turn(&mut self, call_id: Option<CallId>, queue: &mut SendBuffer) {
+        let Some(call) = self.calls.get_mut(&call_id) else {
+            return;
+        };
+        call.earned_bytes += TURN_BYTES;
+        while let Some(len) = call.replies.next_len() {
+            if len > call.earned_bytes {
+                return self.turns.push_back(call_id);
+            }
+            call.replies.move_next_to(queue);
+            call.earned_bytes -= len;
+            call.overdraft = None;
+            self.messages -= 1;
+            self.bytes -= len;
+        }
+        self.calls.remove(&call_id);
+    }
+
+    /// Records that `bytes` have left the send queue.
+    pub(super) fn advance(&mut self, bytes: usize) {
+        self.front += bytes as u64;
+        while let Some(&(end, len)) = self.bypassed.front()
+            && end <= self.front
+        {
+            self.bypassed.pop_front();
+            self.bypassed_bytes -= len;
+        }
+    }
+
+    /// Drops the waiting replies of a call.
+    pub(super) fn cancel(&mut self, call_id: CallId) {
+        if let Some(call) = self.calls.remove(&Some(call_id)) {
+            self.turns.retain(|it| *it != Some(call_id));
+            self.messages -= call.replies.len();
+            self.bytes -= call.replies.bytes();
+        }
+    }
+
+    fn back(&self, queue: &SendBuffer) -> u64 {
+        self.front + queue.bytes() as u64
+    }
+
+    fn round_bytes(&self) -> usize {
+        ROUND_BYTES.min(self.capacity.bytes.div_ceil(4))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rpc::{PREFIX_BYTES, decode_prefix};
+    use crate::wire::Batch;
+
+    const CALLS: u8 = 6;
+    const MAX_REPLY_BYTES: usize = 1 << 18;
+
+    #[test]
+    fn replies_keep_their_order_and_their_charge_and_the_queue_stays_short() {
+        for seed in 0..30 {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let mut streams = ReplyStreams::new(Capacity {
+                messages: 1 << rng.u8(..12),
+                bytes: 1 << rng.u8(..24),
+            });
+            let (mut queue, mut batch) = (SendBuffer::new(), Batch::default());
+            // The sizes of each call's unsent replies.
+            let mut unsent = vec![VecDeque::new(); CALLS.into()];
+            for step in 0..2000 {
+                let index = rng.u8(..CALLS);
+                let (call_id, before) = (CallId::call(index.into()), queue.bytes());
+                match if step < 500 { rng.u8(..50) } else { u8::MAX } {
+                    0 => {
+                        queue.cancel(call_id);
+                        streams.advance(before - queue.bytes());
+                        streams.cancel(call_id);
+                        unsent[usize::from(index)].clear();
+                    }
+                    1..40 => {
+                        let len = rng.usize(1..MAX_REPLY_BYTES >> (2 * index));
+                        let call = ReplyTo {
+                            call_id: Some(call_id),
+                            ..ReplyTo::default()
+                        };
+                        streams.push(
+                            &GrpcFrame::received(&vec![index; len]),
+                            call,
+                            None,
+                            &mut queue,
+                        );
+                        unsent[usize::from(index)].push_back(len);
+                    }
+                    _ => {
+                        streams.start_round(&mut queue);
+                        let before = queue.bytes();
+                        assert!(before > 0 || streams.calls.is_empty(), "seed {seed}");
+                        queue.take(&mut batch);
+                        streams.advance(before - queue.bytes());
+                        let mut sent = &batch.send()[..];
+                        while let Some((_, len)) = decode_prefix(sent) {
+                            let expected = unsent[usize::from(sent[PREFIX_BYTES])].pop_front();
+                            assert_eq!(Some(len), expected, "seed {seed}");
+                            sent = &sent[PREFIX_BYTES + len..];
+                        }
+                    }
+                }
+                let max_bytes = 2 * (streams.round_bytes() + TURN_BYTES + MAX_REPLY_BYTES);
+                assert!(queue.bytes() <= max_bytes, "seed {seed}");
+                assert!(
+                    streams.usage(&queue).1 >= unsent.iter().flatten().sum(),
+                    "seed {seed}"
+                );
+            }
+            assert_eq!(streams.usage(&queue), (0, 0), "seed {seed}");
+        }
+    }
+}
