@@ -73,7 +73,8 @@ impl FeedReplica for Feed {
 pub struct Reader {
     /// The stub.
     pub node: FeedNode,
-    manager: Manager,
+    /// The manager of its node.
+    pub manager: Manager,
 }
 
 impl Reader {

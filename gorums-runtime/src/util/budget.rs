@@ -233,11 +233,12 @@ impl ByteBudget {
         (self.memory.as_ref()).is_none_or(|(memory, _)| bytes < memory.max_overdraft())
     }
 
-    /// Returns whether half of this account and of the shared budget is free. Returns `false`
-    /// without a shared budget.
+    /// Returns whether less than a quarter of this account and of the shared budget is in use.
+    /// Returns `false` without a shared budget.
     pub(crate) fn has_plenty(&self) -> bool {
-        (self.memory.as_ref()).is_some_and(|(memory, _)| memory.free() > memory.limit / 2)
-            && self.bytes() < self.max_bytes() / 2
+        (self.memory.as_ref())
+            .is_some_and(|(memory, _)| memory.used.load(SeqCst) < memory.limit / 4)
+            && self.bytes() < self.max_bytes() / 4
     }
 
     fn add(&self, bytes: usize) {

@@ -19,7 +19,7 @@ use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
 /// The size up to which the limits on the number of calls bound replies well enough.
 pub(crate) const MAX_SMALL_REPLY_BYTES: usize = 16 * 1024;
 
-/// The bytes that a sink may buffer whatever the client's other sinks hold.
+/// The bytes that a sink may buffer without plenty of memory.
 pub(crate) const SINK_BUFFER_BYTES: usize = 1024 * 1024;
 
 /// The bounds on the time for which one sender can hold up the others. A handler may be waiting for
@@ -27,8 +27,7 @@ pub(crate) const SINK_BUFFER_BYTES: usize = 1024 * 1024;
 const MIN_HOLD_UP: Duration = Duration::from_millis(100);
 const MAX_HOLD_UP: Duration = Duration::from_secs(1);
 
-/// The multiple of its peer's limit up to which a call without unread replies passes the others,
-/// and up to which expected replies are set aside.
+/// The multiple of its peer's limit up to which a call without unread replies passes the others.
 const MAX_SHARES: usize = 3;
 
 /// The limits of a queue.
@@ -48,10 +47,10 @@ pub(crate) struct AddressReplies {
 
 impl AddressReplies {
     pub(crate) fn new(limit: usize, memory: &Arc<MemoryBudget>) -> Self {
-        let account = |limit, purpose| Arc::new(ByteBudget::new(limit).within(memory, purpose));
+        let account = |purpose| Arc::new(ByteBudget::new(limit).within(memory, purpose));
         Self {
-            unread: account(limit, Purpose::Replies),
-            set_aside: account(limit.saturating_mul(MAX_SHARES), Purpose::SetAside),
+            unread: account(Purpose::Replies),
+            set_aside: account(Purpose::SetAside),
         }
     }
 
@@ -128,10 +127,11 @@ impl ReplyBudget {
     /// Charges the expected reply of a handler that starts, unless its method's replies are small.
     ///
     /// A slow handler keeps its reservation for long, and may be a long poll that waits for a later
-    /// request. Its reply is therefore set aside, as long as the memory can afford it.
+    /// request. Its reply is therefore set aside, up to a second limit of the address. With more,
+    /// slow reads would take the memory of other clients.
     pub(crate) fn charge_expected(&self, size: &ReplySize) -> Option<Reservation> {
         let bytes = size.get()?;
-        let is_slow = size.hold_up() > MIN_HOLD_UP;
+        let is_slow = size.usual_time() > MIN_HOLD_UP;
         Some(if is_slow && !self.set_aside.is_full() {
             Reservation::new(&self.set_aside, bytes)
         } else {
@@ -148,8 +148,8 @@ impl ReplyBudget {
         self.max_bytes().saturating_sub(self.address.bytes())
     }
 
-    /// Returns whether half of the address's limit and of the memory is free. Only then do sinks
-    /// buffer more than [`SINK_BUFFER_BYTES`], so that deep buffers make no other call wait.
+    /// Returns whether sinks may buffer more than [`SINK_BUFFER_BYTES`]. Downloads fill any buffer,
+    /// so this must leave most of the room to other calls.
     pub(super) fn has_plenty(&self) -> bool {
         self.address.has_plenty()
     }
@@ -158,7 +158,7 @@ impl ReplyBudget {
     /// of the address's limit, because a paused download keeps it.
     pub(crate) fn spare_bytes(&self) -> usize {
         if self.has_plenty() {
-            self.max_bytes() / 16
+            self.max_bytes() / 32
         } else {
             0
         }
@@ -244,10 +244,8 @@ impl ReplySize {
         }
     }
 
-    /// Returns the time for which a handler keeps its reservation.
-    fn hold_up(&self) -> Duration {
-        let usual = Duration::from_millis(self.millis.load(Relaxed));
-        (2 * usual).clamp(MIN_HOLD_UP, MAX_HOLD_UP)
+    fn usual_time(&self) -> Duration {
+        Duration::from_millis(self.millis.load(Relaxed))
     }
 
     /// Runs a `handler`, and returns its reply with the size that `len` finds. If the handler takes
@@ -259,8 +257,9 @@ impl ReplySize {
         reservation: &mut Option<Reservation>,
     ) -> (F::Output, usize) {
         let (start, mut handler) = (Instant::now(), pin!(handler));
+        let hold_up = (2 * self.usual_time()).clamp(MIN_HOLD_UP, MAX_HOLD_UP);
         let in_time = match reservation {
-            Some(_) => timeout(self.hold_up(), &mut handler).await,
+            Some(_) => timeout(hold_up, &mut handler).await,
             None => Ok(handler.as_mut().await),
         };
         let reply = match in_time {

@@ -28,8 +28,8 @@ const ROUND_BYTES: usize = 1024 * 1024;
 /// The bytes that a call earns in each turn.
 const TURN_BYTES: usize = 16 * 1024;
 
-/// A call's own buffer takes at most this fraction of the room that is still free, so that any
-/// number of calls leave room for handlers to start.
+/// A call's own buffer takes at most this fraction of the room that is still free, so that some
+/// is always left for the next call.
 const FREE_ROOM_DIVISOR: usize = 8;
 
 /// The size of a call's buffer while it competes with handlers for the last room.
@@ -69,7 +69,7 @@ struct WaitingCall {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     Now,
-    /// Few replies are waiting, so the sink competes with handlers for the [`ReplyBudget`].
+    /// The call is below its share, so it competes with handlers for the [`ReplyBudget`].
     AfterBudget,
     /// Other calls hold the room. One call at a time may exceed its share, or large replies would
     /// starve beside small ones.
@@ -114,7 +114,9 @@ impl ReplyStreams {
         let (own_messages, own_bytes) = own.map_or((0, 0), |it| (it.len(), it.bytes()));
         let (max, (messages, bytes)) = (self.capacity, self.usage(queue));
         let free_messages = max.messages.saturating_sub(messages);
-        let free_bytes = max.bytes.saturating_sub(bytes).min(budget.free_bytes());
+        let free_bytes = for_sinks(max.bytes)
+            .saturating_sub(bytes)
+            .min(budget.free_bytes());
 
         let fits_count =
             self.has_few_messages(queue) || own_messages < free_messages / FREE_ROOM_DIVISOR;
@@ -122,11 +124,16 @@ impl ReplyStreams {
             own_bytes < SINK_BUFFER_BYTES && own_bytes + len <= free_bytes / FREE_ROOM_DIVISOR;
         let fits_shared_buffer =
             self.bytes + len <= (max.bytes / 4).min(free_bytes) && budget.has_plenty();
-        let few_wait =
-            self.messages < max.messages / 8 && self.bytes < max.bytes.min(budget.max_bytes()) / 4;
+        // Single replies and other streams may hold the room. The call can still claim its share.
+        let unclaimed_bytes =
+            for_sinks(max.bytes.min(budget.max_bytes())).saturating_sub(self.bytes);
+        let unclaimed_messages = (max.messages / 2).saturating_sub(self.messages);
+        let is_below_share = own_bytes < MIN_BUFFER_BYTES
+            && own_bytes + len <= unclaimed_bytes / FREE_ROOM_DIVISOR
+            && own_messages < unclaimed_messages / FREE_ROOM_DIVISOR;
         if fits_count && (fits_own_buffer || fits_shared_buffer) {
             Admission::Now
-        } else if few_wait && own_bytes < MIN_BUFFER_BYTES {
+        } else if is_below_share {
             Admission::AfterBudget
         } else if own.is_none() {
             Admission::AfterOverdraft
@@ -254,6 +261,12 @@ impl ReplyStreams {
     fn round_bytes(&self) -> usize {
         ROUND_BYTES.min(self.capacity.bytes.div_ceil(4))
     }
+}
+
+/// Returns the part of a limit that sinks may fill. The rest lets handlers start beside any number
+/// of downloads.
+fn for_sinks(max_bytes: usize) -> usize {
+    max_bytes - max_bytes / 8
 }
 
 #[cfg(test)]

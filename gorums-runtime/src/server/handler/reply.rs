@@ -36,13 +36,13 @@ const MAX_UNCHARGED_BYTES: usize = 1024;
 /// # Backpressure
 ///
 /// A sink buffers about 1 MiB, and less near the client's
-/// [limits](crate::server::StreamLimits#memory). It buffers more while half of the server's memory
-/// and of its peer's share is free:
+/// [limits](crate::server::StreamLimits#memory). It buffers more while less than a quarter of the
+/// server's memory and of its peer's share is in use:
 ///
 /// * The sinks of a node stream together buffer a quarter of the stream's
 ///   [limit](crate::server::StreamLimits::replies), which is 16 MiB by default.
 /// * A plain gRPC call buffers 1 MiB, plus [`CAPACITY`](Self::CAPACITY) replies of any size, up to
-///   a 16th of the peer's share.
+///   a 32nd of the peer's share.
 ///
 /// # Order
 ///

@@ -32,9 +32,8 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 ///   turns. Over plain gRPC, a method with one reply does not wait if its recent replies had up to
 ///   16 KiB. Nor does a reply stream that has no unread replies, or its replies of up to 1 KiB.
 /// * A handler that runs beside others reserves the size of its method's recent replies, for twice
-///   their time, between 0.1 and 1 s. If they took over 50 ms, the reservation does not count
-///   towards the peer's share, up to three times that share and about 60 % of the free memory.
-///   Beyond that, long polls of such a method delay their client's other calls.
+///   their time, between 0.1 and 1 s. If they took over 0.1 s, the peer has a second share for
+///   these reservations. Long polls that fill both shares delay their client's other calls.
 /// * A reply that has no reservation, or is over twice as large, may exceed the limits. It fails
 ///   with `ResourceExhausted` if the unread replies of its stream or connection take twice the free
 ///   memory, and at least a 32nd of the budget. Above the peer's share, all of that peer's replies
@@ -146,7 +145,8 @@ impl StreamLimits {
     /// unexpectedly large replies of running handlers. The minimum is 1.
     ///
     /// Plain gRPC reply streams without unread replies wait only at three times this size. Slow
-    /// handlers may reserve that much in addition.
+    /// handlers may reserve it twice, so raise it for hundreds of long polls whose replies are
+    /// sometimes large.
     pub fn peer_reply_bytes(mut self, bytes: usize) -> Self {
         self.peer_reply_bytes = bytes.max(1);
         self

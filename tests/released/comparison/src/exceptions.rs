@@ -3,7 +3,7 @@
 use gorums_runtime::Transport;
 use workloads::{Kind, Record, Workload};
 
-use crate::verdict::{self, MAX_NEW_FAILURES, Measure, Regression};
+use crate::verdict::{self, Measure, Regression};
 
 /// A reason why a regression is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -16,9 +16,6 @@ pub(crate) enum Exception {
     WatchWhileMemoryIsShort,
     /// The release failed reads that now succeed, and other calls wait behind their replies.
     BehindReadsThatUsedToFail,
-    /// Slow reads start together, as on 73e1716e, and other calls wait behind their replies.
-    /// 2f6c8fcc started them in waves, and so held up long polls, which look the same.
-    BehindSlowReads,
 }
 
 /// Returns the exception for a `regression` against the record `before`. `released` has the records
@@ -32,10 +29,10 @@ pub(crate) fn find(
 ) -> Option<Exception> {
     let index = regression.activity;
     let (activity, outcome) = (workload.activities[index], now.outcomes[index]);
-    let matches_a_release = |extra_failures| {
+    let matches_a_release = || {
         released.iter().any(|other| {
             let regressions = verdict::regressions(workload, other, now);
-            outcome.failures <= other.outcomes[index].failures + extra_failures
+            outcome.failures <= other.outcomes[index].failures
                 && regressions.iter().all(|it| it.activity != index)
         })
     };
@@ -43,22 +40,15 @@ pub(crate) fn find(
     if workload.transport == Transport::Grpc {
         let is_short =
             matches!(activity.kind, Kind::Publish { .. }) && read_bytes(workload) > budget / 2;
-        return (is_short && matches_a_release(0)).then_some(Exception::WatchWhileMemoryIsShort);
+        return (is_short && matches_a_release()).then_some(Exception::WatchWhileMemoryIsShort);
     }
 
-    let (mut all_polls, mut slow_reads, mut has_mended_reads) = (0, 0, false);
+    let (mut all_polls, mut has_mended_reads) = (0, false);
     for (index, neighbour) in workload.activities.iter().enumerate() {
         match neighbour.kind {
             _ if neighbour.client != activity.client => {}
             Kind::LongPolls { polls, .. } => all_polls += u64::from(polls),
-            Kind::Reads {
-                in_flight, work_ms, ..
-            } => {
-                slow_reads += if work_ms > 100 {
-                    u64::from(in_flight)
-                } else {
-                    0
-                };
+            Kind::Reads { .. } => {
                 has_mended_reads |= now.outcomes[index].failures < before.outcomes[index].failures;
             }
             _ => {}
@@ -69,15 +59,10 @@ pub(crate) fn find(
         && regression.measure == Measure::Latency
         && outcome.latency_ms < 1000;
     let expected_bytes = max_expected_bytes(workload);
-    if all_polls * expected_bytes > budget && (is_one_wait || matches_a_release(0)) {
+    if all_polls * expected_bytes > budget && (is_one_wait || matches_a_release()) {
         Some(Exception::PollsBeyondTheBudget)
-    } else if has_mended_reads && matches_a_release(0) {
+    } else if has_mended_reads && matches_a_release() {
         Some(Exception::BehindReadsThatUsedToFail)
-    } else if slow_reads * expected_bytes > budget / 2
-        && before != released[0]
-        && matches_a_release(MAX_NEW_FAILURES)
-    {
-        Some(Exception::BehindSlowReads)
     } else {
         None
     }

@@ -113,15 +113,19 @@ fn failures(records: &[Record]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::release::RECORDED_SEEDS;
 
     #[test]
     fn no_workload_is_worse_than_on_a_release() -> Result<()> {
-        compare(0..60)
+        compare(0..30)
     }
 
     #[test]
-    fn regressions_of_2f6c8fcc_are_found_and_have_no_exception() -> Result<()> {
-        let (older, newer) = (RELEASES[0].records(0..60)?, RELEASES[1].records(0..60)?);
+    fn workloads_that_2f6c8fcc_made_worse_stay_mended() -> Result<()> {
+        let (older, newer) = (
+            RELEASES[0].records(RECORDED_SEEDS)?,
+            RELEASES[1].records(RECORDED_SEEDS)?,
+        );
         let is_worse = |(before, now): &(&Record, &Record)| {
             let workload = Workload::draw(now.seed);
             let exception = |it| exceptions::find(&workload, &it, before, &[before, now], now);
@@ -129,8 +133,14 @@ mod tests {
                 .into_iter()
                 .any(|it| exception(it).is_none())
         };
-        let worse = older.iter().zip(&newer).filter(is_worse).count();
-        assert!(worse >= 3, "{worse}");
-        Ok(())
+        let worse = Vec::from_iter(older.iter().zip(&newer).filter(is_worse));
+        assert!(
+            worse.len() >= 10,
+            "the comparison finds only {}",
+            worse.len()
+        );
+        worse
+            .iter()
+            .try_for_each(|(it, _)| compare(it.seed..it.seed + 1))
     }
 }

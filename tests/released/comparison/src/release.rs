@@ -15,7 +15,7 @@ use crate::Result;
 pub(crate) const RELEASES: [Release; 2] = [Release("73e1716e"), Release("2f6c8fcc")];
 
 /// The seeds whose records are checked in.
-const RECORDED_SEEDS: Range<u64> = 0..300;
+pub(crate) const RECORDED_SEEDS: Range<u64> = 0..300;
 
 const PROGRAM: &str = "tests/released/workloads";
 

@@ -5,7 +5,7 @@ use std::fmt;
 use workloads::{Kind, Record, Workload};
 
 /// The failures that an activity may have if it had none before.
-pub(crate) const MAX_NEW_FAILURES: u32 = 2;
+const MAX_NEW_FAILURES: u32 = 2;
 
 /// The time by which an activity may exceed twice its earlier time.
 const SLACK_MS: u32 = 200;

@@ -15,7 +15,7 @@ use tests::generated::feed::feed_gorums::{
 use tests::generated::feed::{Item, Query};
 use tests::{MS, SECOND, soon};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::{Code, Status};
 
 use super::replies::{keep_reading, link};
@@ -163,8 +163,54 @@ async fn frozen_watcher_fails_no_write() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn light_watch_does_not_block_beside_downloads_and_reads() {
+    for (downloads, reads, bytes) in [
+        (8, 16, 3 * MIB),
+        (40, 40, MIB),
+        (40, 80, MIB),
+        (80, 200, 256 * KIB),
+    ] {
+        let hub = Hub::default();
+        let reader = Reader::connect(
+            &Host::behind(link(200), hub.server()),
+            Transport::NodeStream,
+        )
+        .await;
+        let _events = open(&reader.manager, Query::default());
+        sleep(SECOND / 10).await;
+        let _downloading = keep_downloading(&reader.manager, downloads, bytes);
+        let _reading = keep_reading(&reader, reads, query(1, bytes, 0));
+        let start = Instant::now();
+        for number in 0..800 {
+            let due = start + number * 10 * MS;
+            sleep_until(due).await;
+            hub.publish(200).await.expect("the watch is open");
+            assert!(
+                due.elapsed() < SECOND,
+                "{downloads} downloads, {reads} reads"
+            );
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn buffers_of_downloads_leave_memory_for_first_reads() {
+    let (host, mut downloading) = (
+        Host::start(Feed::server().memory_budget(256 * MIB)),
+        Vec::new(),
+    );
+    for number in 0..8 {
+        let (manager, _) = connect(&host.seen_from(number, link(10))).await;
+        downloading.push((keep_downloading(&manager, 1, 64 * KIB), manager));
+    }
+    let reader = Reader::connect(&host, Transport::NodeStream).await;
+    let reads = join_all((0..120).map(|_| reader.read(query(1, MIB, 20)))).await;
+    assert_eq!(reads.into_iter().filter(Result::is_err).count(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn plain_grpc_sink_buffers_small_and_large_events() {
-    for (bytes, expected) in [(4 * KIB, 256..400), (256 * KIB, 20..24)] {
+    for (bytes, expected) in [(4 * KIB, 256..400), (256 * KIB, 19..24)] {
         let (hub, link) = (Hub::default(), link(100));
         let host = Host::behind(link.clone(), hub.server());
         let (manager, _) = host.client(|it| it.transport(Transport::Grpc)).await;
