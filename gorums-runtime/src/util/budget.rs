@@ -46,8 +46,6 @@ pub(crate) enum Purpose {
     /// out the data that handlers need.
     Unread,
     Replies,
-    /// The expected replies of slow handlers, which get as much room as their requests.
-    SetAside,
     /// The growth of a window. Short links gain little from it, so they leave most of the room to
     /// long ones.
     Window {
@@ -109,9 +107,7 @@ impl MemoryBudget {
             (for_requests / 2).min((self.limit / divisor).saturating_sub(promised.load(Relaxed)))
         };
         match purpose {
-            Purpose::Requests | Purpose::SetAside => {
-                for_requests.saturating_mul(2).max(MIN_SHARE_BYTES)
-            }
+            Purpose::Requests => for_requests.saturating_mul(2).max(MIN_SHARE_BYTES),
             Purpose::Unread => (for_requests / 2).max(MIN_SHARE_BYTES),
             Purpose::Replies => (self.free() / 2).max(MIN_SHARE_BYTES),
             Purpose::Window { is_long: true } => promisable(&self.windows, 4),
@@ -131,7 +127,7 @@ impl MemoryBudget {
         match purpose {
             Purpose::Window { .. } => Some(&self.windows),
             Purpose::Grants => Some(&self.grants),
-            Purpose::Requests | Purpose::Unread | Purpose::Replies | Purpose::SetAside => None,
+            Purpose::Requests | Purpose::Unread | Purpose::Replies => None,
         }
     }
 
@@ -394,7 +390,6 @@ mod tests {
             Purpose::Requests,
             Purpose::Unread,
             Purpose::Replies,
-            Purpose::SetAside,
             Purpose::Window { is_long: true },
             Purpose::Window { is_long: false },
             Purpose::Grants,

@@ -47,10 +47,10 @@ pub(crate) struct AddressReplies {
 
 impl AddressReplies {
     pub(crate) fn new(limit: usize, memory: &Arc<MemoryBudget>) -> Self {
-        let account = |purpose| Arc::new(ByteBudget::new(limit).within(memory, purpose));
+        let account = || Arc::new(ByteBudget::new(limit).within(memory, Purpose::Replies));
         Self {
-            unread: account(Purpose::Replies),
-            set_aside: account(Purpose::SetAside),
+            unread: account(),
+            set_aside: account(),
         }
     }
 

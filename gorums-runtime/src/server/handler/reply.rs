@@ -48,7 +48,8 @@ const MAX_UNCHARGED_BYTES: usize = 1024;
 ///
 /// The replies of one call arrive in order, followed by its end or error. A node stream also keeps
 /// the order between calls until about 1 MiB of streamed replies is unsent. Beyond that, reply
-/// streams take equal turns, and single replies overtake them.
+/// streams take equal turns, and single replies overtake them. Give downloads a lane of their own
+/// if they would leave a watch with large events too small a share.
 pub struct ReplySink<T>(AnySink, fn(T) -> AnyMessage);
 
 /// A [`ReplySink`] of any type.

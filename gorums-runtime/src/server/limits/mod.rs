@@ -145,8 +145,8 @@ impl StreamLimits {
     /// unexpectedly large replies of running handlers. The minimum is 1.
     ///
     /// Plain gRPC reply streams without unread replies wait only at three times this size. Slow
-    /// handlers may reserve it twice, so raise it for hundreds of long polls whose replies are
-    /// sometimes large.
+    /// handlers may reserve it twice, so raise it and the budget for hundreds of long polls whose
+    /// replies are sometimes large.
     pub fn peer_reply_bytes(mut self, bytes: usize) -> Self {
         self.peer_reply_bytes = bytes.max(1);
         self

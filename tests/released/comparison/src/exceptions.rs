@@ -1,4 +1,12 @@
 //! The kinds of workload in which the current code cannot match every release.
+//!
+//! Larger workloads than these meet further conflicts, because the server can tell neither a watch
+//! from a download, nor a long poll from a slow read:
+//!
+//! * Unlike on 73e1716e, a frozen watcher blocks its writer once a quarter of the memory is in use,
+//!   and long polls delay other calls once they fill two shares of their address.
+//! * Unlike on 2f6c8fcc, downloads and slow reads can take memory that a first burst of large reads
+//!   needs, and a stream of large replies gets only an equal share beside downloads.
 
 use gorums_runtime::Transport;
 use workloads::{Kind, Record, Workload};

@@ -224,7 +224,7 @@ async fn long_polls_of_a_method_with_large_replies_hold_up_small_calls_only_brie
 }
 
 #[tokio::test(start_paused = true)]
-async fn long_polls_whose_expected_replies_fit_the_memory_hold_up_no_call() {
+async fn long_polls_within_two_shares_hold_up_no_call() {
     on_both(async |transport| {
         for polls in [100, 170] {
             let reader = Reader::connect(&Host::start(Feed::server()), transport).await;
@@ -245,11 +245,18 @@ async fn long_polls_whose_expected_replies_fit_the_memory_hold_up_no_call() {
 async fn slow_reads_set_aside_at_most_one_more_share() {
     on_both(async |transport| {
         let limits = StreamLimits::new().peer_reply_bytes(10 * MIB);
-        let host = Host::start(Feed::server().stream_limits(limits));
-        let (reader, read) = (Reader::connect(&host, transport).await, query(1, MIB, 400));
-        reader.read(read).await.expect("it succeeds");
-        let reads = join_all((0..50).map(|_| timeout(700 * MS, reader.read(read)))).await;
-        assert_eq!(reads.into_iter().flatten().flatten().count(), 20);
+        // A share of the budget is a third of the memory that is left.
+        for (server, expected) in [
+            (Feed::server().stream_limits(limits), 20..=20),
+            (Feed::server().memory_budget(30 * MIB), 15..=18),
+        ] {
+            let host = Host::start(server);
+            let (reader, read) = (Reader::connect(&host, transport).await, query(1, MIB, 400));
+            reader.read(read).await.expect("it succeeds");
+            let reads = join_all((0..50).map(|_| timeout(700 * MS, reader.read(read)))).await;
+            let first_wave = reads.into_iter().flatten().flatten().count();
+            assert!(expected.contains(&first_wave), "{first_wave}");
+        }
     })
     .await;
 }
