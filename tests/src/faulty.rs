@@ -7,11 +7,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Link, Socket};
-use gorums_runtime::{Manager, ManagerBuilder, RunningSystem, Server, System};
+use gorums_runtime::{Manager, ManagerBuilder, RunningSystem, Server, System, SystemBuilder};
 use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 
+use crate::authority::Authority;
 use crate::courier::Courier;
 
 /// The host number of the operator's client.
@@ -35,6 +36,10 @@ struct Routes {
     listeners: BTreeMap<u32, mpsc::UnboundedSender<io::Result<Socket>>>,
     links: BTreeMap<(u32, u32), Link>,
     faults: BTreeMap<(u32, u32), Fault>,
+    /// The host to which each name resolves.
+    names: BTreeMap<String, u32>,
+    /// Set if all hosts use mutual TLS.
+    authority: Option<Authority>,
 }
 
 /// The network. Clones share it.
@@ -47,7 +52,44 @@ pub fn list(members: u32) -> Vec<(u32, String)> {
     (1..=members).map(member).collect()
 }
 
+/// Like [`list`], with names that [`FaultyNetwork::publish`] resolves.
+pub fn names(members: u32) -> Vec<(u32, String)> {
+    (1..=members).map(|id| (id, name(id))).collect()
+}
+
+fn name(id: u32) -> String {
+    format!("member-{id}:4000")
+}
+
 impl FaultyNetwork {
+    /// Creates a network whose hosts all use mutual TLS, or all use plaintext.
+    pub fn new(uses_tls: bool) -> Self {
+        let network = Self::default();
+        network.routes().authority = uses_tls.then(Authority::new);
+        network
+    }
+
+    /// Points the name of member `id` at `host`.
+    pub fn publish(&self, id: u32, host: u32) {
+        self.routes().names.insert(name(id), host);
+    }
+
+    /// Returns a builder for member `id`, with its certificate if it needs one.
+    pub fn member(&self, id: u32, members: Vec<(u32, String)>) -> SystemBuilder {
+        let builder = System::builder(id, members);
+        let names = [
+            format!("gorums://node/{id}"),
+            format!("member-{id}"),
+            format!("10.0.0.{id}"),
+        ];
+        match &self.routes().authority {
+            Some(authority) => {
+                builder.tls(authority.credentials(&names.each_ref().map(|it| &**it)))
+            }
+            None => builder,
+        }
+    }
+
     /// Starts a member that serves a [`Courier`], and whatever `serve` adds.
     pub async fn start(
         &self,
@@ -55,9 +97,19 @@ impl FaultyNetwork {
         members: Vec<(u32, String)>,
         serve: impl FnOnce(&System, Router) -> Server,
     ) -> (System, RunningSystem) {
+        self.start_at(id, self.member(id, members), serve).await
+    }
+
+    /// Like [`start`](Self::start), for any `member` on any `host`.
+    pub async fn start_at(
+        &self,
+        host: u32,
+        member: SystemBuilder,
+        serve: impl FnOnce(&System, Router) -> Server,
+    ) -> (System, RunningSystem) {
         let (accept, incoming) = mpsc::unbounded_channel();
-        self.routes().listeners.insert(id, accept);
-        let system = System::builder(id, members).manager(|it| self.attach(id, it));
+        self.routes().listeners.insert(host, accept);
+        let system = member.manager(|it| self.attach(host, it));
         let system = system.accept(UnboundedReceiverStream::new(incoming)).await;
         let system = system.expect("a valid list");
         let running = system.serve(serve(&system, Courier::default().router()));
@@ -66,7 +118,16 @@ impl FaultyNetwork {
 
     /// Returns the operator's client of the members `1..=members`.
     pub async fn client(&self, members: u32) -> Manager {
-        let builder = self.attach(OPERATOR, Manager::builder().nodes(list(members)));
+        self.client_with(Manager::builder().nodes(list(members)))
+            .await
+    }
+
+    /// Returns a client on the operator's host.
+    pub async fn client_with(&self, builder: ManagerBuilder) -> Manager {
+        let mut builder = self.attach(OPERATOR, builder);
+        if let Some(authority) = &self.routes().authority {
+            builder = builder.tls(authority.credentials(&["operator"]));
+        }
         builder.connect_lazy().await.expect("a valid list")
     }
 
@@ -88,12 +149,28 @@ impl FaultyNetwork {
         (OPERATOR..=3).for_each(|from| self.set_between(from, to, fault));
     }
 
+    /// Silences `host` in both directions, without closing its connections.
+    pub fn unplug(&self, host: u32) {
+        self.set(host, Some(Fault::Hung));
+        (1..=3).for_each(|to| self.set_between(host, to, Some(Fault::Hung)));
+    }
+
     fn attach(&self, from: u32, builder: ManagerBuilder) -> ManagerBuilder {
-        let network = self.clone();
+        let (network, dns) = (self.clone(), self.clone());
+        let builder = builder.resolver(move |name| {
+            let host = dns.routes().names.get(&name).copied();
+            let addresses = host.map(|host| vec![([10, 0, 0, host as u8], 4000).into()]);
+            std::future::ready(addresses.ok_or(io::ErrorKind::NotFound.into()))
+        });
         builder.connector(move |address| std::future::ready(network.connect(from, address)))
     }
 
-    fn connect(&self, from: u32, address: SocketAddr) -> io::Result<Socket> {
+    /// Opens a raw connection from the host `from`.
+    ///
+    /// # Errors
+    ///
+    /// If the connection is refused.
+    pub fn connect(&self, from: u32, address: SocketAddr) -> io::Result<Socket> {
         let SocketAddr::V4(address) = address else {
             return Err(io::ErrorKind::AddrNotAvailable.into());
         };

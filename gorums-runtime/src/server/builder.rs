@@ -229,6 +229,10 @@ impl Server {
     /// further ones, and logs a warning. There is no limit by default; choose one below the
     /// process's limit on file descriptors. If clients may be hostile, also set
     /// `max_connections_per_identity`.
+    ///
+    /// The members of a [`System`](crate::System) get in beyond the limit, with up to 16
+    /// connections per member. To recognize them, its server keeps 16 further connections open, and
+    /// fails the calls of other clients on those with `Unavailable`.
     pub fn max_connections(mut self, connections: usize) -> Self {
         self.max_connections = connections;
         self
@@ -472,7 +476,12 @@ fn with_reflection(router: Router, descriptor_sets: &[Vec<u8>]) -> Result<Router
     ];
     let served: Vec<&str> = router.names().chain(served).collect();
     let builder = || {
-        let builder = Builder::configure();
+        // Each version would describe only itself.
+        let builder = Builder::configure()
+            .register_encoded_file_descriptor_set(tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET)
+            .register_encoded_file_descriptor_set(
+                tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
+            );
         #[cfg(feature = "health")]
         let builder =
             builder.register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);

@@ -29,12 +29,15 @@
 //! ```
 
 mod cluster;
+mod problem;
 mod service;
 mod snapshot;
 mod table;
 mod warnings;
 
 pub use cluster::ClusterStatus;
+pub use problem::Problem;
+pub(crate) use problem::Problems;
 pub use service::StatusService;
 pub(crate) use service::service;
 pub use snapshot::{NodeState, NodeStatus, Snapshot};

@@ -1,9 +1,11 @@
 //! The service by which a member returns its snapshot. `docs/wire.md` has its proto.
 
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use tonic::{Code, Status};
 
+use super::problem::Problems;
 use super::snapshot::{NodeState, NodeStatus, Snapshot, age, printable};
 use crate::client::call::{NodeCall, NodeCaller};
 use crate::client::manager::Manager;
@@ -17,6 +19,7 @@ use crate::server::service::{Handlers, ReplicaServer, Serve, ServiceName};
 /// The limits on a reply. They bound its decoded size, and the report of a cluster.
 const MAX_REPLY_BYTES: u32 = 512 * 1024;
 const MAX_NODES: usize = 1024;
+const MAX_PROBLEMS: usize = 16;
 
 /// The marker type of the service `gorums.status.Member`; see
 /// [`System::status_service`](crate::System::status_service).
@@ -43,6 +46,8 @@ struct Reply {
     member: u32,
     #[prost(message, repeated, tag = "2")]
     nodes: Vec<NodeMessage>,
+    #[prost(string, repeated, tag = "3")]
+    problems: Vec<String>,
 }
 
 /// Times are ages, because the clocks of two hosts may differ.
@@ -83,14 +88,17 @@ struct ErrorMessage {
 struct Member {
     id: NodeId,
     manager: Manager,
+    problems: Arc<Problems>,
 }
 
 impl Member {
     async fn get_status(&self, _: &Context, (): ()) -> Result<Reply, Status> {
         let nodes = self.manager.status().nodes.into_iter();
+        let problems = self.problems.descriptions().into_iter();
         Ok(Reply {
             member: self.id.get(),
             nodes: nodes.map(NodeMessage::from).collect(),
+            problems: problems.take(MAX_PROBLEMS).collect(),
         })
     }
 }
@@ -102,8 +110,16 @@ impl Serve<Member> for StatusService {
 }
 
 /// Creates the service of the member `id`.
-pub(crate) fn service(id: NodeId, manager: Manager) -> ReplicaServer<StatusService> {
-    let service = ReplicaServer::new(Member { id, manager });
+pub(crate) fn service(
+    id: NodeId,
+    manager: Manager,
+    problems: Arc<Problems>,
+) -> ReplicaServer<StatusService> {
+    let service = ReplicaServer::new(Member {
+        id,
+        manager,
+        problems,
+    });
     #[cfg(feature = "reflection")]
     let service = service.descriptor_set(descriptor_set());
     service
@@ -112,7 +128,11 @@ pub(crate) fn service(id: NodeId, manager: Manager) -> ReplicaServer<StatusServi
 /// Asks `node` for its snapshot.
 pub(super) async fn ask(node: &Node, timeout: Duration) -> Result<Snapshot, NodeError> {
     let call = NodeCall::<GetStatus>::new(&NodeCaller::new(node.clone()), ());
-    let Reply { member, nodes } = call.with_timeout(timeout).await?;
+    let Reply {
+        member,
+        nodes,
+        problems,
+    } = call.with_timeout(timeout).await?;
     if nodes.len() > MAX_NODES {
         let text = format!(
             "the status lists {} members; the limit is {MAX_NODES}",
@@ -123,6 +143,7 @@ pub(super) async fn ask(node: &Node, timeout: Duration) -> Result<Snapshot, Node
     Ok(Snapshot {
         member: Some(NodeId::new(member)),
         nodes: nodes.into_iter().map(NodeStatus::from).collect(),
+        problems: problems.into_iter().take(MAX_PROBLEMS).collect(),
     })
 }
 
@@ -202,7 +223,7 @@ fn descriptor_set() -> Vec<u8> {
     let field = |(declaration, number): (&str, i32)| {
         let (kind, name) = declaration.split_once(' ').unwrap_or_default();
         let scalar = Type::from_str_name(&format!("TYPE_{}", kind.to_uppercase()));
-        let label = if kind == "Node" {
+        let label = if matches!(name, "nodes" | "problems") {
             Label::Repeated
         } else {
             Label::Optional
@@ -218,7 +239,7 @@ fn descriptor_set() -> Vec<u8> {
     };
     let messages = [
         ("Request", ""),
-        ("Snapshot", "uint32 member;Node nodes;"),
+        ("Snapshot", "uint32 member;Node nodes;string problems;"),
         (
             "Node",
             "uint32 id;string address;bool connected;uint64 age_us;uint64 latency_us;\

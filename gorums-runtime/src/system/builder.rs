@@ -18,7 +18,7 @@ use crate::net::dial::Connector;
 use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{Credentials, IdentityRule, PeerCertificate};
-use crate::rpc::{LocalIdentity, NodeId};
+use crate::rpc::NodeId;
 use crate::server::Listener;
 use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
@@ -64,9 +64,10 @@ impl SystemBuilder {
         self
     }
 
-    /// Sets the cluster name, 1 to 128 visible ASCII characters. Calls to and from a member of a
-    /// different cluster fail with an error that shows both names. Peers without a cluster name are
-    /// accepted.
+    /// Sets the cluster name, 1 to 128 visible ASCII characters. Calls to and from a member or
+    /// [client](ManagerBuilder::cluster) of a different cluster fail with an error that shows both
+    /// names. Processes without a name are accepted, so a cluster can get its name in a rolling
+    /// restart.
     pub fn cluster(mut self, name: impl Into<String>) -> Self {
         self.cluster = Some(name.into());
         self
@@ -192,19 +193,18 @@ impl SystemBuilder {
         if !self.members.iter().any(|(id, _)| *id == self.id) {
             return Err(self.not_a_member());
         }
-        let local_identity = match LocalIdentity::new(self.id, self.cluster.as_deref()) {
-            Some(local_identity) => local_identity,
-            None => {
-                return Err(SystemError::InvalidCluster {
-                    name: self.cluster.unwrap_or_default(),
-                });
-            }
-        };
         let (pipes, loopback) = loopback();
         let ids = self.members.iter().map(|(id, _)| *id);
         let reverse = ReverseService::default();
         let clients = Clients::of_system(ids.clone(), self.manager.clone().without_nodes());
-        let options = self.manager.without_nodes();
+        let mut options = self.manager.without_nodes().member(self.id, loopback);
+        if let Some(name) = self.cluster {
+            options = options.cluster(name);
+        }
+        let local_identity = options.local_identity().clone();
+        if let Some(name) = local_identity.invalid_cluster() {
+            return Err(SystemError::InvalidCluster { name });
+        }
         #[cfg(feature = "_tls-any")]
         let tls = self.credentials.map(|it| SystemTls::new(it, self.proof));
         #[cfg(feature = "_tls-any")]
@@ -218,7 +218,6 @@ impl SystemBuilder {
             .members
             .into_iter()
             .fold(options, |manager, (id, address)| manager.node(id, address))
-            .member(local_identity.clone(), loopback)
             .reverse_service(reverse.clone())
             .connect_lazy()
             .await?;
@@ -239,6 +238,7 @@ impl SystemBuilder {
             members,
             clients,
             reverse,
+            problems: Arc::default(),
             #[cfg(feature = "_tls-any")]
             tls,
             unserved: Mutex::new(Some(Unserved { incoming, pipes })),

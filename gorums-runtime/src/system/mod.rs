@@ -35,7 +35,7 @@ use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
 use crate::server::service::{ReplicaServer, Servable};
 use crate::server::{Server, ServerError, ended};
-use crate::status::{self, MemberWarnings, StatusService};
+use crate::status::{self, MemberWarnings, Problem, Problems, StatusService};
 use crate::util::{Mutex, debug_fields, delayable};
 
 /// One member of a cluster whose members call each other. It combines a [`Manager`] and a
@@ -89,6 +89,7 @@ struct SystemParts {
     manager: Manager,
     members: Members,
     clients: Clients,
+    problems: Arc<Problems>,
     /// Serves the calls that members make to this process on the streams that it opens.
     reverse: ReverseService,
     #[cfg(feature = "_tls-any")]
@@ -165,7 +166,17 @@ impl System {
     /// It shows the members' addresses and latest errors to every caller that the server's TLS and
     /// interceptors admit.
     pub fn status_service(&self) -> ReplicaServer<StatusService> {
-        status::service(self.id(), self.manager().clone())
+        status::service(self.id(), self.manager().clone(), self.0.problems.clone())
+    }
+
+    /// Reports that this member cannot serve, for example because its disk has stalled, until the
+    /// returned value is dropped.
+    ///
+    /// The [cluster's status](crate::status::ClusterStatus) shows the first 16 descriptions, and
+    /// the metric `gorums.server.problems` counts all. Calls are not affected, and nothing is
+    /// logged.
+    pub fn report_problem(&self, description: &str) -> Problem {
+        self.0.problems.add(description)
     }
 
     /// Returns the connected [`Clients`] that accept calls from this process.
@@ -333,6 +344,8 @@ impl System {
         } = &*self.0;
         let mut server = services.into_service().clients(clients.clone());
         server.pipes = Some(pipes);
+        #[cfg(feature = "metrics")]
+        server.router.shared().meter.watch(&self.0.problems);
         #[cfg(feature = "_tls-any")]
         if let Some(tls) = &self.0.tls {
             server.tls = Some(tls.credentials.clone());

@@ -1,6 +1,7 @@
 //! Systems of peers.
 
 mod clients;
+mod deployment;
 mod identity;
 mod itself;
 mod membership;

@@ -207,7 +207,7 @@ async fn a_handshake_that_stalls_ends_at_the_connect_timeout() {
     let start = tokio::time::Instant::now();
     let error = manager.await.expect_err("no answer");
     assert_eq!(start.elapsed().as_secs(), 2);
-    assert!(error.to_string().contains("handshake"), "{error}");
+    assert!(error.to_string().contains("did not respond"), "{error}");
 }
 
 #[tokio::test]

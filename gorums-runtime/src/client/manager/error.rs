@@ -47,6 +47,12 @@ pub enum ManagerError {
         /// The node that was given later.
         second: NodeSpec,
     },
+    /// The name of the cluster cannot be sent in a header.
+    #[error("the cluster's name {name:?} is not valid; give 1 to 128 visible ASCII characters")]
+    InvalidCluster {
+        /// The invalid name.
+        name: String,
+    },
     /// The builder's options are not valid for a node.
     #[error(
         "{node}: invalid connection options: {}; correct the user agent",

@@ -100,7 +100,7 @@ impl AliasWatch {
     async fn repair(self: Arc<Self>) {
         let mut attempts = 0_u32;
         loop {
-            self.channels.abort_stale().await;
+            self.channels.abort_stale(None).await;
             attempts = attempts.saturating_add(1);
             sleep(Backoff::default().delay(attempts)).await;
             let mut is_repairing = self.is_repairing.lock();

@@ -91,10 +91,7 @@ pub enum TlsError {
         why: String,
     },
     /// The handshake failed for another reason.
-    #[error(
-        "TLS: the handshake failed: {}; check that the node serves TLS 1.2 or 1.3 here",
-        escape(why)
-    )]
+    #[error("{}", handshake_message(&escape(why)))]
     Handshake {
         /// The reason.
         why: String,
@@ -104,6 +101,9 @@ pub enum TlsError {
 debug_is_text!(TlsError);
 
 impl TlsError {
+    /// The start of the reason in [`TlsError::Handshake`] after a timeout.
+    pub(crate) const NO_RESPONSE: &str = "the node did not respond within";
+
     /// Returns whether `error` wraps a `TlsError`.
     pub(crate) fn is_in(error: &io::Error) -> bool {
         let inner = error.get_ref();
@@ -122,6 +122,15 @@ fn remedy(why: &str) -> &'static str {
         }
         _ => "give this process a valid certificate from a CA that the node trusts",
     }
+}
+
+fn handshake_message(why: &str) -> String {
+    if why.starts_with(TlsError::NO_RESPONSE) {
+        return format!("{why}; check whether its process is suspended or overloaded");
+    }
+    format!(
+        "TLS: the handshake failed: {why}; check the node's log, and that it serves TLS 1.2 or 1.3 here"
+    )
 }
 
 fn listed(names: &[String]) -> String {

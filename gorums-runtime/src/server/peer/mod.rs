@@ -5,7 +5,7 @@ mod clients;
 mod hop;
 mod id_registry;
 
-pub(crate) use auth::{Member, Members, NonMember};
+pub(crate) use auth::{Identity, Member, Members, NonMember};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
 pub(crate) use hop::Hop;

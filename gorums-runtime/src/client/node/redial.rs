@@ -1,0 +1,49 @@
+//! Reconnects to a member that is evidently up, because it has connected to this process.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::Node;
+use crate::rpc::Address;
+
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Longer than the 30 s for which Kubernetes caches a DNS record.
+const MAX_DNS_LAG: Duration = Duration::from_secs(40);
+
+impl Node {
+    /// Skips the back-off. If the member's `source` address is new, also looks for it in DNS: a
+    /// connection to a vanished host would stay open until its keepalive fails.
+    pub(crate) fn redial(&self, source: Option<SocketAddr>) {
+        self.skip_backoff();
+        let addresses = source.zip(self.socket_address());
+        let is_known = addresses.is_some_and(|(new, old)| new.ip().to_canonical() == old.ip());
+        let has_name = matches!(self.info().address().address, Address::Name { .. });
+        if has_name && !is_known && self.inner.seen_at.lock().replace(Instant::now()).is_none() {
+            self.tasks().spawn(self.without_guard().follow_name());
+        }
+    }
+
+    /// Resolves the node's name repeatedly, because DNS can lag behind the member.
+    async fn follow_name(self) {
+        let recently_seen_at = || {
+            let mut seen_at = self.inner.seen_at.lock();
+            seen_at.take_if(|it| it.elapsed() >= MAX_DNS_LAG);
+            *seen_at
+        };
+        while let Some(seen_at) = recently_seen_at() {
+            if self.lane().channels.abort_stale(Some(seen_at)).await {
+                self.skip_backoff();
+            }
+            sleep(LOOKUP_INTERVAL).await;
+        }
+    }
+
+    fn skip_backoff(&self) {
+        for lane in self.lanes() {
+            lane.stream.retry_now();
+        }
+    }
+}

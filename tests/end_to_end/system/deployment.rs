@@ -1,0 +1,187 @@
+//! Members behind DNS names, whose hosts change or fill up with clients.
+
+use futures::future::join_all;
+use gorums_runtime::errors::NodeError;
+use gorums_runtime::server::{Health, Router};
+use gorums_runtime::status::ClusterStatus;
+use gorums_runtime::{CallOptions, Manager, NodeId, Server, System, Transport};
+use tests::courier::parcel;
+use tests::faulty::{Fault, FaultyNetwork, list, names};
+use tests::generated::courier::Task;
+use tests::generated::courier::courier_gorums::CourierNode;
+use tests::{MS, SECOND, on_both};
+use tokio::io::AsyncReadExt;
+use tokio::time::{sleep, timeout};
+use tonic::Code;
+use tonic_health::pb::HealthCheckRequest;
+use tonic_health::pb::health_client::HealthClient;
+
+/// Runs `test` on both transports, with and without TLS.
+async fn in_each_setup(test: impl AsyncFn(FaultyNetwork, Transport)) {
+    for uses_tls in [false, true] {
+        println!("TLS: {uses_tls}");
+        on_both(async |transport| test(FaultyNetwork::new(uses_tls), transport).await).await;
+    }
+}
+
+fn server(system: &System, router: Router) -> Server {
+    Server::new(router.add_replica(system.status_service())).health(&Health::new())
+}
+
+fn courier(manager: &Manager, id: u32) -> CourierNode {
+    CourierNode::new(manager.node(NodeId::new(id)).expect("a node"))
+}
+
+async fn call(node: &CourierNode) -> Result<(), NodeError> {
+    let call = node.call(parcel(Task::default(), 10));
+    call.timeout(100 * MS).await.map(drop)
+}
+
+/// Calls a tonic service of `node`.
+async fn check_health(node: &CourierNode) -> Result<(), tonic::Status> {
+    let mut client = HealthClient::new(node.as_node().channel());
+    let reply = timeout(100 * MS, client.check(HealthCheckRequest::default())).await;
+    reply.expect("a response").map(drop)
+}
+
+/// Checks the default lane, a named lane and the channel of member `id`.
+async fn assert_reaches(system: &System, id: u32) {
+    let node = courier(system.manager(), id);
+    call(&node).await.expect("the default lane works");
+    check_health(&node).await.expect("the channel works");
+    let lane = node.with_options(CallOptions::new().with_lane("bulk"));
+    call(&lane).await.expect("the named lane works");
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_with_a_new_ip_address_is_reached_within_three_seconds() {
+    for seed in 0..12 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let absence = rng.u32(..40_000) * MS;
+        let dns_delay = rng.u32(..2) * rng.u32(..20_000) * MS;
+        let is_refused = rng.u8(..4) == 0;
+        println!("away for {absence:?}, DNS {dns_delay:?} later, refused: {is_refused}");
+        in_each_setup(async |network, transport| {
+            let start = async |id, host| {
+                let member = network.member(id, names(2));
+                let member = member.manager(|it| it.transport(transport));
+                network.start_at(host, member, server).await
+            };
+            (1..=2).for_each(|id| network.publish(id, id));
+            let ((peer, _running), _vanished) = (start(1, 1).await, start(2, 2).await);
+            sleep(60 * SECOND).await;
+            assert_reaches(&peer, 2).await;
+            network.unplug(2);
+            if is_refused {
+                network.set(2, Some(Fault::Refused));
+            }
+            sleep(absence).await;
+            let _returned = start(2, 12).await;
+            sleep(dns_delay).await;
+            network.publish(2, 12);
+            sleep(3 * SECOND).await;
+            assert_reaches(&peer, 2).await;
+            // Another DNS cache still has the old record.
+            network.publish(2, 2);
+            sleep(3 * SECOND).await;
+            assert_reaches(&peer, 2).await;
+        })
+        .await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_get_past_the_connection_limit_and_clients_do_not() {
+    in_each_setup(async |network, transport| {
+        let limited = |system: &_, router| server(system, router).max_connections(4);
+        let (full, _running) = network.start(1, list(2), limited).await;
+        let builder = Manager::builder().nodes(list(1)).transport(transport);
+        let mut clients = join_all((0..40).map(|_| network.client_with(builder.clone()))).await;
+        let mut served = 0;
+        for client in &clients {
+            served += usize::from(call(&courier(client, 1)).await.is_ok());
+        }
+        assert_eq!(served, 4);
+
+        let connect = |_| network.connect(0, ([10, 0, 0, 1], 4000).into());
+        let silent = Vec::from_iter((0..100).map(connect).map(Result::unwrap));
+        full.set_members(list(3)).expect("a valid list");
+        for id in [2, 2, 3] {
+            let member = network.member(id, list(3));
+            let member = member.manager(|it| it.transport(transport));
+            let (member, running) = network.start_at(id, member, server).await;
+            sleep(SECOND).await;
+            assert_reaches(&member, 1).await;
+            running.stop().await.expect("it stops");
+        }
+        let closed = silent.into_iter().map(async |mut socket| {
+            timeout(MS, socket.read_to_end(&mut Vec::new()))
+                .await
+                .is_ok()
+        });
+        let open = join_all(closed).await.into_iter().filter(|it| !it).count();
+        assert!(open <= 16, "{open} silent connections");
+
+        let late = courier(&network.client_with(builder).await, 1);
+        let error = call(&late).await.expect_err("the server is full");
+        assert_eq!(error.code(), Code::Unavailable);
+        assert!(error.to_string().contains("max_connections"), "{error}");
+        clients.remove(0).close();
+        sleep(SECOND).await;
+        call(&late).await.expect("a client has left");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn paused_member_is_not_blamed_on_tls() {
+    let network = FaultyNetwork::new(true);
+    let _members = join_all([1, 2, 3].map(|id| network.start(id, list(3), server))).await;
+    network.unplug(3);
+    sleep(60 * SECOND).await;
+    let members = network.client(3).await.configuration();
+    let report = ClusterStatus::query(&members, SECOND).await.to_string();
+    assert!(report.contains("did not respond"), "{report}");
+    assert!(!report.contains("TLS"), "{report}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_avoids_another_cluster_and_recovers_with_dns() {
+    in_each_setup(async |network, transport| {
+        let start =
+            |host, name| network.start_at(host, network.member(1, names(1)).cluster(name), server);
+        let _members = [start(1, "prod").await, start(2, "test").await];
+        let _unnamed = network
+            .start_at(3, network.member(1, names(1)), server)
+            .await;
+        for right_host in [1, 3] {
+            network.publish(1, 2);
+            let builder = Manager::builder().nodes(names(1)).transport(transport);
+            let builder = builder.cluster("prod");
+            let node = courier(&network.client_with(builder).await, 1);
+            let of_tonic = check_health(&node).await.expect_err("another cluster");
+            sleep(SECOND).await;
+            let error = call(&node).await.expect_err("another cluster");
+            for status in [&of_tonic, error.status()] {
+                assert_eq!(status.code(), Code::FailedPrecondition, "{status}");
+                let text = status.message();
+                assert!(
+                    text.contains("\"prod\"") && text.contains("\"test\""),
+                    "{text}"
+                );
+            }
+            network.publish(1, right_host);
+            sleep(SECOND).await;
+            call(&node).await.expect("DNS is correct");
+            check_health(&node).await.expect("DNS is correct");
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn invalid_cluster_name_of_a_client_is_an_error() {
+    let connected = Manager::builder().cluster("two words").connect_lazy().await;
+    let error = connected.expect_err("it has a space").to_string();
+    assert!(error.contains("\"two words\" is not valid"), "{error}");
+}
