@@ -1,4 +1,5 @@
-//! Workarounds for the ways in which redb 2.6 loses a file or a commit in a power cut.
+//! Workarounds for the ways in which redb 2.6 loses a file or a commit in a power cut, or
+//! panics on a truncated file.
 //!
 //! The versions of redb that fix them need a newer Rust than this crate. The offsets come from
 //! redb's file format.
@@ -8,10 +9,16 @@ use std::io;
 use redb::StorageBackend;
 use twox_hash::XxHash3_128;
 
+use crate::BoxError;
+
 const FLAGS_OFFSET: usize = 9;
 const SECOND_SLOT_IS_PRIMARY: u8 = 1;
 const RECOVERY_REQUIRED: u8 = 2;
 const TWO_PHASE_COMMIT: u8 = 4;
+
+/// The offset of five 32-bit numbers that determine the file's length.
+const LAYOUT_OFFSET: usize = 12;
+const PAGE_BYTES: u128 = 4096;
 
 /// The offset of the two commit slots. Each describes one transaction, and ends with its own
 /// checksum.
@@ -64,6 +71,35 @@ impl<S: StorageBackend> StorageBackend for Guard<S> {
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.0.write(offset, data)
     }
+}
+
+/// Checks the file's length against its header. redb panics on a mismatch.
+pub(super) fn check_length(storage: &impl StorageBackend) -> Result<(), BoxError> {
+    let len = u128::from(storage.len()?);
+    if len == 0 {
+        return Err("it is empty".into());
+    }
+    if len % PAGE_BYTES != 0 {
+        return Err(format!("its {len} bytes end in the middle of a page").into());
+    }
+    let header = storage.read(0, HEADER_BYTES)?;
+    let (numbers, _) = header[LAYOUT_OFFSET..].as_chunks();
+    let [
+        page_bytes,
+        region_header_pages,
+        region_pages,
+        full_regions,
+        last_pages,
+    ] = std::array::from_fn(|index| u128::from(u32::from_le_bytes(numbers[index])));
+    let regions = full_regions + u128::from(last_pages > 0);
+    if page_bytes != PAGE_BYTES || region_pages == 0 || regions == 0 {
+        return Err("its header is not valid".into());
+    }
+    let pages = 1 + regions * region_header_pages + full_regions * region_pages + last_pages;
+    if len < pages * PAGE_BYTES {
+        return Err(format!("it has only {len} of its {} bytes", pages * PAGE_BYTES).into());
+    }
+    Ok(())
 }
 
 /// Makes redb treat the file as crashed. redb clears this flag before a recovery has finished, and
