@@ -122,6 +122,38 @@ impl DurabilityChecks<'_> {
         contains_all(&members.refusal(2)?, &[LOST, "--new"])
     }
 
+    /// Checks that the members remember their cluster's name, and refuse a client with another name
+    /// and a member with other founders.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn keeps_clusters_apart(&self) -> Outcome {
+        let dir = tempfile::tempdir()?;
+        let all = Processes::on_sockets(self.binary, dir.path(), 4);
+        let mut founders = all.first(3);
+        for at in 0..3 {
+            Process::new(founders.command(at, &["--cluster", "prod"])).start()?;
+        }
+        founders.restart_all()?;
+        self.client(dir.path(), &founders, self.write, "")?;
+        let peers = peer::argument(founders.peers());
+        let arguments = ["client", "--peers", &peers, "--cluster", "test"];
+        let output = run_in(dir.path(), self.binary, &arguments, self.write)?;
+        contains_all(
+            &String::from_utf8(output.stderr)?,
+            &[r#""prod""#, r#""test""#],
+        )?;
+
+        let (mut stranger, log) = (
+            all.command(3, &["--cluster", "prod"]),
+            dir.path().join("log"),
+        );
+        stranger.stderr(fs::File::create(&log)?);
+        Process::new(stranger).start()?;
+        contains_all(&fs::read_to_string(log)?, &["founders are", ":1,2,3,4"])
+    }
+
     /// Checks that a rejected start leaves no record that would later reject the right file.
     ///
     /// # Errors

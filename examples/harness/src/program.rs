@@ -16,7 +16,7 @@ use crate::cluster::{Cluster, ClusterError};
 use crate::member::{attentive, shutdown};
 use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
-use crate::serve::{Origin, Protocol, Serve, ServeError};
+use crate::serve::{MemberOptions, Origin, Protocol, Serve, ServeError};
 
 /// Arguments that select an in-process cluster with a client, a single replica, a client alone, or
 /// a restore.
@@ -41,16 +41,18 @@ enum Mode {
         #[command(flatten)]
         serve: Serve,
 
-        /// Start empty although other members remember this id; can lose data if a quorum ever
-        /// included this member
-        #[arg(long)]
-        new: bool,
+        #[command(flatten)]
+        options: MemberOptions,
     },
     /// Connect a client to running replicas
     Client {
         /// Comma-separated ids and addresses of the replicas
         #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
         peers: Vec<PeerList>,
+
+        /// Name of the deployment; replicas with another name refuse this client
+        #[arg(long, value_name = "NAME")]
+        cluster: Option<String>,
     },
     /// Verify the files of a backup, and make them accept each other
     ///
@@ -126,8 +128,11 @@ impl Program {
     ) -> Result<ExitCode, ProgramError> {
         let runtime = Runtime::new().map_err(ProgramError::Runtime)?;
         let timeout = Duration::from_millis(self.timeout);
-        let run_client = |peers: &[Peer]| {
-            let manager = attentive(peer::manager(peers)).keep_connected();
+        let run_client = |peers: &[Peer], cluster: Option<String>| {
+            let mut manager = attentive(peer::manager(peers)).keep_connected();
+            if let Some(name) = cluster {
+                manager = manager.cluster(name);
+            }
             let manager = runtime.block_on(manager.connect_lazy())?;
             let exit = client(&runtime, &manager, timeout);
             runtime.block_on(shutdown(&manager));
@@ -140,15 +145,15 @@ impl Program {
                     Ok::<Router, E>(services.into())
                 };
                 let cluster = runtime.block_on(Cluster::start(self.replicas, founder))?;
-                run_client(cluster.peers())
+                run_client(cluster.peers(), None)
             }
-            Some(Mode::Serve { serve, new }) => {
-                runtime.block_on(serve.run_member(protocol, new, replica))?;
+            Some(Mode::Serve { serve, options }) => {
+                runtime.block_on(serve.run_member(protocol, options, replica))?;
                 Ok(ExitCode::SUCCESS)
             }
-            Some(Mode::Client { peers }) => {
+            Some(Mode::Client { peers, cluster }) => {
                 let peers: Vec<Peer> = peers.into_iter().flatten().collect();
-                run_client(&peers)
+                run_client(&peers, cluster)
             }
             Some(Mode::Restore {
                 files,

@@ -4,13 +4,14 @@ use std::io;
 use std::path::PathBuf;
 
 use clap::{ArgMatches, Command, FromArgMatches};
-use gorums_runtime::System;
 use gorums_runtime::errors::SystemError;
 use gorums_runtime::server::Router;
+use gorums_runtime::{Server, System};
 use gorums_store::{Disk, Owner, Store, StoreError};
 use tracing_subscriber::filter::{LevelFilter, filter_fn};
 use tracing_subscriber::prelude::*;
 
+use crate::founders::SameFounders;
 use crate::member::{builder, told_to_end};
 use crate::peer::{self, Peer, PeerList};
 
@@ -80,6 +81,41 @@ impl ServeArgs {
     }
 }
 
+/// The optional arguments of `serve`.
+#[derive(Debug, Default, clap::Args)]
+pub(crate) struct MemberOptions {
+    /// Start empty although other members remember this id; can lose data if a quorum ever included
+    /// this member
+    #[arg(long)]
+    new: bool,
+
+    /// Name of the deployment; the member remembers it, and refuses processes with another name
+    #[arg(long, value_name = "NAME")]
+    cluster: Option<String>,
+
+    /// Replace the stored cluster name with that of --cluster
+    #[arg(long)]
+    rename_cluster: bool,
+
+    /// Listen on this address instead of the member's address in --peers
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<String>,
+}
+
+impl MemberOptions {
+    fn apply_to(&self, store: &Store) -> Result<(), StoreError> {
+        if self.new {
+            store.declare_new()?;
+        }
+        if self.rename_cluster {
+            store.forget_cluster();
+        }
+        self.cluster
+            .as_ref()
+            .map_or(Ok(()), |name| store.set_cluster(name))
+    }
+}
+
 /// The properties of a protocol that the store needs.
 #[derive(Clone, Copy, Debug)]
 pub struct Protocol {
@@ -142,15 +178,15 @@ impl Serve {
         protocol: Protocol,
         replica: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
     ) -> Result<(), ServeError> {
-        self.run_member(protocol, false, replica).await
+        self.run_member(protocol, MemberOptions::default(), replica)
+            .await
     }
 
-    /// Like [`run`](Self::run), but first [declares the member new](Store::declare_new) if `is_new`
-    /// is set.
+    /// Like [`run`](Self::run), with `options`.
     pub(crate) async fn run_member<S: Into<Router>, E: std::fmt::Display>(
         self,
         protocol: Protocol,
-        is_new: bool,
+        options: MemberOptions,
         replica: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
     ) -> Result<(), ServeError> {
         let Self { id, peers, dir } = self;
@@ -171,9 +207,7 @@ impl Serve {
             replacement: protocol.replacement,
         };
         let store = Store::open(&path, owner)?;
-        if is_new {
-            store.declare_new()?;
-        }
+        options.apply_to(&store)?;
         let founders = store.founders();
         let (members, origin) = if founders.is_empty() {
             (peers, Origin::Joiner)
@@ -181,10 +215,17 @@ impl Serve {
             (with_current_addresses(founders, &peers), Origin::Founder)
         };
         let members = members.into_iter().map(|peer| (peer.id, peer.address));
-        let system = match store.cluster() {
-            Some(name) => builder(id, members).cluster(name),
-            None => builder(id, members),
-        };
+        let mut system = builder(id, members);
+        if let Some(name) = store.cluster() {
+            system = system.cluster(name);
+        }
+        if let Some(address) = options.listen {
+            system = system.listen(address);
+        }
+        let same_founders = SameFounders::of(&store);
+        if let Some(check) = &same_founders {
+            system = system.manager(|manager| manager.metadata(check.metadata()));
+        }
         let system = system.bind().await?;
         let bound = system.address().map(|address| address.to_string());
         let services = replica(&system, store.disk(), origin);
@@ -193,14 +234,23 @@ impl Serve {
             reason: reason.to_string(),
         })?;
         store.start()?;
-        let services = services.into().add_replica(store.service());
-        let running = system.serve(services.add_replica(system.status_service()))?;
-        store.meet(&system).await?;
-        println!("member {id} is serving on {}", bound.unwrap_or(given));
-        tokio::select! {
-            () = stop => Ok(running.stop().await?),
-            error = store.watch(&system) => Err(error.into()),
+        let mut services = services.into().add_replica(store.service());
+        if let Some(check) = same_founders {
+            services = services.intercept(check);
         }
+        let running = system.serve(services.add_replica(system.status_service()))?;
+        let serving = async {
+            store.meet(&system).await?;
+            println!("member {id} is serving on {}", bound.unwrap_or(given));
+            Err(store.watch(&system).await)
+        };
+        tokio::select! {
+            () = stop => {}
+            failed = serving => failed?,
+        }
+        let (stopped, flushed) = tokio::join!(running.stop(), store.flush(Server::DEFAULT_GRACE));
+        flushed?;
+        Ok(stopped?)
     }
 }
 
@@ -223,7 +273,8 @@ fn with_current_addresses(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> 
 /// Prints warnings and the recoveries from them to standard error, unless the program has its own
 /// subscriber.
 fn log_warnings() {
-    let filter = filter_fn(|it| *it.level() <= LevelFilter::WARN || it.name() == "peer_recovered");
+    let filter =
+        filter_fn(|it| *it.level() <= LevelFilter::WARN || it.name().ends_with("_recovered"));
     let output = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     let _ = tracing_subscriber::registry()
         .with(filter)

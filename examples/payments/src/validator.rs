@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ed25519_dalek::SigningKey;
+use gorums_runtime::server::Semaphore;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, facts};
 
@@ -19,6 +20,8 @@ pub const INITIAL_BALANCE: u64 = 1_000_000;
 pub struct Validator {
     key: SigningKey,
     state: Mutex<State>,
+    /// `None` if the handlers check signatures themselves.
+    threads: Option<Semaphore>,
 }
 
 #[derive(Clone, Debug)]
@@ -59,14 +62,30 @@ impl Validator {
             committees: HashMap::from([(committee.epoch, committee)]),
             accounts: HashMap::new(),
         });
-        Self { key, state }
+        Self {
+            key,
+            state,
+            threads: None,
+        }
+    }
+
+    /// Checks signatures on this many blocking threads, so that the validator keeps serving under
+    /// overload. Use one for each core, except in a simulation, which threads make irreproducible.
+    #[must_use]
+    pub fn with_threads(mut self, threads: usize) -> Self {
+        self.threads = Some(Semaphore::new(threads));
+        self
     }
 
     /// Creates a validator that takes over the accounts and locks of this one, which must no longer
     /// vote.
     pub fn successor(&self, key: SigningKey) -> Self {
         let state = Mutex::new(self.state().clone());
-        Self { key, state }
+        Self {
+            key,
+            state,
+            threads: self.threads.clone(),
+        }
     }
 
     /// Starts the epoch of `committee`.
@@ -76,14 +95,28 @@ impl Validator {
         state.committees.insert(committee.epoch, committee);
     }
 
+    /// Runs a costly `check`, unless the call would be late.
+    async fn verify<T: Send + 'static>(
+        &self,
+        ctx: &Context,
+        check: impl FnOnce() -> Result<T, Status> + Send + 'static,
+    ) -> Result<T, Status> {
+        let Some(threads) = &self.threads else {
+            return check();
+        };
+        let _permit = threads.acquire(ctx).await?;
+        let checked = tokio::task::spawn_blocking(check).await;
+        checked.map_err(|error| Status::internal(error.to_string()))?
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl ValidatorReplica for Validator {
-    async fn sign(&self, _: &Context, order: Order) -> Result<Vote, Status> {
-        order.check()?;
+    async fn sign(&self, ctx: &Context, order: Order) -> Result<Vote, Status> {
+        let order = self.verify(ctx, || order.check().map(|()| order)).await?;
         let mut state = self.state();
         let epoch = state.epoch;
         let account = state.accounts.entry(order.account.clone()).or_default();
@@ -105,11 +138,13 @@ impl ValidatorReplica for Validator {
         Ok(Vote::new(&self.key, epoch, order, balance))
     }
 
-    async fn confirm(&self, _: &Context, certificate: Certificate) -> Result<(), Status> {
+    async fn confirm(&self, ctx: &Context, certificate: Certificate) -> Result<(), Status> {
         let committee = self.state().committees.get(&certificate.epoch).cloned();
         let committee =
             committee.ok_or_else(|| Status::unavailable("the epoch is not known yet"))?;
-        let order = committee.check(&certificate)?;
+        let balance = certificate.balance;
+        let check = move || committee.check(&certificate).cloned();
+        let order = self.verify(ctx, check).await?;
         facts::agree("payment", (&order.account, order.sequence), order.amount);
         let mut state = self.state();
         let account = state.accounts.entry(order.account.clone()).or_default();
@@ -117,7 +152,7 @@ impl ValidatorReplica for Validator {
         if order.sequence >= account.sequence {
             *account = Account {
                 sequence: order.sequence + 1,
-                balance: certificate.balance,
+                balance,
                 locked: None,
                 paid: Some(order.amount),
             };

@@ -57,7 +57,11 @@ impl Network {
         };
         for id in 1..=n {
             let validator = Validator::new(key(id.into()), Arc::clone(&network.committee));
-            network.serve(id, validator, faults.get(id as usize - 1).copied())?;
+            network.serve(
+                id,
+                validator.with_threads(2),
+                faults.get(id as usize - 1).copied(),
+            )?;
         }
         Ok(network)
     }

@@ -106,3 +106,8 @@ fn initial_members_are_unaffected_by_later_peer_lists() -> Result<(), Box<dyn Er
     assert_eq!(std::str::from_utf8(&read.stdout)?, expected);
     Ok(())
 }
+
+#[test]
+fn named_cluster_refuses_strangers() -> Result<(), Box<dyn Error>> {
+    CHECKS.keeps_clusters_apart()
+}
