@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Link, Socket};
@@ -36,6 +37,7 @@ struct Routes {
     listeners: BTreeMap<u32, mpsc::UnboundedSender<io::Result<Socket>>>,
     links: BTreeMap<(u32, u32), Link>,
     faults: BTreeMap<(u32, u32), Fault>,
+    dials: usize,
     /// The host to which each name resolves.
     names: BTreeMap<String, u32>,
     /// Set if all hosts use mutual TLS.
@@ -149,6 +151,20 @@ impl FaultyNetwork {
         (OPERATOR..=3).for_each(|from| self.set_between(from, to, fault));
     }
 
+    /// Returns the number of connection attempts so far.
+    pub fn dials(&self) -> usize {
+        self.routes().dials
+    }
+
+    /// Delays the data on the connections from host `from` to member `to`.
+    pub fn delay(&self, from: u32, to: u32, delay: Duration) {
+        self.routes()
+            .links
+            .entry((from, to))
+            .or_default()
+            .set_delay(delay);
+    }
+
     /// Silences `host` in both directions, without closing its connections.
     pub fn unplug(&self, host: u32) {
         self.set(host, Some(Fault::Hung));
@@ -175,6 +191,7 @@ impl FaultyNetwork {
             return Err(io::ErrorKind::AddrNotAvailable.into());
         };
         let (mut to, mut routes) = (address.ip().octets()[3].into(), self.routes());
+        routes.dials += 1;
         let (client, mut server) = routes.links.entry((from, to)).or_default().connect();
         match routes.faults.get(&(from, to)) {
             Some(Fault::Refused) => return Err(io::ErrorKind::ConnectionRefused.into()),

@@ -173,8 +173,8 @@ impl System {
     /// returned value is dropped.
     ///
     /// The [cluster's status](crate::status::ClusterStatus) shows the first 16 descriptions, and
-    /// the metric `gorums.server.problems` counts all. Calls are not affected, and nothing is
-    /// logged.
+    /// the metric `gorums.server.problems` counts all. Calls and the gRPC health service are not
+    /// affected, and nothing is logged.
     pub fn report_problem(&self, description: &str) -> Problem {
         self.0.problems.add(description)
     }

@@ -14,10 +14,9 @@ const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_DNS_LAG: Duration = Duration::from_secs(40);
 
 impl Node {
-    /// Skips the back-off. If the member's `source` address is new, also looks for it in DNS: a
-    /// connection to a vanished host would stay open until its keepalive fails.
-    pub(crate) fn redial(&self, source: Option<SocketAddr>) {
-        self.skip_backoff();
+    /// Looks for the member in DNS if its `source` address is new. A connection to a vanished host
+    /// would otherwise stay open until its keepalive fails.
+    pub(crate) fn locate(&self, source: Option<SocketAddr>) {
         let addresses = source.zip(self.socket_address());
         let is_known = addresses.is_some_and(|(new, old)| new.ip().to_canonical() == old.ip());
         let has_name = matches!(self.info().address().address, Address::Name { .. });
@@ -41,7 +40,7 @@ impl Node {
         }
     }
 
-    fn skip_backoff(&self) {
+    pub(crate) fn skip_backoff(&self) {
         for lane in self.lanes() {
             lane.stream.retry_now();
         }

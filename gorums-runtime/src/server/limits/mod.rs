@@ -177,8 +177,8 @@ impl StreamLimits {
     }
 
     /// Limits the open streams from one IP address; further streams are rejected. This bounds a
-    /// client that uses many identities. Clients behind one proxy share the limit. The minimum
-    /// is 1.
+    /// client that uses many identities. Clients behind one proxy share the limit. The members of
+    /// a system get in up to twice the limit. The minimum is 1.
     pub fn streams_per_address(mut self, streams: usize) -> Self {
         self.streams_per_address = streams.max(1);
         self
