@@ -2,9 +2,9 @@
 
 use std::error::Error;
 use std::fs;
-use std::io;
+use std::io::{self, BufRead, BufReader};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use flate2::read::GzDecoder;
 use gorums_faults::processes::Process;
@@ -145,13 +145,15 @@ impl DurabilityChecks<'_> {
             &[r#""prod""#, r#""test""#],
         )?;
 
-        let (mut stranger, log) = (
-            all.command(3, &["--cluster", "prod"]),
-            dir.path().join("log"),
-        );
-        stranger.stderr(fs::File::create(&log)?);
-        Process::new(stranger).start()?;
-        contains_all(&fs::read_to_string(log)?, &["founders are", ":1,2,3,4"])
+        founders.kill(2)?;
+        let mut stranger = all.command(3, &["--cluster", "prod"]);
+        let mut stranger = stranger.stderr(Stdio::piped()).spawn()?;
+        let (log, mut warning) = (stranger.stderr.take().ok_or("no pipe")?, String::new());
+        // Member 3 is down, so there is a warning even if the others accept the stranger.
+        BufReader::new(log).read_line(&mut warning)?;
+        stranger.kill()?;
+        stranger.wait()?;
+        contains_all(&warning, &["founders are", ":1,2,3,4"])
     }
 
     /// Checks that a rejected start leaves no record that would later reject the right file.

@@ -1,19 +1,19 @@
 //! The command line that the examples share.
 
-use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use std::{io, process, thread};
 
 use clap::Subcommand;
-use gorums_runtime::errors::ManagerError;
+use gorums_runtime::errors::{ManagerError, ServerError, SystemError};
 use gorums_runtime::server::Router;
-use gorums_runtime::{Manager, System};
+use gorums_runtime::{Manager, Server, System};
 use gorums_store::{Disk, RestoreOptions, StoreError};
 use tokio::runtime::Runtime;
 
 use crate::cluster::{Cluster, ClusterError};
-use crate::member::{attentive, shutdown};
+use crate::member::{attentive, shutdown, told_to_end};
 use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
 use crate::serve::{MemberOptions, Origin, Protocol, Serve, ServeError};
@@ -108,6 +108,12 @@ impl Program {
             Ok(code) => code,
             Err(error) => {
                 eprintln!("{}: {error}", protocol.name);
+                if let ProgramError::Serve(ServeError::System(SystemError::Server(
+                    ServerError::Bind { .. },
+                ))) = error
+                {
+                    eprintln!("To bind another address than that in --peers, use --listen.");
+                }
                 if let ProgramError::Serve(ServeError::Store(StoreError::Lost { .. })) = error {
                     eprintln!("If no quorum ever included this member, start it once with --new.");
                     eprintln!(
@@ -148,6 +154,8 @@ impl Program {
                 run_client(cluster.peers(), None)
             }
             Some(Mode::Serve { serve, options }) => {
+                let stop = runtime.block_on(async { told_to_end() });
+                runtime.spawn(enforce_shutdown(stop.map_err(ServeError::Signals)?));
                 runtime.block_on(serve.run_member(protocol, options, replica))?;
                 Ok(ExitCode::SUCCESS)
             }
@@ -168,6 +176,19 @@ impl Program {
             }
         }
     }
+}
+
+/// Ends the process if it outlives `stop` by much more than the grace period. A stalled disk can
+/// block the main thread while it opens or closes a file.
+async fn enforce_shutdown(stop: impl Future<Output = ()>) {
+    const MAX_SHUTDOWN_TIME: Duration = Duration::from_secs(Server::DEFAULT_GRACE.as_secs() + 5);
+    stop.await;
+    // A thread, because the runtime may shut down first.
+    thread::spawn(|| {
+        thread::sleep(MAX_SHUTDOWN_TIME);
+        eprintln!("the shutdown did not complete within {MAX_SHUTDOWN_TIME:?}; check the disk");
+        process::exit(1);
+    });
 }
 
 /// Prepares the files of a backup, and prints the outcome.

@@ -93,7 +93,7 @@ pub(crate) struct MemberOptions {
     #[arg(long, value_name = "NAME")]
     cluster: Option<String>,
 
-    /// Replace the stored cluster name with that of --cluster
+    /// Replace the stored cluster name with that of --cluster, or remove it if there is none
     #[arg(long)]
     rename_cluster: bool,
 

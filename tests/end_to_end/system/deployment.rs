@@ -2,15 +2,17 @@
 
 use futures::future::join_all;
 use gorums_runtime::errors::NodeError;
-use gorums_runtime::server::{Health, Router};
+use gorums_runtime::server::{Health, Router, StreamLimits};
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::{CallOptions, Manager, NodeId, Server, System, Transport};
-use tests::courier::parcel;
+use gorums_store::{Owner, Store};
+use tests::courier::{Courier, parcel};
 use tests::faulty::{Fault, FaultyNetwork, list, names};
 use tests::generated::courier::Task;
 use tests::generated::courier::courier_gorums::CourierNode;
-use tests::{MS, SECOND, on_both};
+use tests::{MS, SECOND, on_both, soon};
 use tokio::io::AsyncReadExt;
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::Code;
 use tonic_health::pb::HealthCheckRequest;
@@ -76,11 +78,13 @@ async fn member_with_a_new_ip_address_is_reached_within_three_seconds() {
                 network.set(2, Some(Fault::Refused));
             }
             sleep(absence).await;
-            let _returned = start(2, 12).await;
+            let (returned, _running) = start(2, 12).await;
             sleep(dns_delay).await;
             network.publish(2, 12);
             sleep(3 * SECOND).await;
             assert_reaches(&peer, 2).await;
+            sleep(SECOND).await;
+            assert_reaches(&returned, 1).await;
             // Another DNS cache still has the old record.
             network.publish(2, 2);
             sleep(3 * SECOND).await;
@@ -103,6 +107,7 @@ async fn members_get_past_the_connection_limit_and_clients_do_not() {
         }
         assert_eq!(served, 4);
 
+        sleep(SECOND).await;
         let connect = |_| network.connect(0, ([10, 0, 0, 1], 4000).into());
         let silent = Vec::from_iter((0..100).map(connect).map(Result::unwrap));
         full.set_members(list(3)).expect("a valid list");
@@ -110,7 +115,8 @@ async fn members_get_past_the_connection_limit_and_clients_do_not() {
             let member = network.member(id, list(3));
             let member = member.manager(|it| it.transport(transport));
             let (member, running) = network.start_at(id, member, server).await;
-            sleep(SECOND).await;
+            // The silent connections keep their places for a second, and the member backs off.
+            sleep(3 * SECOND).await;
             assert_reaches(&member, 1).await;
             running.stop().await.expect("it stops");
         }
@@ -131,6 +137,106 @@ async fn members_get_past_the_connection_limit_and_clients_do_not() {
         call(&late).await.expect("a client has left");
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn busy_crowd_beyond_the_limit_backs_off_and_lets_a_distant_member_in() {
+    on_both(async |transport| {
+        fastrand::seed(1);
+        let (network, mut crowd) = (FaultyNetwork::default(), JoinSet::new());
+        network.delay(0, 1, 10 * MS);
+        network.delay(2, 1, 200 * MS);
+        let limited = |system: &_, router| server(system, router).max_connections(1);
+        let _full = network.start(1, list(2), limited).await;
+        for _ in 0..60 {
+            let builder = Manager::builder().nodes(list(1)).transport(transport);
+            let node = courier(&network.client_with(builder).await, 1);
+            crowd.spawn(async move {
+                loop {
+                    let _ = tokio::join!(call(&node), sleep(40 * MS));
+                }
+            });
+            sleep(MS).await;
+        }
+        sleep(2 * SECOND).await;
+        assert!(network.dials() < 1000, "{} dials", network.dials());
+        let (member, _running) = network.start(2, list(2), server).await;
+        let node = courier(member.manager(), 1);
+        let entry = async {
+            while node.call(parcel(Task::default(), 10)).await.is_err() {
+                sleep(100 * MS).await;
+            }
+        };
+        timeout(10 * SECOND, entry).await.expect("it gets in");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn clients_at_a_members_address_do_not_lock_it_out() {
+    let bind = async |id, first: &str| {
+        let builder = System::builder(id, [(1, first), (2, "127.0.0.1:2")]);
+        builder.listen("127.0.0.1:0").bind().await.expect("a port")
+    };
+    let full = bind(1, "127.0.0.1:1").await;
+    let limits = StreamLimits::new().streams_per_address(1);
+    let _running = full.serve(Courier::default().router().stream_limits(limits));
+    let address = full.address().expect("it listens").to_string();
+    let is_served = async |manager: &Manager| {
+        let node = courier(manager, 1);
+        soon("a reply", async {
+            node.call(parcel(Task::default(), 10)).await
+        })
+        .await
+        .is_ok()
+    };
+    let mut clients = Vec::new();
+    for expected in [true, false] {
+        let client = Manager::builder().nodes([(1, &address)]).connect().await;
+        assert_eq!(
+            is_served(client.as_ref().expect("it is up")).await,
+            expected
+        );
+        clients.push(client);
+    }
+    assert!(is_served(bind(2, &address).await.manager()).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn store_with_a_rejected_name_waits_until_a_member_has_checked_it() {
+    let (network, dir) = (
+        FaultyNetwork::default(),
+        tempfile::tempdir().expect("a directory"),
+    );
+    let start = async |member: u32, name| {
+        let owner = Owner {
+            system: "test",
+            member,
+            founders: Vec::new(),
+            replacement: "",
+        };
+        let store = Store::open(dir.path().join(member.to_string()), owner).expect("a file");
+        store.set_cluster(name).expect("a valid name");
+        store.start().expect("it starts");
+        let serve = |system: &_, _| server(system, store.service().into());
+        let builder = network.member(member, list(3)).cluster(name);
+        (network.start_at(member, builder, serve).await, store)
+    };
+    let rejecting = start(2, "old").await;
+    let ((system, _running), store) = start(1, "new").await;
+    let mut meeting = Box::pin(store.meet(&system));
+    timeout(20 * SECOND, &mut meeting)
+        .await
+        .expect_err("it is rejected");
+    drop(rejecting);
+    timeout(20 * SECOND, &mut meeting)
+        .await
+        .expect_err("it is still unchecked");
+    let _accepting = start(3, "new").await;
+    timeout(20 * SECOND, meeting)
+        .await
+        .expect("it is checked")
+        .expect("it is intact");
 }
 
 #[tokio::test(start_paused = true)]
