@@ -231,6 +231,7 @@ async fn close_during_the_handshake_is_diagnosed() {
         let refused = refused(transport, address, credentials).await;
         let why = "the node closed the connection".to_owned();
         assert_eq!(refused, TlsError::Handshake { why });
+        assert!(refused.to_string().contains("max_connections"), "{refused}");
     })
     .await;
 }

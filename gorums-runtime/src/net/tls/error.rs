@@ -129,7 +129,7 @@ fn handshake_message(why: &str) -> String {
         return format!("{why}; check whether its process is suspended or overloaded");
     }
     format!(
-        "TLS: the handshake failed: {why}; check the node's log, and that it serves TLS 1.2 or 1.3 here"
+        "TLS: the handshake failed: {why}; see the node's log, since it may be stopping, be at its max_connections, or lack TLS 1.2 and 1.3"
     )
 }
 
