@@ -33,7 +33,7 @@ impl ServerInterceptor for SameFounders {
     fn admit(&self, _: &MethodDescriptor, context: &Context) -> Result<(), Status> {
         match context.metadata().get(KEY) {
             Some(theirs) if *theirs != self.0 => Err(Status::failed_precondition(format!(
-                "this member's founders are {:?}, and the caller's are {theirs:?}; start all founders with the same --peers",
+                "this member's founders are {:?}, and the caller's are {theirs:?}; start all founders with the same --peers, and later members with --join and an empty directory",
                 self.0
             ))),
             _ => Ok(()),

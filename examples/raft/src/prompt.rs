@@ -4,11 +4,14 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::{Manager, NodeId};
 use harness::prompt::{self, Answering, Called, CommandError, PromptError};
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Client, ClientError, Members};
 use tokio::runtime::Runtime;
+
+const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The commands and their help texts.
 const COMMANDS: [(&str, &str); 7] = [
@@ -39,6 +42,8 @@ enum Failure {
     Client(#[from] ClientError),
     #[error("{0:?} is neither ID=HOST:PORT nor the id of a known server")]
     Member(String),
+    #[error("{}", .0.join("\n"))]
+    CannotServe(Vec<String>),
     #[error(transparent)]
     Output(#[from] io::Error),
 }
@@ -95,7 +100,11 @@ async fn answer(
             client.change_members(&Members::new(members)).await?;
             writeln!(out, "{}", done(true))?;
         }
-        ["status"] => status(client, out).await?,
+        ["status"] => {
+            let (printed, problems) = tokio::join!(status(client, out), problems(manager));
+            printed?;
+            problems?;
+        }
         ["help"] => prompt::help(&COMMANDS, out)?,
         words => return Err(CommandError::of(words, &COMMANDS).into()),
     }
@@ -137,4 +146,41 @@ async fn status(client: &Client, out: &mut impl Write) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Fails if a server reports that it cannot serve.
+async fn problems(manager: &Manager) -> Result<(), Failure> {
+    let cluster = ClusterStatus::query(&manager.configuration(), STATUS_TIMEOUT).await;
+    let mut problems = Vec::new();
+    for (id, answer) in cluster.answers() {
+        let reasons = answer.iter().flat_map(|it| &it.problems);
+        problems.extend(reasons.map(|it| format!("{id} cannot serve: {it:?}")));
+    }
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(Failure::CannotServe(problems))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gorums_runtime::{System, testing};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn status_fails_while_a_server_reports_a_problem() {
+        let systems = testing::systems(1, System::status_service).await.unwrap();
+        let system = systems.system(NodeId::new(1));
+        let client = Client::new(
+            ClientsConfiguration::new(system.configuration()),
+            STATUS_TIMEOUT,
+        );
+        let status = async || answer(&client, system.manager(), &["status"], &mut io::sink()).await;
+        status().await.unwrap();
+        let _problem = system.report_problem("no disk");
+        let error = status().await.unwrap_err().to_string();
+        assert_eq!(error, r#"1 cannot serve: "no disk""#);
+    }
 }

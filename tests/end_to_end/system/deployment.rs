@@ -1,5 +1,6 @@
 //! Members behind DNS names, whose hosts change or fill up with clients.
 
+use futures::FutureExt;
 use futures::future::join_all;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::server::{Health, Router, StreamLimits};
@@ -222,13 +223,37 @@ async fn store_with_a_rejected_name_waits_until_a_member_has_checked_it() {
         let builder = network.member(member, list(3)).cluster(name);
         (network.start_at(member, builder, serve).await, store)
     };
-    let rejecting = start(2, "old").await;
+    // This member starts alone, and is rejected only later.
+    let ((early_system, early_running), early_store) = start(2, "old").await;
+    early_store.meet(&early_system).await.expect("it is alone");
     let ((system, _running), store) = start(1, "new").await;
     let mut meeting = Box::pin(store.meet(&system));
-    timeout(20 * SECOND, &mut meeting)
-        .await
-        .expect_err("it is rejected");
-    drop(rejecting);
+    let early = async {
+        sleep(5 * SECOND).await;
+        let held = early_store.disk().ready();
+        // Both are written after the commit, and the second in a later group.
+        tokio::time::resume();
+        for _ in 0..2 {
+            early_store
+                .flush(600 * SECOND)
+                .await
+                .expect("it is written");
+        }
+        tokio::time::pause();
+        assert_eq!(held.now_or_never(), None);
+        let status = ClusterStatus::query(&network.client(2).await.configuration(), SECOND).await;
+        let report = status.to_string();
+        assert!(
+            report.contains("1 cannot serve: it is rejected"),
+            "{report}"
+        );
+    };
+    tokio::select! {
+        () = early => {}
+        met = &mut meeting => panic!("it was not held back: {met:?}"),
+        error = early_store.watch(&early_system) => panic!("{error}"),
+    }
+    drop(early_running);
     timeout(20 * SECOND, &mut meeting)
         .await
         .expect_err("it is still unchecked");
