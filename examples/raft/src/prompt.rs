@@ -42,8 +42,6 @@ enum Failure {
     Client(#[from] ClientError),
     #[error("{0:?} is neither ID=HOST:PORT nor the id of a known server")]
     Member(String),
-    #[error("{}", .0.join("\n"))]
-    CannotServe(Vec<String>),
     #[error(transparent)]
     Output(#[from] io::Error),
 }
@@ -103,7 +101,9 @@ async fn answer(
         ["status"] => {
             let (printed, problems) = tokio::join!(status(client, out), problems(manager));
             printed?;
-            problems?;
+            for problem in problems {
+                writeln!(out, "{problem}")?;
+            }
         }
         ["help"] => prompt::help(&COMMANDS, out)?,
         words => return Err(CommandError::of(words, &COMMANDS).into()),
@@ -148,19 +148,15 @@ async fn status(client: &Client, out: &mut impl Write) -> io::Result<()> {
     Ok(())
 }
 
-/// Fails if a server reports that it cannot serve.
-async fn problems(manager: &Manager) -> Result<(), Failure> {
+/// Returns the reasons why servers cannot serve.
+async fn problems(manager: &Manager) -> Vec<String> {
     let cluster = ClusterStatus::query(&manager.configuration(), STATUS_TIMEOUT).await;
     let mut problems = Vec::new();
     for (id, answer) in cluster.answers() {
         let reasons = answer.iter().flat_map(|it| &it.problems);
         problems.extend(reasons.map(|it| format!("{id} cannot serve: {it:?}")));
     }
-    if problems.is_empty() {
-        Ok(())
-    } else {
-        Err(Failure::CannotServe(problems))
-    }
+    problems
 }
 
 #[cfg(test)]
@@ -170,17 +166,18 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn status_fails_while_a_server_reports_a_problem() {
+    async fn status_prints_a_problem_and_succeeds() {
         let systems = testing::systems(1, System::status_service).await.unwrap();
         let system = systems.system(NodeId::new(1));
         let client = Client::new(
             ClientsConfiguration::new(system.configuration()),
             STATUS_TIMEOUT,
         );
-        let status = async || answer(&client, system.manager(), &["status"], &mut io::sink()).await;
-        status().await.unwrap();
         let _problem = system.report_problem("no disk");
-        let error = status().await.unwrap_err().to_string();
-        assert_eq!(error, r#"1 cannot serve: "no disk""#);
+        let mut out = Vec::new();
+        answer(&client, system.manager(), &["status"], &mut out)
+            .await
+            .unwrap();
+        assert!(out.ends_with(b"1 cannot serve: \"no disk\"\n"));
     }
 }
