@@ -230,9 +230,9 @@ impl Server {
     /// process's limit on file descriptors. If clients may be hostile, also set
     /// `max_connections_per_identity`.
     ///
-    /// The members of a [`System`](crate::System) get in beyond the limit, with up to 16
-    /// connections per member. To recognize them, its server keeps 16 further connections open, and
-    /// fails the calls of other clients on those with `Unavailable`.
+    /// The members of a [`System`](crate::System) get in beyond the limit, and share a reserve of
+    /// 16 connections per member. To recognize them, the server keeps 16 further connections open,
+    /// and fails the calls of other clients on those with `Unavailable`.
     pub fn max_connections(mut self, connections: usize) -> Self {
         self.max_connections = connections;
         self
