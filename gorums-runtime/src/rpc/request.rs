@@ -1,6 +1,6 @@
 //! The attributes of an outgoing request: envelope, send notification and transport.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -106,7 +106,7 @@ pub(crate) struct SendNotifier(Arc<NotifierState>);
 
 #[derive(Debug)]
 struct NotifierState {
-    /// `None` once completed.
+    /// `None` once claimed.
     sender: Mutex<Option<oneshot::Sender<SendResult>>>,
     deadline: Deadline,
 }
@@ -138,11 +138,28 @@ impl SendNotifier {
     /// Reports `outcome`. Returns `false` if an outcome was already reported, or the receiver is
     /// gone.
     pub(crate) fn complete(&self, outcome: SendResult) -> bool {
-        let mut sender = self.0.sender.lock();
-        let Some(sender) = sender.take() else {
-            return false;
-        };
-        sender.send(outcome).is_ok()
+        self.claim().is_some_and(|it| it.send(outcome).is_ok())
+    }
+
+    /// Takes the right to report the outcome. A queue does so before it sends the request, so a
+    /// request is either sent or [withdrawn](WeakNotifier::withdraw), and never both.
+    pub(crate) fn claim(&self) -> Option<oneshot::Sender<SendResult>> {
+        self.0.sender.lock().take()
+    }
+
+    pub(crate) fn downgrade(&self) -> WeakNotifier {
+        WeakNotifier(Arc::downgrade(&self.0))
+    }
+}
+
+/// The caller's handle to a [`SendNotifier`]. It does not keep the channel open.
+pub(crate) struct WeakNotifier(Weak<NotifierState>);
+
+impl WeakNotifier {
+    /// Closes the channel. Returns `false` if it is too late, and the receiver gets the outcome.
+    pub(crate) fn withdraw(&self) -> bool {
+        let notifier = self.0.upgrade().map(SendNotifier);
+        notifier.and_then(|it| it.claim()).is_some()
     }
 }
 

@@ -180,3 +180,17 @@ async fn shutdown_reports_the_losses_of_a_removed_node() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn message_after_a_removal_is_lost_without_failing_the_shutdown() {
+    on_both(async |transport| {
+        let cluster = Cluster::start_on(transport, 3);
+        let (manager, service) = connect(&cluster).await;
+        let removed = manager.node(FAR).expect("a node");
+        manager.remove_node(FAR).expect("a node");
+        send(&service, 1).await;
+        manager.shutdown(TIMEOUT).await.expect("the others got it");
+        assert_eq!(removed.lost_messages(), 1);
+    })
+    .await;
+}

@@ -39,7 +39,8 @@ pub(crate) struct Process {
     pub(crate) id: usize,
     pub(crate) host: Host,
     role: Role,
-    /// Shuts the server down when it is awaited, and aborts it when it is dropped.
+    /// Shuts the server down when it is awaited, and aborts it when it is dropped. The lock also
+    /// serializes changes of nodes, so that the losses of each node are counted once.
     shutdown: Mutex<Option<BoxFuture<'static, ()>>>,
     /// The connected clients whose errors are recorded.
     monitored: Mutex<BTreeSet<NodeId>>,
@@ -144,6 +145,7 @@ impl Process {
     /// Adds the node of `server`, or updates its address. Has no effect after an exit.
     pub(crate) fn ensure_node(&self, world: &World, server: u32) {
         let name = world.network().name(server);
+        let _exclusive = self.shutdown.lock().unwrap();
         match &self.role {
             Role::Client(manager) => drop(manager.ensure_node(server, &name)),
             Role::System(system) => drop(system.ensure_member(server, &name)),
@@ -153,10 +155,10 @@ impl Process {
 
     /// Removes the node of `server`, if the process has it.
     pub(crate) fn remove_node(&self, world: &World, server: u32) {
+        let shutdown = self.shutdown.lock().unwrap();
         let node = self.manager().and_then(|it| it.node(server.into()).ok());
         // An exit has listed the node already.
-        let is_running = world.history().processes[self.id].exit.is_none();
-        world.count_losses(self.id, node.filter(|_| is_running));
+        world.count_losses(self.id, node.filter(|_| shutdown.is_some()));
         match &self.role {
             Role::Client(manager) => drop(manager.remove_node(server.into())),
             Role::System(system) => drop(system.remove_member(server)),
@@ -167,15 +169,13 @@ impl Process {
     /// Shuts down or crashes. Tasks of a crashed process may continue, but are cut off from the
     /// network.
     pub(crate) async fn exit(&self, world: &World, is_graceful: bool) {
-        let shutdown = self
-            .shutdown
-            .lock()
-            .unwrap()
-            .take()
-            .expect("a process exits once");
-        if let Some(manager) = self.manager() {
-            world.count_losses(self.id, manager.configuration().nodes().cloned());
-        }
+        let shutdown = {
+            let mut shutdown = self.shutdown.lock().unwrap();
+            if let Some(manager) = self.manager() {
+                world.count_losses(self.id, manager.configuration().nodes().cloned());
+            }
+            shutdown.take().expect("a process exits once")
+        };
         let mut exit = Exit {
             is_graceful,
             started: world.now(),

@@ -331,6 +331,16 @@ impl Checker<'_> {
         })
     }
 
+    /// Returns whether another thread may have removed `node` between the choice of the nodes of
+    /// `call` and its start.
+    pub(super) fn may_follow_removal(&self, call: &Call, node: NodeId) -> bool {
+        let mut causes = self.causes(call, node, call.ended());
+        let is_raced = self.scenario.mode == Mode::Real
+            && call.plan.detach
+            && causes.any(|it| it == Cause::NodeRemoval);
+        Exception::NodeRemoved.waives(Graceful, is_raced)
+    }
+
     /// Returns whether the caller was still connected when the handler of its one-way message
     /// panicked.
     pub(super) fn can_report_panic(&self, call: &Call, run: &Run) -> bool {

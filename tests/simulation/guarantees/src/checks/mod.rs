@@ -203,7 +203,9 @@ impl Checker<'_> {
                 ));
             }
             if matches!(lifetime.host, Host::Client(_)) {
-                *known_to_shutdown.entry(process).or_default() += calls.len();
+                let calls = calls.iter().map(|&id| &self.history.calls[id]);
+                let accepted = calls.filter(|call| !self.may_follow_removal(call, node));
+                *known_to_shutdown.entry(process).or_default() += accepted.count();
             }
         }
         for (process, lost) in known_to_shutdown {
