@@ -113,6 +113,7 @@ struct NotifierState {
 
 impl SendNotifier {
     /// Creates a notifier and its receiver.
+    #[cfg(test)]
     pub(crate) fn new() -> (Self, oneshot::Receiver<SendResult>) {
         Self::until(Deadline::none())
     }

@@ -321,6 +321,17 @@ impl System {
         Ok(())
     }
 
+    /// Returns whether the system's TLS identifies processes by
+    /// [node keys](crate::CredentialsBuilder::node_keys). Its clients then have ids too, so
+    /// [`Context::claimed_id`](crate::Context::claimed_id) does not imply a future member.
+    pub fn has_node_keys(&self) -> bool {
+        #[cfg(feature = "_tls-any")]
+        if let Some(tls) = &self.0.tls {
+            return tls.credentials.current().keys().is_some();
+        }
+        false
+    }
+
     /// Serves `services` in the background, on the current tokio runtime: one
     /// [`ReplicaServer`](crate::server::ReplicaServer), a [`Router`](crate::server::Router) of
     /// several services, or a [`Server`] with options of its own.
