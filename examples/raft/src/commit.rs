@@ -1,5 +1,6 @@
 //! Committing and applying entries (sections 5.3 and 5.4.2).
 
+use gorums_runtime::prost::Message;
 use gorums_runtime::{NodeId, facts};
 
 use crate::flaw::Flaw;
@@ -31,6 +32,10 @@ impl Raft {
         while self.commit_index < index
             && let Some(entry) = self.log.get(self.commit_index + 1)
         {
+            if let Some(draft) = &mut self.draft {
+                draft.preserve(&self.machine, entry);
+            }
+            self.applied_bytes += entry.encoded_len();
             let applied = self.machine.apply(entry);
             // The State Machine Safety property (figure 3).
             facts::agree(

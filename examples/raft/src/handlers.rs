@@ -1,5 +1,6 @@
 //! Handlers for peer and client RPCs.
 
+use futures::FutureExt;
 use gorums_runtime::tonic::{Status, Streaming};
 use gorums_runtime::{Context, NodeId};
 use tokio::sync::oneshot;
@@ -50,8 +51,19 @@ impl RaftReplica for Replica {
         let (reply, written) = self.step(|state| state.raft.on_append_entries(from, request));
         // Let later requests share a disk commit with this one.
         ctx.release();
+        let reply = reply?;
+        let covers = |(term, index)| reply.success && reply.term == term && reply.index <= index;
+        if self.state().acknowledged.is_some_and(covers) {
+            // The reply promises nothing new, so a heartbeat need not wait behind a large snapshot.
+            written.durable().now_or_never().transpose()?;
+            return Ok(reply);
+        }
         written.durable().await?;
-        Ok(reply?)
+        if reply.success {
+            let mut state = self.state();
+            state.acknowledged = state.acknowledged.max(Some((reply.term, reply.index)));
+        }
+        Ok(reply)
     }
 
     async fn install_snapshot(

@@ -20,7 +20,7 @@
 //! | `append.rs`, `log.rs` | the follower's side, and the log | section 5.3 |
 //! | `commit.rs` | commit and application | section 5.4 |
 //! | `membership.rs`, `configuration.rs` | membership changes by joint consensus | section 6 |
-//! | `snapshot.rs`, `chunks.rs` | snapshots and their transfer | section 7 |
+//! | `compaction.rs`, `snapshot.rs`, `chunks.rs` | snapshots and their transfer | section 7 |
 //! | `read_index.rs` | reads that bypass the log | dissertation, 6.4 |
 //! | `state_machine.rs` | the map and its sessions | dissertation, 6.3 |
 //!
@@ -46,6 +46,7 @@ mod append;
 mod chunks;
 mod client;
 mod commit;
+mod compaction;
 mod configuration;
 mod election;
 mod flaw;

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use gorums_runtime::facts;
+use gorums_runtime::prost::Message;
 
 use crate::configuration::Members;
 use crate::proto::entry::Payload;
@@ -71,6 +72,12 @@ impl Log {
         let skipped = index.saturating_sub(self.start.index + 1);
         let skipped = usize::try_from(skipped).unwrap_or(usize::MAX);
         self.entries.range(skipped.min(self.entries.len())..)
+    }
+
+    /// Returns the encoded size of the entries up to an index.
+    pub(crate) fn bytes_through(&self, index: u64) -> usize {
+        let entries = self.entries.iter().take_while(|it| it.index <= index);
+        entries.map(Entry::encoded_len).sum()
     }
 
     /// Returns the current configuration and the index of its entry.

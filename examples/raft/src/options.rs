@@ -7,15 +7,16 @@ pub struct Options {
     pub election_ticks: u32,
     /// The heartbeat interval.
     pub heartbeat_ticks: u32,
-    /// The size in bytes beyond which no more entries are added to an AppendEntries request.
+    /// The size in bytes beyond which no more entries are added to an AppendEntries request, and
+    /// no more pairs to a snapshot in one step.
     pub batch_bytes: usize,
     /// The bytes of entries in flight to one follower beyond which the leader waits.
     pub window_bytes: usize,
     /// The limit on non-empty AppendEntries requests in flight to one follower. Entries appended
     /// while the leader waits are batched into the next request.
     pub window_requests: usize,
-    /// The number of applied entries in the log that triggers a snapshot. The newer half is
-    /// retained for slightly lagging followers.
+    /// The number of applied entries in the log that triggers compaction, if they also take half
+    /// as many bytes as the snapshot. At least the newer half is retained for lagging followers.
     pub compact_after: u64,
 }
 

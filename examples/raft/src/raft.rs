@@ -7,6 +7,7 @@ use gorums_runtime::NodeId;
 use gorums_runtime::prost::DecodeError;
 use gorums_runtime::quorum::{Quorums, Votes};
 
+use crate::compaction::Draft;
 use crate::configuration::Members;
 use crate::flaw::Flaw;
 use crate::leader::Leader;
@@ -38,6 +39,10 @@ pub struct Raft {
     // Volatile state. Entries are applied as soon as they commit.
     pub(crate) commit_index: u64,
     pub(crate) machine: StateMachine,
+    /// The size of the applied entries in the log.
+    pub(crate) applied_bytes: usize,
+    /// The next snapshot, while it is being built.
+    pub(crate) draft: Option<Draft>,
     pub(crate) role: Role,
     pub(crate) leader: Option<NodeId>,
     /// Ticks since the leader was last heard from or the campaign began, or since the leader last
@@ -150,6 +155,8 @@ impl Raft {
             rng: Rng::with_seed(seed),
             term,
             voted_for: (voted_for > 0).then(|| NodeId::new(voted_for)),
+            applied_bytes: log.bytes_through(last_included),
+            draft: None,
             log,
             snapshot,
             commit_index: last_included,
@@ -212,10 +219,7 @@ impl Raft {
             leader: self.leader.map_or(0, NodeId::get),
             commit_index: self.commit_index,
             last_index: self.log.last().index,
-            snapshot_index: self
-                .snapshot
-                .as_ref()
-                .map_or(0, |it| it.last_included_index),
+            snapshot_index: self.snapshot_index(),
             configuration: Some(self.members().into()),
         }
     }

@@ -4,6 +4,7 @@ mod catch_up;
 mod command_line;
 #[cfg(unix)]
 mod durability;
+mod large_state;
 mod membership;
 mod model;
 #[cfg(unix)]

@@ -1,0 +1,119 @@
+//! Log compaction (section 7), in slices that are short enough not to delay heartbeats.
+//!
+//! The applied entries in the log take about half as many bytes as the snapshot. Older ones are
+//! discarded, and a new snapshot is due when the old one does not cover them. The cost per write
+//! therefore does not depend on the size of the state (dissertation, section 5.1.2).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gorums_runtime::prost::Message;
+
+use crate::output::Write;
+use crate::proto::entry::Payload;
+use crate::proto::{Entry, Pair, Snapshot, State};
+use crate::raft::Raft;
+use crate::state_machine::StateMachine;
+
+impl Raft {
+    /// Does the next slice of work on the snapshot and the log, if any is due.
+    pub(crate) fn compact(&mut self) {
+        let start = self.log.start().index;
+        let applied = self.commit_index.saturating_sub(start);
+        let min_entries = self.options.compact_after.max(1);
+        let snapshot_bytes = self.snapshot.as_ref().map_or(0, |it| it.data.len());
+        if applied < min_entries || self.applied_bytes < snapshot_bytes / 2 {
+            return;
+        }
+        let through = start + applied.div_ceil(2).min(min_entries);
+        if self.snapshot_index() < through {
+            self.continue_snapshot();
+        }
+        if self.snapshot_index() >= through {
+            self.applied_bytes -= self.log.bytes_through(through);
+            for index in self.log.discard(through) {
+                self.write(Write::Remove(index));
+            }
+            self.write(Write::Start(self.log.start()));
+        }
+    }
+
+    /// Saves the next slice of the state, and replaces the snapshot after the last one.
+    fn continue_snapshot(&mut self) {
+        let mut draft = self.draft.take().unwrap_or_else(|| {
+            Draft::new(Snapshot {
+                last_included_index: self.commit_index,
+                last_included_term: self.log.term(self.commit_index).unwrap_or_default(),
+                configuration: Some(self.log.configuration_at(self.commit_index).into()),
+                data: self.machine.save_sessions(),
+            })
+        });
+        if draft.save_slice(&self.machine, self.options.batch_bytes) {
+            let snapshot = Arc::new(draft.snapshot);
+            self.write(Write::Snapshot(Arc::clone(&snapshot)));
+            self.snapshot = Some(snapshot);
+        } else {
+            self.draft = Some(draft);
+        }
+    }
+}
+
+/// An incomplete snapshot of a map that keeps changing.
+///
+/// It saves the pairs in order, except that a pair is saved at once if it is about to change.
+#[derive(Debug)]
+pub(crate) struct Draft {
+    snapshot: Snapshot,
+    /// All smaller keys are saved.
+    next_key: String,
+    /// The other keys that are saved, or that the snapshot lacks.
+    preserved: BTreeSet<String>,
+}
+
+impl Draft {
+    fn new(snapshot: Snapshot) -> Self {
+        Self {
+            snapshot,
+            next_key: String::new(),
+            preserved: BTreeSet::new(),
+        }
+    }
+
+    /// Saves the pair that `entry` is about to change.
+    pub(crate) fn preserve(&mut self, machine: &StateMachine, entry: &Entry) {
+        if let Some(Payload::Command(command)) = &entry.payload
+            && command.key >= self.next_key
+            && self.preserved.insert(command.key.clone())
+            && let Some(value) = machine.get(&command.key)
+        {
+            self.save(&command.key, value);
+        }
+    }
+
+    /// Saves about `bytes` of pairs. Returns whether the snapshot is complete.
+    fn save_slice(&mut self, machine: &StateMachine, bytes: usize) -> bool {
+        let end = self.snapshot.data.len().saturating_add(bytes);
+        for (key, value) in machine.pairs_from(self.next_key.clone()) {
+            if self.snapshot.data.len() > end {
+                self.next_key.clone_from(key);
+                return false;
+            }
+            if !self.preserved.remove(key) {
+                self.save(key, value);
+            }
+        }
+        true
+    }
+
+    /// Appends a state of one pair. Protobuf decodes concatenated messages as their union.
+    fn save(&mut self, key: &str, value: &str) {
+        let (key, value) = (key.to_owned(), value.to_owned());
+        let state = State {
+            pairs: vec![Pair { key, value }],
+            sessions: Vec::new(),
+        };
+        state
+            .encode(&mut self.snapshot.data)
+            .expect("a vector grows");
+    }
+}
