@@ -20,5 +20,6 @@ fn main() -> Result<(), gorums_build::Error> {
             ],
             &["proto"],
         )?;
+    gorums_build::compile_protos("proto/etcd.proto")?;
     gorums_build::compile_protos("proto/storage.proto")
 }

@@ -52,7 +52,7 @@ pub(crate) enum Mode {
 #[derive(Debug, ClapArgs)]
 pub(crate) struct Systems {
     /// Systems to measure
-    #[arg(long, value_enum, value_name = "SYSTEM,...", value_delimiter = ',', default_values_t = Replicated::ALL)]
+    #[arg(long, value_enum, value_name = "SYSTEM,...", value_delimiter = ',', default_values_t = Replicated::BUILT_IN)]
     pub(crate) systems: Vec<Replicated>,
 
     /// Replica counts
@@ -67,6 +67,11 @@ pub(crate) struct Systems {
     /// replica
     #[arg(short, long, value_name = "N,...", value_delimiter = ',', default_values_t = [1, 64], value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) clients: Vec<u32>,
+
+    /// Number of keys, which are written before each measurement and then chosen at random
+    /// [default: one key for each client]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(crate) keys: Option<u64>,
 
     /// Percentages of EPaxos commands that write a shared key; the rest write a per-client key
     #[arg(long, value_name = "PERCENT,...", value_delimiter = ',', default_values_t = [0, 2, 100], value_parser = clap::value_parser!(u8).range(..=100))]
@@ -113,10 +118,12 @@ pub(crate) enum Replicated {
     Raft,
     /// The openraft store: writes over node streams and over plain tonic; in memory only
     Openraft,
+    /// etcd, which must be in PATH: writes; on disk only
+    Etcd,
 }
 
 impl Replicated {
-    pub(crate) const ALL: [Self; 4] = [Self::Abd, Self::Epaxos, Self::Raft, Self::Openraft];
+    pub(crate) const BUILT_IN: [Self; 4] = [Self::Abd, Self::Epaxos, Self::Raft, Self::Openraft];
 }
 
 /// Where a replica keeps its state.
@@ -180,6 +187,9 @@ pub(crate) enum Serves {
     TonicRaft,
     /// No-op handlers
     Floor,
+    /// etcd, which is a program of its own
+    #[value(skip)]
+    Etcd,
 }
 
 /// Arguments of `peers`.

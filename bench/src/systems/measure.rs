@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::try_join_all;
 use gorums_runtime::Manager;
 use harness::peer;
 use serde::Serialize;
@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 
 use super::candidate::{Candidate, Client};
 use super::replicas::Replicas;
-use crate::args;
+use crate::args::{self, Serves};
 use crate::error::Error;
 use crate::load::using;
 use crate::stats::{Measured, Tally, Used};
@@ -23,15 +23,19 @@ use crate::stats::{Measured, Tally, Used};
 /// The key of commands that conflict.
 const SHARED: &str = "shared";
 
+/// The number of clients that write all keys before a measurement.
+const FILLING_CLIENTS: u64 = 256;
+
 /// The time allowed for requests to arrive after their command has completed.
 const ARRIVAL: Duration = Duration::from_millis(20);
 
-/// The replica count, client count and value size.
+/// The replica count, client count, value size and key count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Setting {
     pub(super) n: u16,
     pub(super) payload: usize,
     pub(super) clients: u32,
+    pub(super) keys: Option<u64>,
 }
 
 impl fmt::Display for Setting {
@@ -40,9 +44,11 @@ impl fmt::Display for Setting {
             n,
             payload,
             clients,
+            keys,
         } = self;
         let s = if *clients == 1 { "" } else { "s" };
-        write!(f, "n = {n}, {payload} B, {clients} client{s}")
+        write!(f, "n = {n}, {payload} B, {clients} client{s}")?;
+        keys.map_or(Ok(()), |keys| write!(f, ", {keys} keys"))
     }
 }
 
@@ -101,10 +107,14 @@ async fn clients(
     replicas: &Replicas,
     tallies: &[Tally],
 ) -> Result<(Used, u64), Error> {
-    let manager: Manager = peer::manager(replicas.peers()).connect().await?;
+    let manager: Manager = match candidate.serves() {
+        Serves::Etcd => peer::manager(replicas.peers()).connect_lazy().await?,
+        _ => peer::manager(replicas.peers()).connect().await?,
+    };
     let sessions = (1..).zip(tallies).map(|(id, tally)| Session {
         client: candidate.client(id, manager.configuration()),
         conflicts: candidate.conflicts(),
+        keys: setting.keys,
         own_key: format!("client {id}"),
         value: "v".repeat(setting.payload),
         tally: tally.clone(),
@@ -112,10 +122,14 @@ async fn clients(
     let sessions: Vec<_> = sessions.collect();
     // The first commands may be slow, for example while a leader is elected.
     let first = try_join_all(sessions.iter().map(Session::execute)).await;
-    let first = first.map_err(|error| Error::NoCommand {
+    let no_command = |error| Error::NoCommand {
         system: candidate.name(),
         error,
-    })?;
+    };
+    let first = first.map_err(no_command)?.len() as u64;
+    let filled = fill(candidate, setting, &manager)
+        .await
+        .map_err(no_command)?;
     let phase = Arc::<Phase>::default();
     let mut running = JoinSet::new();
     for session in sessions {
@@ -125,16 +139,42 @@ async fn clients(
     let duration = Duration::from_millis(args.duration);
     let used = using(duration, || replicas.cpu(), &phase.counts, tallies).await;
     phase.ended.store(true, Ordering::Relaxed);
-    let commands = running.join_all().await.into_iter().sum::<u64>() + first.len() as u64;
+    let commands = running.join_all().await.into_iter().sum::<u64>() + first + filled;
     tokio::time::sleep(ARRIVAL).await;
     manager.close();
     Ok((used, commands))
+}
+
+/// Executes a command on each key, and returns their number.
+async fn fill(
+    candidate: &dyn Candidate,
+    setting: Setting,
+    manager: &Manager,
+) -> Result<u64, String> {
+    let has_state = candidate.serves() != Serves::Floor;
+    let keys = setting.keys.filter(|_| has_state).unwrap_or(0);
+    let value = "v".repeat(setting.payload);
+    let fill_from = async |first: u64| {
+        let id = u64::from(setting.clients) + 1 + first;
+        let client = candidate.client(id, manager.configuration());
+        for number in (first..keys).step_by(FILLING_CLIENTS as usize) {
+            client.execute(&key(number), &value).await?;
+        }
+        Ok::<_, String>(())
+    };
+    try_join_all((0..keys.min(FILLING_CLIENTS)).map(fill_from)).await?;
+    Ok(keys)
+}
+
+fn key(number: u64) -> String {
+    format!("key {number}")
 }
 
 /// One client and its workload.
 struct Session {
     client: Box<dyn Client>,
     conflicts: f64,
+    keys: Option<u64>,
     own_key: String,
     value: String,
     tally: Tally,
@@ -142,13 +182,14 @@ struct Session {
 
 impl Session {
     /// Executes one command.
-    fn execute(&self) -> BoxFuture<'_, Result<(), String>> {
+    async fn execute(&self) -> Result<(), String> {
+        let random = self.keys.map(|keys| key(fastrand::u64(..keys)));
         let key = if fastrand::f64() < self.conflicts {
             SHARED
         } else {
-            &self.own_key
+            random.as_ref().unwrap_or(&self.own_key)
         };
-        self.client.execute(key, &self.value)
+        self.client.execute(key, &self.value).await
     }
 
     /// Executes commands sequentially, and returns their number.

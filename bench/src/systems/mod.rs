@@ -7,6 +7,7 @@
 mod abd;
 mod candidate;
 mod epaxos;
+mod etcd;
 mod floor;
 mod measure;
 mod openraft;
@@ -36,7 +37,7 @@ const START: Duration = Duration::from_millis(300);
 
 /// Runs the benchmark, prints a table and writes the JSON file, if requested.
 pub(crate) fn run(args: &Systems) -> Result<(), Error> {
-    let candidates = candidates(args);
+    let candidates = candidates(args)?;
     let settings = settings(args);
     let turns = candidates
         .iter()
@@ -72,7 +73,7 @@ pub(crate) fn run(args: &Systems) -> Result<(), Error> {
 }
 
 /// Returns the workloads of the selected systems.
-fn candidates(args: &Systems) -> Vec<Box<dyn Candidate>> {
+fn candidates(args: &Systems) -> Result<Vec<Box<dyn Candidate>>, Error> {
     let mut candidates: Vec<Box<dyn Candidate>> = Vec::new();
     for system in &args.systems {
         match system {
@@ -86,6 +87,9 @@ fn candidates(args: &Systems) -> Vec<Box<dyn Candidate>> {
                 }
             }
             Replicated::Raft => candidates.push(Box::new(raft::Puts)),
+            Replicated::Etcd => {
+                candidates.push(Box::new(etcd::Puts::new().map_err(Error::Process)?))
+            }
             Replicated::Openraft => {
                 candidates.push(Box::new(openraft::Puts::All));
                 candidates.push(Box::new(openraft::Puts::Clients));
@@ -94,7 +98,7 @@ fn candidates(args: &Systems) -> Vec<Box<dyn Candidate>> {
         }
     }
     candidates.retain(|candidate| states(args, candidate.as_ref()).count() > 0);
-    candidates
+    Ok(candidates)
 }
 
 /// Returns the selected storage modes that `candidate` supports.
@@ -113,6 +117,7 @@ fn settings(args: &Systems) -> Vec<Setting> {
                     n,
                     payload,
                     clients,
+                    keys: args.keys,
                 });
             }
         }

@@ -10,6 +10,7 @@ use harness::peer::Peer;
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
+use super::etcd;
 use super::replica::READY;
 use crate::args::{Serves, name};
 use crate::error::Error;
@@ -17,7 +18,9 @@ use crate::usage;
 
 /// Replicas 1 to `n`, which run until this is dropped.
 pub(super) struct Replicas {
+    serves: Serves,
     processes: Vec<Process>,
+    /// The replicas that clients call.
     peers: Vec<Peer>,
     /// Removed after the processes have ended.
     files: Option<TempDir>,
@@ -42,26 +45,33 @@ impl Replicas {
             })
         });
         let files = files.transpose()?;
-        let reserved = (0..n).map(|_| reserve()).collect::<io::Result<Vec<_>>>();
-        let reserved = reserved.map_err(Error::Listen)?;
-        let peers = (1..).zip(&reserved).map(|(id, socket)| {
-            let address = socket.local_addr()?.to_string();
-            Ok(Peer { id, address })
-        });
-        let peers = peers.collect::<io::Result<Vec<_>>>();
+        let (peers, _reserved) = reserve_peers(n).map_err(Error::Listen)?;
         let mut replicas = Self {
+            serves,
             processes: Vec::new(),
-            peers: peers.map_err(Error::Listen)?,
+            peers,
             files,
         };
-        // Keep the ports reserved until the replicas listen. Only Linux lets a replica bind a port
-        // that is still reserved.
-        let _reserved = cfg!(target_os = "linux").then_some(reserved);
-        replicas.start_all(serves).map_err(Error::Process)?;
+        let started = match serves {
+            Serves::Etcd => replicas.start_etcd(n),
+            _ => replicas.start_all(),
+        };
+        started.map_err(Error::Process)?;
         Ok(replicas)
     }
 
-    fn start_all(&mut self, serves: Serves) -> io::Result<()> {
+    fn start_etcd(&mut self, n: u16) -> io::Result<()> {
+        let (internal, _reserved) = reserve_peers(n)?;
+        let dir = self.files.as_ref().ok_or(io::ErrorKind::NotFound)?.path();
+        for own in &self.peers {
+            let command = etcd::command(own, &internal, dir);
+            self.processes.push(Process::start(command)?);
+        }
+        self.peers = vec![etcd::leader(&self.peers)?];
+        Ok(())
+    }
+
+    fn start_all(&mut self) -> io::Result<()> {
         let peers = self.peers.iter();
         let peers: Vec<_> = peers
             .map(|it| format!("{}={}", it.id, it.address))
@@ -69,7 +79,7 @@ impl Replicas {
         for peer in &self.peers {
             let mut command = Command::new(std::env::current_exe()?);
             command
-                .args(["replica", "--serves", &name(serves)])
+                .args(["replica", "--serves", &name(self.serves)])
                 .args(["--id", &peer.id.to_string()])
                 .args(["--peers", &peers.join(",")]);
             if let Some(files) = &self.files {
@@ -100,6 +110,9 @@ impl Replicas {
 
     /// Returns the total number of requests received, if the replicas count them.
     pub(super) fn requests(&mut self) -> Result<Option<u64>, Error> {
+        if self.serves == Serves::Etcd {
+            return Ok(None);
+        }
         let counts = self.processes.iter_mut().map(Process::requests);
         counts
             .sum::<io::Result<Option<u64>>>()
@@ -136,6 +149,22 @@ impl Drop for Process {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Returns `n` peers on free ports, and the sockets to keep until those peers listen.
+fn reserve_peers(n: u16) -> io::Result<(Vec<Peer>, Vec<TcpSocket>)> {
+    let (mut peers, mut sockets) = (Vec::new(), Vec::new());
+    for id in 1..=n.into() {
+        let socket = reserve()?;
+        let address = socket.local_addr()?.to_string();
+        peers.push(Peer { id, address });
+        sockets.push(socket);
+    }
+    // Only Linux lets a replica bind a port that is still reserved.
+    if !cfg!(target_os = "linux") {
+        sockets.clear();
+    }
+    Ok((peers, sockets))
 }
 
 /// Reserves a free port with a socket that still lets a replica listen on it.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
-use std::io;
 use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{io, mem};
 
 use futures::{Stream, TryStreamExt};
 use openraft::entry::RaftEntry;
@@ -18,12 +18,13 @@ use openraft::type_config::alias::{
 use openraft::{EntryPayload, OptionalSend, StoredMembership};
 use serde::{Deserialize, Serialize};
 
-openraft::declare_raft_types!(
-    /// openraft's types for the store.
-    pub Types:
-        D = Put,
-        R = Option<String>,
-);
+use crate::Types;
+
+/// The number of entries after which openraft's default policy asks for a snapshot.
+const SNAPSHOT_INTERVAL_ENTRIES: u64 = 5000;
+
+/// The size of the largest state that is encoded or decoded on the runtime's threads.
+const MAX_INLINE_BYTES: usize = 1 << 20;
 
 /// Sets a key. The response is the previous value.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -131,12 +132,16 @@ impl RaftLogStorage<Types> for Log {
 #[derive(Clone, Debug, Default)]
 pub struct StateMachine(Arc<Mutex<State>>);
 
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 struct State {
     applied: Option<LogIdOf<Types>>,
     membership: StoredMembershipOf<Types>,
     values: BTreeMap<String, String>,
     snapshot: Option<SnapshotOf<Types, Vec<u8>>>,
+    /// The size of the writes since the snapshot.
+    written_bytes: usize,
+    /// The number of entries since openraft last asked for a snapshot.
+    recent_entries: u64,
 }
 
 impl StateMachine {
@@ -151,11 +156,37 @@ impl StateMachine {
 }
 
 impl State {
+    fn snapshot_bytes(&self) -> usize {
+        self.snapshot.as_ref().map_or(0, |it| it.snapshot.len())
+    }
+
+    /// Returns whether to grant openraft's request for a snapshot. A larger state needs rarer
+    /// snapshots, or the cost of a write would grow with it.
+    fn grant_snapshot(&mut self) -> bool {
+        let is_explicit = mem::take(&mut self.recent_entries) < SNAPSHOT_INTERVAL_ENTRIES;
+        is_explicit || self.written_bytes >= self.snapshot_bytes() / 4
+    }
+
+    fn encode(&mut self) -> postcard::Result<SnapshotOf<Types, Vec<u8>>> {
+        self.written_bytes = 0;
+        Ok(Snapshot {
+            meta: SnapshotMeta {
+                last_log_id: self.applied,
+                last_membership: self.membership.clone(),
+            },
+            snapshot: postcard::to_stdvec(&self.values)?,
+        })
+    }
+
     fn apply(&mut self, entry: EntryOf<Types>) -> Option<String> {
         self.applied = Some(entry.log_id);
+        self.recent_entries += 1;
         match entry.payload {
             EntryPayload::Blank => None,
-            EntryPayload::Normal(Put { key, value }) => self.values.insert(key, value),
+            EntryPayload::Normal(Put { key, value }) => {
+                self.written_bytes += key.len() + value.len();
+                self.values.insert(key, value)
+            }
             EntryPayload::Membership(membership) => {
                 self.membership = StoredMembership::new(self.applied, membership);
                 None
@@ -188,9 +219,21 @@ impl RaftStateMachine<Types> for StateMachine {
         Ok(())
     }
 
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder> {
+        if force || self.state().grant_snapshot() {
+            return Some(self.get_snapshot_builder().await);
+        }
+        None
+    }
+
     async fn get_snapshot_builder(&mut self) -> Builder {
+        let max_bytes = {
+            let state = self.state();
+            state.snapshot_bytes() + state.written_bytes
+        };
+        let machine = self.clone();
         Builder {
-            state: self.state().clone(),
+            snapshot: offload(max_bytes, move || machine.state().encode()).await,
             machine: self.clone(),
         }
     }
@@ -200,15 +243,18 @@ impl RaftStateMachine<Types> for StateMachine {
         meta: &SnapshotMetaOf<Types>,
         snapshot: Vec<u8>,
     ) -> io::Result<()> {
-        let values = postcard::from_bytes(&snapshot).map_err(io::Error::other)?;
-        let meta = meta.clone();
-        *self.state() = State {
-            applied: meta.last_log_id,
-            membership: meta.last_membership.clone(),
-            values,
-            snapshot: Some(Snapshot { meta, snapshot }),
-        };
-        Ok(())
+        let (machine, meta) = (self.clone(), meta.clone());
+        offload(snapshot.len(), move || {
+            *machine.state() = State {
+                applied: meta.last_log_id,
+                membership: meta.last_membership.clone(),
+                values: postcard::from_bytes(&snapshot).map_err(io::Error::other)?,
+                snapshot: Some(Snapshot { meta, snapshot }),
+                ..State::default()
+            };
+            Ok(())
+        })
+        .await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<Types, Vec<u8>>>> {
@@ -216,10 +262,10 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 }
 
-/// Builds a snapshot of the state as of the builder's creation.
+/// A snapshot of the state as of the builder's creation.
 #[derive(Debug)]
 pub struct Builder {
-    state: State,
+    snapshot: postcard::Result<SnapshotOf<Types, Vec<u8>>>,
     machine: StateMachine,
 }
 
@@ -227,14 +273,21 @@ impl RaftSnapshotBuilder<Types> for Builder {
     type SnapshotData = Vec<u8>;
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types, Vec<u8>>> {
-        let snapshot = Snapshot {
-            meta: SnapshotMeta {
-                last_log_id: self.state.applied,
-                last_membership: self.state.membership.clone(),
-            },
-            snapshot: postcard::to_stdvec(&self.state.values).map_err(io::Error::other)?,
-        };
+        let snapshot = self.snapshot.clone().map_err(io::Error::other)?;
         self.machine.state().snapshot = Some(snapshot.clone());
         Ok(snapshot)
+    }
+}
+
+/// Runs work on `bytes` of state, on another thread if it could delay heartbeats.
+async fn offload<T: Send + 'static>(bytes: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
+    if bytes <= MAX_INLINE_BYTES {
+        return work();
+    }
+    match tokio::task::spawn_blocking(work).await {
+        Ok(result) => result,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The runtime is shutting down, and will drop this task.
+        Err(_) => std::future::pending().await,
     }
 }

@@ -12,6 +12,7 @@ include!("generated/log.rs");
 pub use super::prelude::*;
 pub use follower_gorums::{FollowerConfiguration, FollowerReplica, FollowerReplicaServer};
 pub use log_gorums::{LogConfiguration, LogReplica, LogReplicaServer};
+pub use pieces_gorums::{PiecesNode, PiecesReplica, PiecesReplicaServer};
 pub use snapshots_gorums::{
     SnapshotsConfiguration, SnapshotsNode, SnapshotsReplica, SnapshotsReplicaServer,
 };

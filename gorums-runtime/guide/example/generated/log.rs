@@ -37,6 +37,23 @@ pub struct Commands {
     >,
 }
 
+/// A part of a consensus library's message.
+#[allow(missing_docs)]
+#[allow(clippy::len_without_is_empty)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Piece {
+    #[prost(uint64, tag = "1")]
+    pub message_id: u64,
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
+    /// The size of the whole message.
+    #[prost(uint64, tag = "3")]
+    pub len: u64,
+    #[prost(bytes = "vec", tag = "4")]
+    pub data: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+}
+
 /// Quorum calls and single-node calls for the `log.Log` service.
 pub mod log_gorums {
     #![allow(dead_code)]
@@ -1088,6 +1105,302 @@ pub mod follower_client {
             let path = http::uri::PathAndQuery::from_static("/log.Follower/Appended");
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("log.Follower", "Appended"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+
+/// Quorum calls and single-node calls for the `log.Pieces` service.
+pub mod pieces_gorums {
+    #![allow(dead_code)]
+
+    /// A client that calls the `log.Pieces` service on a set of nodes.
+    #[derive(Clone, Debug)]
+    pub struct PiecesConfiguration(gorums_runtime::codegen::Caller<()>);
+
+    impl PiecesConfiguration {
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
+        pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
+            Self(gorums_runtime::codegen::Caller::new(members, ()))
+        }
+
+        /// Returns a client that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the current set of nodes.
+        pub fn configuration(&self) -> gorums_runtime::Configuration {
+            self.0.configuration()
+        }
+
+        /// Returns a client for the node with this id.
+        ///
+        /// # Errors
+        ///
+        /// Returns an error if the node is not in the configuration.
+        pub fn node(
+            &self,
+            id: gorums_runtime::NodeId,
+        ) -> Result<PiecesNode, gorums_runtime::errors::UnknownNode> {
+            self.0.node(id).map(PiecesNode)
+        }
+
+        /// Returns a client for each node in the configuration.
+        pub fn nodes(&self) -> impl Iterator<Item = PiecesNode> + '_ {
+            self.0.nodes().map(PiecesNode)
+        }
+    }
+
+    /// A client that calls the `log.Pieces` service on one node.
+    #[derive(Clone, Debug)]
+    pub struct PiecesNode(gorums_runtime::codegen::NodeCaller);
+
+    impl PiecesNode {
+        /// Creates a client for `node`.
+        pub fn new(node: gorums_runtime::Node) -> Self {
+            Self(gorums_runtime::codegen::NodeCaller::new(node))
+        }
+
+        /// Returns a client that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the underlying node.
+        pub fn as_node(&self) -> &gorums_runtime::Node {
+            self.0.as_node()
+        }
+
+        /// Returns the node's id.
+        pub fn id(&self) -> gorums_runtime::NodeId {
+            self.0.as_node().id()
+        }
+
+        /// Returns a tonic client for this node. Use it for streaming methods.
+        pub fn client(
+            &self,
+        ) -> super::pieces_client::PiecesClient<gorums_runtime::NodeChannel> {
+            super::pieces_client::PiecesClient::new(self.0.as_node().channel())
+        }
+
+        /// Sends `log.Pieces/Carry` to the node without waiting for a reply.
+        ///
+        /// The call starts immediately, without being awaited.
+        pub fn carry(&self, request: super::Piece) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Carry>(&self.0, request)
+        }
+    }
+
+    /// The client for the steps of `each`.
+    pub mod each_ {
+        /// A [`PiecesNode`](super::PiecesNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct PiecesHandle(pub(super) super::PiecesNode);
+    }
+
+    impl each_::PiecesHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: PiecesNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call, in place of the current options.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for each_::PiecesHandle {
+        type Target = PiecesNode;
+        fn deref(&self) -> &PiecesNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for PiecesConfiguration {
+        type Handle = each_::PiecesHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/log.Pieces/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::PiecesHandle(
+            PiecesNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
+        }
+    }
+
+    /// The request handlers of a `log.Pieces` replica.
+    ///
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
+    pub trait PiecesReplica: Send + Sync + 'static {
+        /// Handles `log.Pieces/Carry`.
+        ///
+        /// The caller does not wait for a reply.
+        fn carry(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::Piece,
+        ) -> impl std::future::Future<Output = ()> + Send;
+    }
+
+    /// The marker type of the `log.Pieces` service.
+    #[derive(Clone, Copy, Debug)]
+    pub struct PiecesService;
+
+    impl gorums_runtime::server::ServiceName for PiecesService {
+        const NAME: &'static str = "log.Pieces";
+    }
+
+    impl<T: PiecesReplica> gorums_runtime::codegen::Serve<T> for PiecesService {
+        fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
+            handlers.one_way(methods::Carry, T::carry);
+        }
+    }
+
+    /// Wraps a [`PiecesReplica`] so that it can be added to a server.
+    pub type PiecesReplicaServer = gorums_runtime::server::ReplicaServer<PiecesService>;
+
+    /// Marker types for the service's methods.
+    pub mod methods {
+        /// `log.Pieces/Carry`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Carry;
+    }
+
+    impl gorums_runtime::Method for methods::Carry {
+        type Request = super::Piece;
+        type Reply = ();
+        const PATH: &'static str = "/log.Pieces/Carry";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_lane("pieces");
+    }
+}
+
+/// Generated client implementations.
+pub mod pieces_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use,
+    )]
+    use gorums_runtime::tonic;
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+
+    #[derive(Debug, Clone)]
+    pub struct PiecesClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+
+    impl PiecesClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+
+    impl<T> PiecesClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> PiecesClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            PiecesClient::new(InterceptedService::new(inner, interceptor))
+        }
+
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+
+        pub async fn carry(
+            &mut self,
+            request: impl tonic::IntoRequest<super::Piece>,
+        ) -> std::result::Result<tonic::Response<()>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/log.Pieces/Carry");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("log.Pieces", "Carry"));
             self.inner.unary(req, path, codec).await
         }
     }

@@ -4,9 +4,10 @@ use std::fs;
 
 use crate::root;
 
-const PUBLISHED: [&str; 7] = [
+const PUBLISHED: [&str; 8] = [
     "gorums-build",
     "gorums-faults",
+    "gorums-openraft",
     "gorums-quorum",
     "gorums-quorums",
     "gorums-runtime",

@@ -1,0 +1,52 @@
+//! The example in the README of `gorums-openraft`.
+
+use std::{error::Error, sync::Arc};
+
+use gorums_openraft::{Member, TypeConfig};
+use gorums_runtime::server::{Groups, Router};
+use gorums_runtime::{RunningSystem, System};
+use openraft::storage::{RaftLogStorage, RaftStateMachine};
+
+const GROUP: u64 = 1;
+
+async fn start<C: TypeConfig, M: RaftStateMachine<C, SnapshotData = Vec<u8>>>(
+    id: u32,
+    members: Vec<(u32, &str)>,
+    (log, machine): (impl RaftLogStorage<C>, M),
+) -> Result<(Arc<Member<C, M>>, RunningSystem), Box<dyn Error>> {
+    let system = System::builder(id, members).cluster("prod").bind().await?;
+    let config = openraft::Config {
+        enable_pre_vote: Some(true),
+        ..Default::default()
+    };
+    let member = Arc::new(Member::start(&system, GROUP, config, log, machine).await?);
+    let groups = Groups::new();
+    groups.insert(GROUP, Arc::clone(&member));
+    let services = Router::new()
+        .add_replica(gorums_openraft::service(&groups))
+        .add_replica(system.status_service());
+    Ok((member, system.serve(services)?))
+}
+
+#[tokio::test]
+async fn example_of_the_readme_serves_writes() -> crate::Result {
+    use crate::store::{Log, Put, StateMachine};
+
+    let readme = include_str!("../../../../gorums-openraft/README.md");
+    let code = readme.split("```").find_map(|it| it.strip_prefix("rust"));
+    assert!(include_str!("readme.rs").contains(code.ok_or("no example")?));
+
+    let endpoint = std::net::TcpListener::bind("127.0.0.1:0")?
+        .local_addr()?
+        .to_string();
+    let machine = StateMachine::default();
+    let (member, running) =
+        start(1, vec![(1, &endpoint)], (Log::default(), machine.clone())).await?;
+    let founders = std::collections::BTreeMap::from([(1, crate::Site { endpoint })]);
+    member.raft.initialize(founders).await?;
+    let (key, value) = ("key".to_owned(), "value".to_owned());
+    member.write(None, Put { key, value }).await?;
+    assert_eq!(machine.get("key").as_deref(), Some("value"));
+    member.raft.shutdown().await?;
+    Ok(running.stop().await?)
+}

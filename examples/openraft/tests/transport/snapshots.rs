@@ -1,0 +1,124 @@
+//! Snapshots that are large, slow, or fail halfway.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use gorums_openraft::{InMemory, SnapshotCodec};
+use gorums_runtime::status::ClusterStatus;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::time::sleep;
+
+use crate::Result;
+use crate::cluster::{Cluster, TIMEOUT};
+
+const MIB: usize = 1 << 20;
+const PADDING_MIB: usize = 150;
+
+/// A codec that pads snapshots, and decodes one MiB a second.
+#[derive(Clone, Default)]
+struct Padded {
+    unread_mib: Arc<AtomicUsize>,
+    max_unread_mib: Arc<AtomicUsize>,
+}
+
+impl SnapshotCodec<Vec<u8>> for Padded {
+    async fn encode(
+        &self,
+        data: Vec<u8>,
+        mut to: impl AsyncWrite + Send + Unpin,
+    ) -> io::Result<()> {
+        for _ in 0..PADDING_MIB {
+            let unread = self.unread_mib.fetch_add(1, Relaxed);
+            self.max_unread_mib.fetch_max(unread, Relaxed);
+            to.write_all(&vec![0; MIB]).await?;
+        }
+        to.write_all(&data).await
+    }
+
+    async fn decode(&self, mut from: impl AsyncRead + Send + Unpin) -> io::Result<Vec<u8>> {
+        for _ in 0..PADDING_MIB {
+            from.read_exact(&mut vec![0; MIB]).await?;
+            self.unread_mib.fetch_sub(1, Relaxed);
+            sleep(Duration::from_secs(1)).await;
+        }
+        SnapshotCodec::<Vec<u8>>::decode(&InMemory, from).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_snapshot_has_backpressure_and_outlasts_all_timeouts() -> Result {
+    let (codec, timeout) = (Padded::default(), Duration::from_secs(1));
+    let cluster = Cluster::start(codec.clone(), move |_, it| {
+        it.manager(|it| it.default_timeout(timeout))
+    })
+    .await?;
+    cluster.compact().await?;
+    cluster.add_learner(2).await?;
+    assert_eq!(cluster.get(2).await?, "first");
+    let buffered = codec.max_unread_mib.load(Relaxed);
+    // The server's window and backlog.
+    assert!((1..=20 + 64).contains(&buffered), "{buffered} MiB");
+    Ok(())
+}
+
+#[derive(Clone, Copy)]
+enum Fault {
+    Fail,
+    Hang,
+    Truncate,
+}
+
+/// A codec whose first attempts to encode have faults.
+#[derive(Clone)]
+struct Faulty(&'static [Fault], Arc<AtomicUsize>);
+
+impl SnapshotCodec<Vec<u8>> for Faulty {
+    async fn encode(
+        &self,
+        data: Vec<u8>,
+        mut to: impl AsyncWrite + Send + Unpin,
+    ) -> io::Result<()> {
+        let Self(faults, attempts) = self;
+        to.write_all(&data[..1]).await?;
+        sleep(Duration::from_secs(1)).await;
+        match faults.get(attempts.fetch_add(1, Relaxed)) {
+            Some(Fault::Fail) => Err(io::Error::other("a bad sector")),
+            Some(Fault::Hang) => std::future::pending().await,
+            Some(Fault::Truncate) => Ok(()),
+            None => to.write_all(&data[1..]).await,
+        }
+    }
+
+    async fn decode(&self, from: impl AsyncRead + Send + Unpin) -> io::Result<Vec<u8>> {
+        SnapshotCodec::<Vec<u8>>::decode(&InMemory, from).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_or_stalled_snapshot_is_sent_again() -> Result {
+    let codec = Faulty(&[Fault::Fail, Fault::Hang], Arc::default());
+    let cluster = Cluster::start(codec.clone(), |_, it| it).await?;
+    cluster.compact().await?;
+    cluster.add_learner(2).await?;
+    assert_eq!(cluster.get(2).await?, "first");
+    assert_eq!(codec.1.load(Relaxed), 3);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_shows_a_failed_state_machine() -> Result {
+    let cluster = Cluster::start(Faulty(&[Fault::Truncate], Arc::default()), |_, it| it).await?;
+    cluster.compact().await?;
+    cluster.add_learner(2).await?;
+    sleep(Duration::from_secs(3)).await;
+    let status = ClusterStatus::query(&cluster.system(1).configuration(), TIMEOUT).await;
+    let problems = status.problems().concat();
+    assert!(
+        problems.contains("2 cannot serve: Raft group 7 has failed"),
+        "{problems}"
+    );
+    Ok(())
+}
