@@ -16,7 +16,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 /// The follower buffers its server's flow control window, 20 MiB by default. If `decode` pauses for
 /// seconds, it also fills the [backlog](gorums_runtime::server::StreamLimits::backlog).
 ///
-/// A codec for snapshots in files:
+/// The following codec is for files. The state machine copies a received file to its place, and
+/// opens it anew in `get_current_snapshot`, because clones of a file share their position.
 ///
 /// ```
 /// use std::io;
@@ -29,7 +30,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 /// struct Files(PathBuf);
 ///
 /// impl SnapshotCodec<File> for Files {
-///     async fn encode(&self, file: File, mut to: impl AsyncWrite + Send + Unpin) -> io::Result<()> {
+///     async fn encode(&self, mut file: File, mut to: impl AsyncWrite + Send + Unpin) -> io::Result<()> {
+///         file.rewind().await?;
 ///         copy_buf(&mut BufReader::with_capacity(1 << 20, file), &mut to).await?;
 ///         Ok(())
 ///     }

@@ -130,7 +130,10 @@ impl RaftLogStorage<Types> for Log {
 
 /// The keys and values of a member. Clones share the state.
 #[derive(Clone, Debug, Default)]
-pub struct StateMachine(Arc<Mutex<State>>);
+pub struct StateMachine {
+    state: Arc<Mutex<State>>,
+    scales_snapshots: bool,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -145,13 +148,22 @@ struct State {
 }
 
 impl StateMachine {
+    /// Creates a state machine that makes rarer snapshots as it grows, so that the cost of a write
+    /// stays constant. It requires openraft's default `snapshot_policy`.
+    pub fn with_scaled_snapshots() -> Self {
+        Self {
+            scales_snapshots: true,
+            ..Self::default()
+        }
+    }
+
     /// Returns the value of a key.
     pub fn get(&self, key: &str) -> Option<String> {
         self.state().values.get(key).cloned()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -160,9 +172,9 @@ impl State {
         self.snapshot.as_ref().map_or(0, |it| it.snapshot.len())
     }
 
-    /// Returns whether to grant openraft's request for a snapshot. A larger state needs rarer
-    /// snapshots, or the cost of a write would grow with it.
+    /// Returns whether to grant openraft's request for a snapshot.
     fn grant_snapshot(&mut self) -> bool {
+        // A request before the policy's interval comes from the application.
         let is_explicit = mem::take(&mut self.recent_entries) < SNAPSHOT_INTERVAL_ENTRIES;
         is_explicit || self.written_bytes >= self.snapshot_bytes() / 4
     }
@@ -220,7 +232,7 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder> {
-        if force || self.state().grant_snapshot() {
+        if force || !self.scales_snapshots || self.state().grant_snapshot() {
             return Some(self.get_snapshot_builder().await);
         }
         None

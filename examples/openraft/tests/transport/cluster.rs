@@ -117,13 +117,13 @@ impl Cluster {
 
     pub(crate) async fn put(&self, id: u16, value: &str) -> Result {
         let (key, value) = (String::new(), value.to_owned());
-        timeout(TIMEOUT, self.member(id).write(None, Put { key, value })).await??;
+        timeout(TIMEOUT, self.member(id).client_write(Put { key, value })).await??;
         Ok(())
     }
 
     pub(crate) async fn get(&self, id: u16) -> Result<String> {
         let (member, machine) = &self.members[usize::from(id) - 1];
-        timeout(TIMEOUT, member.catch_up(None)).await??;
+        timeout(TIMEOUT, member.ensure_linearizable()).await??;
         Ok(machine.get("").unwrap_or_default())
     }
 }

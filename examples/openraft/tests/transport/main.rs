@@ -5,7 +5,11 @@ mod cluster;
 mod messages;
 mod readme;
 mod snapshots;
-#[allow(unreachable_pub, reason = "the example's library exports its items")]
+#[allow(
+    dead_code,
+    unreachable_pub,
+    reason = "the example's library exports its items"
+)]
 #[path = "../../src/store.rs"]
 mod store;
 

@@ -92,3 +92,30 @@ async fn vote_request_of_openraft_alpha_37_is_understood() -> Result {
     }
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn reads_and_writes_move_on_from_a_leader_that_has_shut_down() -> Result {
+    let cluster = Cluster::start(InMemory, |_, it| it).await?;
+    cluster.grow().await?;
+    cluster.put(2, "second").await?;
+    cluster.member(1).raft.shutdown().await?;
+    let (read, ()) = tokio::try_join!(cluster.get(2), cluster.put(3, "second"))?;
+    assert_eq!(read, "second");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_list_applies_if_the_log_has_no_valid_address() -> Result {
+    let cluster = Cluster::start(InMemory, |_, it| it).await?;
+    let endpoint = "localhost".to_owned();
+    let change = openraft::ChangeMembers::SetNodes([(1, crate::Site { endpoint })].into());
+    cluster
+        .member(1)
+        .raft
+        .change_membership(change, false)
+        .await?;
+    cluster.grow().await?;
+    cluster.put(2, "second").await?;
+    assert_eq!(cluster.get(3).await?, "second");
+    Ok(())
+}

@@ -45,7 +45,7 @@ async fn example_of_the_readme_serves_writes() -> crate::Result {
     let founders = std::collections::BTreeMap::from([(1, crate::Site { endpoint })]);
     member.raft.initialize(founders).await?;
     let (key, value) = ("key".to_owned(), "value".to_owned());
-    member.write(None, Put { key, value }).await?;
+    member.client_write(Put { key, value }).await?;
     assert_eq!(machine.get("key").as_deref(), Some("value"));
     member.raft.shutdown().await?;
     Ok(running.stop().await?)
