@@ -33,7 +33,7 @@ impl Raft {
             && let Some(entry) = self.log.get(self.commit_index + 1)
         {
             if let Some(draft) = &mut self.draft {
-                draft.preserve(&self.machine, entry);
+                draft.before_apply(&self.machine, entry);
             }
             self.applied_bytes += entry.encoded_len();
             let applied = self.machine.apply(entry);

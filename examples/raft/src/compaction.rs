@@ -15,6 +15,10 @@ use crate::proto::{Entry, Pair, Snapshot, State};
 use crate::raft::Raft;
 use crate::state_machine::StateMachine;
 
+/// The bytes of the state that are saved for each byte of applied entries. A fixed amount for each
+/// step would add up to a long pause at a leader, which takes a step for each client.
+const SAVED_BYTES_PER_APPLIED_BYTE: usize = 8;
+
 impl Raft {
     /// Does the next slice of work on the snapshot and the log, if any is due.
     pub(crate) fn compact(&mut self) {
@@ -29,7 +33,10 @@ impl Raft {
         if self.snapshot_index() < through {
             self.continue_snapshot();
         }
-        if self.snapshot_index() >= through {
+        // Entries are discarded at most twice as fast as they are applied.
+        let is_due = self.commit_index - self.discarded_at >= min_entries / 2;
+        if is_due && self.snapshot_index() >= through {
+            self.discarded_at = self.commit_index;
             self.applied_bytes -= self.log.bytes_through(through);
             for index in self.log.discard(through) {
                 self.write(Write::Remove(index));
@@ -41,14 +48,15 @@ impl Raft {
     /// Saves the next slice of the state, and replaces the snapshot after the last one.
     fn continue_snapshot(&mut self) {
         let mut draft = self.draft.take().unwrap_or_else(|| {
-            Draft::new(Snapshot {
+            let snapshot = Snapshot {
                 last_included_index: self.commit_index,
                 last_included_term: self.log.term(self.commit_index).unwrap_or_default(),
                 configuration: Some(self.log.configuration_at(self.commit_index).into()),
                 data: self.machine.save_sessions(),
-            })
+            };
+            Draft::new(snapshot, self.options.batch_bytes)
         });
-        if draft.save_slice(&self.machine, self.options.batch_bytes) {
+        if draft.save_slice(&self.machine) {
             let snapshot = Arc::new(draft.snapshot);
             self.write(Write::Snapshot(Arc::clone(&snapshot)));
             self.snapshot = Some(snapshot);
@@ -64,6 +72,8 @@ impl Raft {
 #[derive(Debug)]
 pub(crate) struct Draft {
     snapshot: Snapshot,
+    /// The size that the data should have by now.
+    target_bytes: usize,
     /// All smaller keys are saved.
     next_key: String,
     /// The other keys that are saved, or that the snapshot lacks.
@@ -71,16 +81,18 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
-    fn new(snapshot: Snapshot) -> Self {
+    fn new(snapshot: Snapshot, first_slice_bytes: usize) -> Self {
         Self {
+            target_bytes: snapshot.data.len().saturating_add(first_slice_bytes),
             snapshot,
             next_key: String::new(),
             preserved: BTreeSet::new(),
         }
     }
 
-    /// Saves the pair that `entry` is about to change.
-    pub(crate) fn preserve(&mut self, machine: &StateMachine, entry: &Entry) {
+    /// Saves the pair that `entry` is about to change, and enlarges the next slice.
+    pub(crate) fn before_apply(&mut self, machine: &StateMachine, entry: &Entry) {
+        self.target_bytes += SAVED_BYTES_PER_APPLIED_BYTE * entry.encoded_len();
         if let Some(Payload::Command(command)) = &entry.payload
             && command.key >= self.next_key
             && self.preserved.insert(command.key.clone())
@@ -90,11 +102,10 @@ impl Draft {
         }
     }
 
-    /// Saves about `bytes` of pairs. Returns whether the snapshot is complete.
-    fn save_slice(&mut self, machine: &StateMachine, bytes: usize) -> bool {
-        let end = self.snapshot.data.len().saturating_add(bytes);
+    /// Saves the pairs that are due. Returns whether the snapshot is complete.
+    fn save_slice(&mut self, machine: &StateMachine) -> bool {
         for (key, value) in machine.pairs_from(self.next_key.clone()) {
-            if self.snapshot.data.len() > end {
+            if self.snapshot.data.len() > self.target_bytes {
                 self.next_key.clone_from(key);
                 return false;
             }

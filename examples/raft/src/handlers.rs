@@ -14,6 +14,8 @@ use crate::proto::{
 };
 use crate::raft::Violation;
 use crate::replica::{Replica, State};
+use crate::state_machine::StateMachine;
+use crate::writer::is_large;
 
 /// Returns the calling server's id. The caller need not be a known member: a server that missed a
 /// membership change must follow leaders and vote for candidates outside its configuration (section
@@ -73,9 +75,16 @@ impl RaftReplica for Replica {
     ) -> Result<InstallSnapshotResponse, Status> {
         let from = caller(ctx)?;
         let (term, snapshot) = chunks::join(requests).await?;
+        let (restored, snapshot) = if is_large(&snapshot) {
+            let restore = move || (StateMachine::restore(&snapshot.data).ok(), snapshot);
+            let restored = tokio::task::spawn_blocking(restore).await;
+            restored.map_err(|error| Status::unavailable(error.to_string()))?
+        } else {
+            (None, snapshot)
+        };
         let install = |state: &mut State| {
             let raft = &mut state.raft;
-            raft.on_install_snapshot(from, term, snapshot)
+            raft.install_snapshot(from, term, snapshot, restored)
         };
         let (reply, written) = self.step(install);
         written.durable().await?;

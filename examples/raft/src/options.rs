@@ -8,7 +8,7 @@ pub struct Options {
     /// The heartbeat interval.
     pub heartbeat_ticks: u32,
     /// The size in bytes beyond which no more entries are added to an AppendEntries request, and
-    /// no more pairs to a snapshot in one step.
+    /// no more pairs to a snapshot in its first step.
     pub batch_bytes: usize,
     /// The bytes of entries in flight to one follower beyond which the leader waits.
     pub window_bytes: usize,

@@ -41,6 +41,8 @@ pub struct Raft {
     pub(crate) machine: StateMachine,
     /// The size of the applied entries in the log.
     pub(crate) applied_bytes: usize,
+    /// The commit index when entries were last discarded.
+    pub(crate) discarded_at: u64,
     /// The next snapshot, while it is being built.
     pub(crate) draft: Option<Draft>,
     pub(crate) role: Role,
@@ -156,6 +158,7 @@ impl Raft {
             term,
             voted_for: (voted_for > 0).then(|| NodeId::new(voted_for)),
             applied_bytes: log.bytes_through(last_included),
+            discarded_at: 0,
             draft: None,
             log,
             snapshot,

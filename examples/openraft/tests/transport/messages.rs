@@ -119,3 +119,16 @@ async fn member_list_applies_if_the_log_has_no_valid_address() -> Result {
     assert_eq!(cluster.get(3).await?, "second");
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn snapshot_of_a_member_without_end_markers_is_installed() -> Result {
+    let cluster = Cluster::start(InMemory, |_, it| it).await?;
+    let client = raw_client(cluster.system(3).manager(), 2)?;
+    // The vote, the last log id, an empty membership, and an empty snapshot id.
+    let header = [&[9, 3, 1][..], &[1, 9, 3, 99], &[0, 0, 0], &[0]].concat();
+    let bodies = [header, vec![0]].map(|data| Body { data });
+    client.install(futures::stream::iter(bodies)).await?;
+    let installed = cluster.member(2).raft.get_snapshot().await?;
+    assert_eq!(installed.ok_or("no snapshot")?.snapshot, [0]);
+    Ok(())
+}
