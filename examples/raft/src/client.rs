@@ -189,7 +189,7 @@ impl Client {
     /// Sends a request to the leader, trying other servers until one serves it.
     async fn ask(&self, request: Request) -> Result<Outcome, ClientError> {
         let deadline = Instant::now() + self.timeout;
-        let (mut last, mut is_changing) = (None, false);
+        let mut last = None;
         let servers: Vec<_> = self.servers.nodes().collect();
         let mut others = servers.iter().cycle();
         while Instant::now() < deadline {
@@ -206,13 +206,6 @@ impl Client {
                         continue;
                     }
                     Some(Outcome::NotLeaderHint(_)) => {}
-                    // The change in progress may be that of an earlier attempt.
-                    Some(Outcome::Refusal(refusal))
-                        if refusal == i32::from(Refusal::ChangeUnderWay)
-                            && last.as_ref().is_some_and(NodeError::may_be_handled) =>
-                    {
-                        is_changing = true
-                    }
                     Some(outcome) => {
                         *self.leader() = Some(node.id());
                         return Ok(outcome);
@@ -223,9 +216,6 @@ impl Client {
             }
             *self.leader() = None;
             sleep(PAUSE).await;
-        }
-        if is_changing {
-            return Err(ClientError::ChangeUnderWay);
         }
         let timeout = self.timeout;
         Err(ClientError::TimedOut { timeout, last })

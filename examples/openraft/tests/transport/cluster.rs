@@ -17,13 +17,14 @@ use tokio::time::timeout;
 use crate::store::{Log, Put, StateMachine};
 use crate::{Result, Site, Types};
 
-const GROUP: u64 = 7;
+pub(crate) const GROUP: u64 = 7;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(200);
 
 type Member = gorums_openraft::Member<Types, StateMachine>;
 
 pub(crate) struct Cluster {
     pub(crate) systems: Systems,
+    pub(crate) groups: [Groups<Member>; 3],
     members: Vec<(Arc<Member>, StateMachine)>,
 }
 
@@ -44,7 +45,7 @@ impl Cluster {
         })
         .await?;
         let mut members = Vec::new();
-        for (id, groups) in systems.ids().zip(groups) {
+        for (id, groups) in systems.ids().zip(&groups) {
             let (system, config) = (systems.system(id), Config::default());
             let (log, machine) = (Log::default(), StateMachine::default());
             let member = Member::start_with_codec(
@@ -59,7 +60,11 @@ impl Cluster {
             groups.insert(GROUP, Arc::clone(&member));
             members.push((member, machine));
         }
-        let cluster = Self { systems, members };
+        let cluster = Self {
+            systems,
+            groups,
+            members,
+        };
         let founders = BTreeMap::from([(1, cluster.site(1)?)]);
         cluster.member(1).raft.initialize(founders).await?;
         cluster.put(1, "first").await?;

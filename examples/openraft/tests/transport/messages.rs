@@ -9,7 +9,7 @@ use openraft_kv::proto::raft::Body;
 use tokio::time::timeout;
 
 use crate::Result;
-use crate::cluster::{Cluster, call_each_method, raw_client};
+use crate::cluster::{Cluster, GROUP, call_each_method, raw_client};
 
 #[tokio::test(start_paused = true)]
 async fn invalid_messages_get_errors_and_stop_no_member() -> Result {
@@ -130,5 +130,16 @@ async fn snapshot_of_a_member_without_end_markers_is_installed() -> Result {
     client.install(futures::stream::iter(bodies)).await?;
     let installed = cluster.member(2).raft.get_snapshot().await?;
     assert_eq!(installed.ok_or("no snapshot")?.snapshot, [0]);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn write_moves_on_from_a_process_that_has_removed_the_group() -> Result {
+    let cluster = Cluster::start(InMemory, |_, it| it).await?;
+    cluster.grow().await?;
+    let leader = cluster.groups[0].remove(GROUP).ok_or("no member")?;
+    leader.raft.shutdown().await?;
+    cluster.put(2, "second").await?;
+    assert_eq!(cluster.get(3).await?, "second");
     Ok(())
 }

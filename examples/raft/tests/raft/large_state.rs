@@ -141,3 +141,15 @@ async fn slow_write_of_a_snapshot_causes_no_election() -> Result<(), Box<dyn Err
     assert_eq!(after.term, before.term);
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn dropped_replica_releases_its_disk_at_once() -> Result<(), Box<dyn Error>> {
+    let systems = testing::systems(1, |system| system.status_service()).await?;
+    let backend = Arc::new(SlowSnapshots(mpsc::unbounded_channel().0));
+    drop(Replica::new(
+        &systems.system(NodeId::new(1)),
+        Disk::new(backend.clone()),
+    )?);
+    assert_eq!(Arc::strong_count(&backend), 1);
+    Ok(())
+}

@@ -32,29 +32,6 @@ fn a_server_that_was_down_follows_a_leader_that_it_does_not_know() {
     seeds::all_hold(0..10, |seed| simulate(replace_while_one_is_down(seed)));
 }
 
-#[test]
-fn slow_change_is_not_refused_because_of_its_own_first_attempt() {
-    seeds::all_hold(0..1, |seed| {
-        simulate(async move {
-            let cluster = cluster(seed).await?;
-            let manager = cluster.client(1).await?;
-            let client = client(&manager);
-            client.put("k", &"x".repeat(600_000)).await?;
-            // The change needs the new members, which take about five seconds to catch up.
-            for (old, new) in (1..=3).flat_map(|old| (4..=6).map(move |new| (old, new))) {
-                let link = cluster.systems().link(NodeId::new(old), NodeId::new(new));
-                let _ = link.with_rate(1_000_000);
-            }
-            let start = tokio::time::Instant::now();
-            client
-                .change_members(&members(&manager, &[1, 2, 3, 4, 5, 6]))
-                .await?;
-            assert!(start.elapsed() > TIMEOUT / 3);
-            Ok::<_, Failure>(())
-        })
-    });
-}
-
 /// Starts six servers. Servers 1 to 3 are the initial members and know only each other; the rest
 /// know all six.
 async fn cluster(seed: u64) -> Result<Cluster, Failure> {
