@@ -285,7 +285,8 @@ async fn timeout_from_head_of_line_blocking_names_the_blocking_method() {
     assert!(late.status().message().contains(ahead), "{late}");
     // The call that holds the dispatch slot was not blocked by another call.
     let holding = holding.await.expect_err("the gate is closed");
-    assert!(!holding.status().message().contains("turn"), "{holding}");
+    let plain = "no reply before the deadline";
+    assert_eq!(holding.status().message(), plain);
     // Once that handler has finished, timeouts no longer mention blocking.
     cluster.gate.open();
     node.call(request(4))
@@ -294,7 +295,7 @@ async fn timeout_from_head_of_line_blocking_names_the_blocking_method() {
         .expect("a reply");
     let late = node.call(wish(5, Wish::Cancelled)).timeout(second).await;
     let late = late.expect_err("it waits for its own deadline");
-    assert!(!late.status().message().contains("turn"), "{late}");
+    assert_eq!(late.status().message(), plain);
 }
 
 #[tokio::test(start_paused = true)]
