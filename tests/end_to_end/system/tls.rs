@@ -489,8 +489,11 @@ fn unusable_credentials_are_rejected_with_the_cause() {
         PeerCertificate::parse(&names.der()[..40]).is_err(),
         "cut off"
     );
-    let shown = format!("{credentials:?}");
-    assert!(!shown.contains("PRIVATE"), "{shown}");
+    // The output omits the private key.
+    assert_eq!(
+        format!("{credentials:?}"),
+        format!(r#"Credentials {{ certificate: Some("{names}"), has_authorities: true }}"#)
+    );
 }
 
 #[tokio::test(start_paused = true)]
