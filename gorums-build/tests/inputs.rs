@@ -395,8 +395,9 @@ fn conditional_traits_depend_on_the_extern_type_itself() {
         assert!(code.contains(&format!("Option<{expected}>")), "{code}");
         let bound = format!("<&'a {expected} as ");
         assert_eq!(code.matches(&bound).count(), 2, "{code}");
-        // A crate may forbid these lints.
-        assert!(!code.contains("deprecated") && !code.contains("unused_lifetimes"));
+        // A crate may forbid any of rustc's lints.
+        let count = |text| code.matches(text).count();
+        assert_eq!(count("allow("), count("allow(clippy::"), "{code}");
     }
 }
 
