@@ -5,10 +5,7 @@
 //! with a limit on that total. Both numbers are cumulative, so only the latest of each matters.
 
 use super::buffer::GrpcFrame;
-use super::decode::StreamMessage;
-use super::encode::MessageHeader;
-use super::headers::CREDIT;
-use crate::util::parse_decimal;
+use super::control::{Control, Grant, Usage, Waiting};
 
 /// The cost of a request in addition to its size. It stands for the request's entry in a queue.
 pub(crate) const REQUEST_COST_BYTES: usize = 128;
@@ -18,76 +15,6 @@ pub(crate) const INITIAL_CREDIT_BYTES: u64 = 1024 * 1024;
 
 /// The cost after which a caller reports its usage.
 pub(crate) const REPORT_STEP_BYTES: u64 = 256 * 1024;
-
-/// The messages that wait for credit at a caller.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Waiting {
-    #[default]
-    Nothing,
-    Requests,
-    /// One of the messages comes from a handler.
-    Nested,
-}
-
-/// A caller's report.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Usage {
-    /// The total cost of the requests before this report.
-    pub(crate) used: u64,
-    pub(crate) waiting: Waiting,
-}
-
-impl Usage {
-    fn encode(self, direction: u64) -> Option<GrpcFrame> {
-        let suffix = match self.waiting {
-            Waiting::Nothing => "",
-            Waiting::Requests => " waiting",
-            Waiting::Nested => " nested",
-        };
-        encode(direction, &format!("{}{suffix}", self.used))
-    }
-
-    #[inline]
-    pub(crate) fn decode(message: &StreamMessage<'_>) -> Option<Self> {
-        let value = value(message)?;
-        let (used, waiting) = match value.split_once(' ') {
-            None => (value, Waiting::Nothing),
-            Some((used, "nested")) => (used, Waiting::Nested),
-            Some((used, _)) => (used, Waiting::Requests),
-        };
-        parse_decimal(used).map(|used| Self { used, waiting })
-    }
-}
-
-/// The answer to a [`Usage`]: the total cost from which the caller must wait.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Grant(pub(crate) u64);
-
-impl Grant {
-    /// Encodes the grant. `direction` is the call id bit of the calls that it covers.
-    pub(crate) fn encode(self, direction: u64) -> Option<GrpcFrame> {
-        encode(direction, &self.0.to_string())
-    }
-
-    pub(crate) fn decode(message: &StreamMessage<'_>) -> Option<Self> {
-        parse_decimal(value(message)?).map(Self)
-    }
-}
-
-fn encode(direction: u64, value: &str) -> Option<GrpcFrame> {
-    let header = MessageHeader {
-        call_id: direction,
-        entry: Some((CREDIT, value.as_bytes())),
-        ..MessageHeader::default()
-    };
-    // Encoding fails only for oversized messages.
-    header.encode_empty().ok()
-}
-
-fn value<'a>(message: &'a StreamMessage<'_>) -> Option<&'a str> {
-    let is_control = message.method().is_empty();
-    is_control.then(|| message.entries().value_of(CREDIT))?
-}
 
 /// The credit of one stream, at the caller.
 #[derive(Debug, Default)]
@@ -146,7 +73,8 @@ impl SendCredit {
     /// Returns an encoded report if one is due. It must be sent before any further request.
     #[inline]
     pub(crate) fn report(&mut self, unsent: usize) -> Option<GrpcFrame> {
-        self.take_usage(unsent)?.encode(self.direction)
+        let usage = self.take_usage(unsent)?;
+        Some(Control::Usage(usage).encode_for(self.direction))
     }
 
     /// Returns the usage if a report is due.

@@ -70,12 +70,14 @@ pub(crate) const PROXIED: &str = "gorums-proxied";
 /// The shortest interval in a [`PROXIED`] header.
 pub(crate) const MIN_CLIENT_KEEP_ALIVE: Duration = Duration::from_millis(100);
 
-/// The metadata key that tells a client behind a proxy that the server has sent GOAWAY.
-pub(crate) const GOAWAY: &str = "gorums-goaway";
+/// The longest interval in a [`KEEP_ALIVE`] or [`PROXIED`] response header.
+pub(crate) const MAX_KEEP_ALIVE: Duration = Duration::from_secs(60 * 60);
 
-/// The metadata key of a head-of-line blocking notice. The value is the blocking call's id, a
-/// space, and its method.
-pub(crate) const BLOCKED_NOTICE: &str = "gorums-held-turn";
+/// Formats a keepalive interval as a gRPC timeout, which has at most eight digits.
+pub(crate) fn keep_alive_header(interval: Duration) -> HeaderValue {
+    let millis = interval.as_millis().clamp(1, 99_999_999);
+    HeaderValue::try_from(format!("{millis}m")).expect("digits and a letter are valid")
+}
 
 /// The header that makes a plain gRPC stream of one-way messages report failures. If both ends send
 /// it, the response has a `google.rpc.Status` for each failed message instead of one reply. If

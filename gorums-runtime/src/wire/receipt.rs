@@ -10,51 +10,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 
-use super::decode::StreamMessage;
-use super::encode::MessageHeader;
-use super::headers::RECEIPTS;
+use super::control::{Control, Receipt};
 use super::send_queue::Queue;
 use crate::rpc::{Deadline, DeadlineTimer};
-use crate::util::{Mutex, parse_decimal};
+use crate::util::Mutex;
 
 /// The time for which a receipt waits for other traffic. It keeps one-way messages from causing a
 /// write each.
 pub(crate) const RECEIPT_DELAY: Duration = Duration::from_millis(20);
-
-/// Counts of one-way messages.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Receipt {
-    pub(crate) settled: u64,
-    /// The settled messages that were refused, or whose handlers panicked.
-    pub(crate) lost: u64,
-}
-
-impl Receipt {
-    pub(crate) const STARTED: Self = Self::new(1, 0);
-    pub(crate) const REFUSED: Self = Self::new(1, 1);
-    /// The panic of a handler that is already counted as started.
-    pub(crate) const PANICKED: Self = Self::new(0, 1);
-
-    pub(crate) const fn new(settled: u64, lost: u64) -> Self {
-        Self { settled, lost }
-    }
-
-    fn encode(self, direction: u64) -> Bytes {
-        let value = format!("{} {}", self.settled, self.lost);
-        let header = MessageHeader {
-            call_id: direction,
-            entry: Some((RECEIPTS, value.as_bytes())),
-            ..MessageHeader::default()
-        };
-        // Encoding fails only for oversized messages.
-        Bytes::copy_from_slice(header.encode_empty().unwrap_or_default().as_slice())
-    }
-
-    pub(crate) fn decode(message: &StreamMessage<'_>) -> Option<Self> {
-        let (settled, lost) = message.entries().value_of(RECEIPTS)?.split_once(' ')?;
-        Some(Self::new(parse_decimal(settled)?, parse_decimal(lost)?))
-    }
-}
 
 /// The totals of one stream, at the end that handles its messages.
 #[derive(Debug)]
@@ -116,6 +79,7 @@ impl PendingReceipt {
     pub(super) fn encode(&self) -> Bytes {
         let mut state = self.receipts.state.lock();
         state.is_scheduled = false;
-        state.totals.encode(self.receipts.direction)
+        let receipt = Control::Receipt(state.totals);
+        receipt.encode_for(self.receipts.direction).share()
     }
 }

@@ -3,7 +3,7 @@
 use std::task::{Context, Poll, Waker};
 
 use super::unacked::Unacked;
-use crate::wire::{FOLLOWS, GrpcFrame, MessageHeader, QueueState};
+use crate::wire::{Control, QueueState};
 
 /// A stream that takes no new requests. It stays open until its calls have ended, so that they can
 /// be cancelled.
@@ -22,9 +22,7 @@ impl DrainingStream {
     /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on
     /// it.
     pub(super) fn new(mut queue: QueueState, unacked: Unacked, in_flight: usize) -> Self {
-        if let Some(frame) = last_request_marker() {
-            queue.push_control(&frame);
-        }
+        queue.push_control(&Control::LastRequest.encode());
         Self {
             queue,
             unacked,
@@ -55,14 +53,4 @@ impl DrainingStream {
         self.closer = Some(cx.waker().clone());
         Poll::Pending
     }
-}
-
-/// Encodes the control message that follows the last request of a stream.
-pub(super) fn last_request_marker() -> Option<GrpcFrame> {
-    let header = MessageHeader {
-        entry: Some((FOLLOWS, b"")),
-        ..MessageHeader::default()
-    };
-    // Encoding fails only for oversized messages.
-    header.encode_empty().ok()
 }

@@ -3,6 +3,7 @@
 use tokio::time::Instant;
 
 use crate::util::Mutex;
+use crate::wire::Blocked;
 
 const MAX_METHOD_NAME_BYTES: usize = 256;
 
@@ -23,26 +24,16 @@ pub(super) struct Blocker {
 }
 
 impl BlockedNotice {
-    /// Records a notice of the form `<call id> <method> [<handler limit>]`. Ignores malformed
-    /// notices.
-    pub(super) fn record(&self, value: &str, at: Instant) {
-        let Some((call_id, method)) = value.split_once(' ') else {
-            return;
-        };
-        let Ok(call_id) = call_id.parse() else {
-            return;
-        };
-        let limited = method.rsplit_once(' ');
-        let limited = limited.and_then(|(method, limit)| Some((method, limit.parse().ok()?)));
-        let (method, limit) =
-            limited.map_or((method, None), |(method, limit)| (method, Some(limit)));
+    /// Records a notice. Its method goes into error messages, so a strange one is replaced.
+    pub(super) fn record(&self, notice: Blocked<'_>, at: Instant) {
+        let method = notice.method;
         let is_name = method.len() <= MAX_METHOD_NAME_BYTES
             && method.bytes().all(|byte| byte.is_ascii_graphic());
         let method = if is_name { method } else { "a method" };
         *self.0.lock() = Some(Blocker {
-            call_id,
+            call_id: notice.call_id,
             method: method.into(),
-            limit,
+            limit: notice.limit,
             at,
         });
     }
@@ -57,6 +48,14 @@ impl BlockedNotice {
 mod tests {
     use super::*;
 
+    fn blocked(call_id: u64, method: &str, limit: Option<u64>) -> Blocked<'_> {
+        Blocked {
+            call_id,
+            method,
+            limit,
+        }
+    }
+
     fn notice(held: &BlockedNotice, sent: Instant) -> Option<(u64, String, Option<u64>)> {
         let blocker = held.since(sent)?;
         Some((blocker.call_id, blocker.method.into(), blocker.limit))
@@ -67,9 +66,9 @@ mod tests {
         let held = BlockedNotice::default();
         let sent = Instant::now();
         assert_eq!(notice(&held, sent), None);
-        held.record("1 a.B/C", sent);
+        held.record(blocked(1, "a.B/C", None), sent);
         assert_eq!(notice(&held, sent), Some((1, "a.B/C".to_owned(), None)));
-        held.record("2 a.B/C 1024", sent);
+        held.record(blocked(2, "a.B/C", Some(1024)), sent);
         assert_eq!(
             notice(&held, sent),
             Some((2, "a.B/C".to_owned(), Some(1024)))
@@ -79,18 +78,11 @@ mod tests {
     }
 
     #[test]
-    fn malformed_notices_are_ignored_or_sanitized() {
+    fn strange_method_names_are_replaced() {
         let held = BlockedNotice::default();
         let sent = Instant::now();
-        for malformed in ["", "1", "x a.B/C", "-1 a.B/C"] {
-            held.record(malformed, sent);
-            assert_eq!(notice(&held, sent), None, "{malformed}");
-        }
-        for strange in [
-            format!("1 {}", "x".repeat(MAX_METHOD_NAME_BYTES + 1)),
-            "1 a\nb".to_owned(),
-        ] {
-            held.record(&strange, sent);
+        for strange in [&"x".repeat(MAX_METHOD_NAME_BYTES + 1), "a\nb"] {
+            held.record(blocked(1, strange, None), sent);
             assert_eq!(notice(&held, sent), Some((1, "a method".to_owned(), None)));
         }
     }

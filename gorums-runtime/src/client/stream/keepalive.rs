@@ -3,21 +3,13 @@
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use http::{HeaderMap, HeaderValue};
+use http::HeaderMap;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tonic::Status;
 
 use crate::net::io::SilenceTimer;
 use crate::rpc::parse_grpc_timeout;
-use crate::wire::{GrpcFrame, KEEP_ALIVE, MIN_CLIENT_KEEP_ALIVE, MessageHeader, PROXIED};
-
-const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
-
-/// Returns the header value that requests a keepalive message every `interval`.
-pub(super) fn request_header(interval: Duration) -> Option<HeaderValue> {
-    let millis = interval.as_millis().clamp(1, 99_999_999);
-    HeaderValue::try_from(format!("{millis}m")).ok()
-}
+use crate::wire::{Control, GrpcFrame, KEEP_ALIVE, MAX_KEEP_ALIVE, MIN_CLIENT_KEEP_ALIVE, PROXIED};
 
 /// Detects missing keepalives on a stream. Inactive if the server does not support them.
 #[derive(Debug)]
@@ -31,7 +23,8 @@ impl KeepaliveMonitor {
             .and_then(|header| header.to_str().ok());
         let interval = interval.and_then(parse_grpc_timeout);
         // Ignore intervals that the protocol does not allow.
-        let interval = interval.filter(|interval| !interval.is_zero() && *interval <= MAX_INTERVAL);
+        let interval =
+            interval.filter(|interval| !interval.is_zero() && *interval <= MAX_KEEP_ALIVE);
         Self(interval.map(SilenceTimer::new))
     }
 
@@ -61,7 +54,7 @@ impl KeepaliveSender {
     /// Starts the timer if the server's response `headers` ask for keepalives.
     pub(super) fn negotiated(headers: &HeaderMap) -> Option<Self> {
         let interval = parse_grpc_timeout(headers.get(PROXIED)?.to_str().ok()?)?;
-        let interval = interval.clamp(MIN_CLIENT_KEEP_ALIVE, MAX_INTERVAL);
+        let interval = interval.clamp(MIN_CLIENT_KEEP_ALIVE, MAX_KEEP_ALIVE);
         let mut timer = interval_at(Instant::now() + interval, interval);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Some(Self(timer))
@@ -73,12 +66,6 @@ impl KeepaliveSender {
         while self.0.poll_tick(cx).is_ready() {
             is_due = true;
         }
-        let received = is_due.then(|| received.to_string())?;
-        let header = MessageHeader {
-            entry: Some((KEEP_ALIVE, received.as_bytes())),
-            ..MessageHeader::default()
-        };
-        // Encoding fails only for oversized messages.
-        header.encode_empty().ok()
+        is_due.then(|| Control::ClientKeepalive(received).encode())
     }
 }

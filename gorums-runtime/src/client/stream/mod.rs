@@ -43,7 +43,7 @@ use crate::client::node_state::NodeInfo;
 use crate::net::channel::Channels;
 use crate::rpc::{Deadline, has_node_id};
 use crate::util::debug_fields;
-use crate::wire::{CallId, Grant, GrpcFrame, StreamMessage};
+use crate::wire::{CallId, Control, GrpcFrame, StreamMessage};
 
 /// The node stream to one node.
 ///
@@ -105,7 +105,7 @@ impl NodeStream {
     pub(crate) fn deliver(&self, reply: &StreamMessage<'_>) {
         let mut state = self.0.state.lock();
         let (stream, opened) = (state.queue().stream(), state.queue().opened());
-        if let Some(grant) = Grant::decode(reply) {
+        if let Some(Control::Grant(grant)) = Control::from_callee(reply) {
             return state.grant(stream, grant);
         }
         drop(state);

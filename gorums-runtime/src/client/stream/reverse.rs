@@ -10,14 +10,13 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::draining::last_request_marker;
 use crate::client::node_state::NodeInfo;
 use crate::net::io::Window;
 use crate::rpc::NodeId;
 use crate::util::{Mutex, RwLock};
 use crate::wire::{
-    AttachReverse, Capacity, GrpcFrame, MessageSource, Queue, QueueBody, REQUEST_COST_BYTES,
-    Support,
+    AttachReverse, Capacity, Control, GrpcFrame, MessageSource, Queue, QueueBody,
+    REQUEST_COST_BYTES, Support,
 };
 
 /// How long a draining stream must go without a reverse call before it accepts no more. The node
@@ -162,9 +161,7 @@ impl ReverseCalls {
         let ended = match &mut *self.state.lock() {
             SessionState::Open { requests, ended } => {
                 // The marker queues behind the calls that the session has not read yet.
-                if let Some(marker) = last_request_marker() {
-                    requests.push_small(&marker);
-                }
+                requests.push_small(&Control::LastRequest.encode());
                 ended.clone()
             }
             state => {

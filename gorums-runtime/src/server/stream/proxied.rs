@@ -20,10 +20,8 @@ use tonic::body::Body;
 
 use crate::net::io::{MAX_FRAME_BYTES, SilenceTimer};
 use crate::server::peer::Hop;
-use crate::util::{Flag, PollOnWake, parse_decimal};
-use crate::wire::{GOAWAY, KEEP_ALIVE, MIN_CLIENT_KEEP_ALIVE, MessageHeader, StreamMessage};
-
-const MAX_INTERVAL: Duration = Duration::from_secs(60 * 60);
+use crate::util::{Flag, PollOnWake};
+use crate::wire::{Control, MAX_KEEP_ALIVE, MIN_CLIENT_KEEP_ALIVE, keep_alive_header};
 
 /// The number of keepalives that a client sends within each timeout.
 const KEEPALIVES_PER_TIMEOUT: u32 = 3;
@@ -57,10 +55,9 @@ impl Proxied {
     }
 
     /// Returns the header value that tells the client how often to send a keepalive.
-    pub(super) fn header(&self, stall_timeout: Duration) -> Option<HeaderValue> {
+    pub(super) fn header(&self, stall_timeout: Duration) -> HeaderValue {
         let timeout = stall_timeout.min(self.silence_timeout.unwrap_or(Duration::MAX));
-        let millis = interval(timeout).min(MAX_INTERVAL).as_millis();
-        HeaderValue::try_from(format!("{millis}m")).ok()
+        keep_alive_header(interval(timeout).min(MAX_KEEP_ALIVE))
     }
 
     /// Makes the request `body` fail when the client has gone silent.
@@ -77,14 +74,8 @@ impl Proxied {
 
     /// Returns the GOAWAY notice when it is due.
     pub(super) fn poll_notice(&mut self, cx: &mut Context<'_>) -> Option<Bytes> {
-        self.goaway.take_if(|it| it.poll_unpin(cx).is_ready())?;
-        let header = MessageHeader {
-            entry: Some((GOAWAY, b"")),
-            ..MessageHeader::default()
-        };
-        // Encoding fails only for oversized messages.
-        let frame = header.encode_empty().ok()?;
-        Some(Bytes::copy_from_slice(frame.as_slice()))
+        self.goaway.take_if(|sent| sent.poll_unpin(cx).is_ready())?;
+        Some(Control::GoAway.encode().share())
     }
 }
 
@@ -106,11 +97,9 @@ impl Progress {
         self.sent.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
-    /// Records the count in a client's `keepalive`. A client cannot gain time by claiming more than
+    /// Records the count in a client's keepalive. A client cannot gain time by claiming more than
     /// was sent.
-    pub(super) fn record(&self, keepalive: &StreamMessage<'_>) {
-        let claimed = keepalive.entries().value_of(KEEP_ALIVE);
-        let claimed: u64 = claimed.and_then(parse_decimal).unwrap_or(0);
+    pub(super) fn record(&self, claimed: u64) {
         let received = claimed.min(self.sent.load(Ordering::Relaxed));
         if received >= self.received.load(Ordering::Relaxed) + MIN_PROGRESS_BYTES {
             self.received.store(received, Ordering::Relaxed);
@@ -157,7 +146,6 @@ impl http_body::Body for MonitoredBody {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rpc::PREFIX_BYTES;
 
     #[test]
     fn only_a_whole_chunk_of_sent_bytes_counts_as_progress() {
@@ -171,14 +159,7 @@ mod tests {
             (u64::MAX / 2, true),
             (u64::MAX, false),
         ] {
-            let claimed = claimed.to_string();
-            let header = MessageHeader {
-                entry: Some((KEEP_ALIVE, claimed.as_bytes())),
-                ..MessageHeader::default()
-            };
-            let frame = header.encode_empty().expect("it is small");
-            let bytes = Bytes::copy_from_slice(&frame.as_slice()[PREFIX_BYTES..]);
-            progress.record(&StreamMessage::decode(&bytes, &bytes).expect("it decodes"));
+            progress.record(claimed);
             assert_eq!(progress.take(), counts, "{claimed}");
         }
     }

@@ -9,7 +9,7 @@ use crate::client::options::DEFAULT_REPLY_LIMIT;
 use crate::client::stream::call_ids::CallIds;
 use crate::client::stream::reply_channel::EventBatch;
 use crate::rpc::MethodDescriptor;
-use crate::wire::{Deframer, MethodName, Received, RpcStatus};
+use crate::wire::{Deframer, MessageHeader, MethodName, Received, RpcStatus};
 
 static READ: MethodDescriptor = MethodDescriptor::new("/proto.Storage/Read");
 static WATCH: MethodDescriptor = MethodDescriptor::new("/proto.Storage/Watch").with_reply_stream();
@@ -111,7 +111,7 @@ fn call_ids(bytes: Bytes) -> Vec<i64> {
         && let Received::Message(message) = raw.decode()
     {
         let call_id = message.call_id() as i64;
-        call_ids.push(if message.has(CANCEL) {
+        call_ids.push(if message.has("gorums-cancel") {
             -call_id
         } else {
             call_id
