@@ -1,4 +1,5 @@
-//! The service by which a member returns its snapshot. `docs/wire.md` has its proto.
+//! The service by which a member returns its snapshot. `proto/status.proto` defines it, and a
+//! test of the generator checks the messages below and `proto/status.binpb` against that file.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -50,7 +51,6 @@ struct Reply {
     problems: Vec<String>,
 }
 
-/// Times are ages, because the clocks of two hosts may differ.
 #[derive(Clone, prost::Message)]
 struct NodeMessage {
     #[prost(uint32, tag = "1")]
@@ -121,7 +121,7 @@ pub(crate) fn service(
         problems,
     });
     #[cfg(feature = "reflection")]
-    let service = service.descriptor_set(descriptor_set());
+    let service = service.descriptor_set(include_bytes!("../../proto/status.binpb"));
     service
 }
 
@@ -208,67 +208,4 @@ impl From<ErrorMessage> for LastError {
 fn ago(age_us: u64) -> SystemTime {
     let at = SystemTime::now().checked_sub(Duration::from_micros(age_us));
     at.unwrap_or(SystemTime::UNIX_EPOCH)
-}
-
-/// Describes the service for gRPC reflection. The fields of a message are numbered from 1.
-#[cfg(feature = "reflection")]
-fn descriptor_set() -> Vec<u8> {
-    use prost_types::field_descriptor_proto::{Label, Type};
-    use prost_types::{
-        DescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet,
-        MethodDescriptorProto, ServiceDescriptorProto,
-    };
-
-    let full_name = |name: &str| format!(".gorums.status.{name}");
-    let field = |(declaration, number): (&str, i32)| {
-        let (kind, name) = declaration.split_once(' ').unwrap_or_default();
-        let scalar = Type::from_str_name(&format!("TYPE_{}", kind.to_uppercase()));
-        let label = if matches!(name, "nodes" | "problems") {
-            Label::Repeated
-        } else {
-            Label::Optional
-        };
-        FieldDescriptorProto {
-            name: Some(name.into()),
-            number: Some(number),
-            label: Some(label.into()),
-            r#type: Some(scalar.unwrap_or(Type::Message).into()),
-            type_name: scalar.is_none().then(|| full_name(kind)),
-            ..Default::default()
-        }
-    };
-    let messages = [
-        ("Request", ""),
-        ("Snapshot", "uint32 member;Node nodes;string problems;"),
-        (
-            "Node",
-            "uint32 id;string address;bool connected;uint64 age_us;uint64 latency_us;\
-             uint64 queued;uint64 lost_messages;Error failure;Error last_error;Error delivery_failure;",
-        ),
-        ("Error", "int32 code;string message;uint64 age_us;"),
-    ];
-    let messages = messages.map(|(name, fields)| DescriptorProto {
-        name: Some(name.into()),
-        field: fields.split_terminator(';').zip(1..).map(field).collect(),
-        ..Default::default()
-    });
-    let method = MethodDescriptorProto {
-        name: Some("GetStatus".into()),
-        input_type: Some(full_name("Request")),
-        output_type: Some(full_name("Snapshot")),
-        ..Default::default()
-    };
-    let file = FileDescriptorProto {
-        name: Some("gorums/status.proto".into()),
-        package: Some("gorums.status".into()),
-        syntax: Some("proto3".into()),
-        message_type: messages.into(),
-        service: vec![ServiceDescriptorProto {
-            name: Some("Member".into()),
-            method: vec![method],
-            options: None,
-        }],
-        ..Default::default()
-    };
-    prost::Message::encode_to_vec(&FileDescriptorSet { file: vec![file] })
 }
