@@ -1,14 +1,13 @@
 //! A service that answers each call with the same arbitrary response.
 
-use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::{Ready, ready};
 use std::marker::PhantomData;
-use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use gorums_runtime::server::{Router, ServiceName};
 use http_body::Frame;
+use http_body_util::StreamBody;
 use prost::bytes::Bytes;
 use tonic::Status;
 use tonic::body::Body;
@@ -54,27 +53,14 @@ impl RawResponse {
     }
 
     fn response(&self) -> Response<Body> {
-        let mut frames: VecDeque<_> = self.messages.iter().cloned().map(Frame::data).collect();
+        let mut frames: Vec<_> = self.messages.iter().cloned().map(Frame::data).collect();
         frames.extend(self.trailers.clone().map(Frame::trailers));
-        let mut response = Response::new(Body::new(Frames(frames)));
+        let frames = futures::stream::iter(frames.into_iter().map(Ok::<_, Status>));
+        let mut response = Response::new(Body::new(StreamBody::new(frames)));
         *response.headers_mut() = self.headers.clone();
         let grpc = HeaderValue::from_static("application/grpc");
         response.headers_mut().insert("content-type", grpc);
         response
-    }
-}
-
-struct Frames(VecDeque<Frame<Bytes>>);
-
-impl http_body::Body for Frames {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        Poll::Ready(self.0.pop_front().map(Ok))
     }
 }
 

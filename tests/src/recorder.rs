@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
-use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
@@ -11,7 +10,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use gorums_runtime::codegen::ProstCodec;
 use gorums_runtime::server::Router;
-use http_body::Frame;
+use http_body_util::BodyExt;
 use prost::bytes::Buf;
 use tonic::body::Body;
 use tonic::codec::{CompressionEncoding, EnabledCompressionEncodings};
@@ -97,7 +96,11 @@ impl Service<http::Request<Body>> for Recorder {
                 headers: parts.headers.clone(),
                 bytes: Arc::clone(&bytes),
             };
-            let request = http::Request::from_parts(parts, CountingBody { body, bytes });
+            let body = body.map_frame(move |frame| {
+                bytes.fetch_add(frame.data_ref().map_or(0, Buf::remaining), Ordering::SeqCst);
+                frame
+            });
+            let request = http::Request::from_parts(parts, body);
             let encodings = recorder.encodings;
             let is_write = request.uri().path().ends_with("/Write");
             Ok(if is_write {
@@ -145,28 +148,5 @@ impl UnaryService<()> for Recording {
 
     fn call(&mut self, _: Request<()>) -> Self::Future {
         ready(Ok(Response::new(self.recorder.last().state)))
-    }
-}
-
-/// A body whose bytes are counted.
-struct CountingBody {
-    body: Body,
-    bytes: Arc<AtomicUsize>,
-}
-
-impl http_body::Body for CountingBody {
-    type Data = <Body as http_body::Body>::Data;
-    type Error = <Body as http_body::Body>::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Self::Data>, Self::Error>>> {
-        let frame = Pin::new(&mut self.body).poll_frame(cx);
-        if let Poll::Ready(Some(Ok(frame))) = &frame {
-            let len = frame.data_ref().map_or(0, Buf::remaining);
-            self.bytes.fetch_add(len, Ordering::SeqCst);
-        }
-        frame
     }
 }

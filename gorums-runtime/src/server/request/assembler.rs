@@ -4,7 +4,6 @@
 //! call ends. So the messages are assembled here. tonic sees an empty message in place of each, and
 //! the real one bypasses it.
 
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -12,6 +11,7 @@ use bytes::{Buf, Bytes};
 use futures::FutureExt;
 use http::{HeaderMap, HeaderValue};
 use http_body::Frame;
+use http_body_util::Full;
 use tonic::body::Body;
 use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
@@ -197,7 +197,7 @@ impl Assembler {
 
     /// Decodes the message with a tonic decoder of its own, so that no buffer outlives it.
     fn decompress(&mut self) -> Result<Bytes, Status> {
-        let body = Once(Some(std::mem::take(&mut self.message).into()));
+        let body = Full::new(Bytes::from(std::mem::take(&mut self.message)));
         let (codec, max_bytes) = (
             AnyCodec::for_requests(self.limit),
             self.limit.max_frame_bytes(),
@@ -252,20 +252,5 @@ impl http_body::Body for SingleRequest {
             }
             Bytes::from_static(EMPTY_MESSAGE)
         }))))
-    }
-}
-
-/// A body of one frame.
-struct Once(Option<Bytes>);
-
-impl http_body::Body for Once {
-    type Data = Bytes;
-    type Error = Infallible;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        Poll::Ready(self.0.take().map(|data| Ok(Frame::data(data))))
     }
 }
