@@ -154,6 +154,12 @@ pub(crate) fn maybe_sent(status: Status) -> Status {
     Status::new(status.code(), status.message())
 }
 
+/// Returns whether this process made `status` from an error of the transport or of a connection
+/// attempt. A status from a peer never has a source.
+pub(crate) fn is_local(status: &Status) -> bool {
+    status.source().is_some()
+}
+
 /// Returns `true` unless `status` was marked by [`never_sent`].
 pub(crate) fn may_be_handled(status: &Status) -> bool {
     !status

@@ -290,6 +290,13 @@ impl ByteBudget {
     }
 }
 
+/// An account without a limit.
+impl Default for ByteBudget {
+    fn default() -> Self {
+        Self::new(usize::MAX)
+    }
+}
+
 /// The state of [`ByteBudget::wait_for_capacity`], for poll functions.
 #[derive(Debug, Default)]
 pub(crate) struct CapacityWait(Option<ReusableBoxFuture<'static, ()>>);
@@ -309,8 +316,8 @@ impl CapacityWait {
     }
 }
 
-/// Bytes charged to a budget until this value is dropped.
-#[derive(Debug)]
+/// Bytes charged to a budget until this value is dropped. The default has an unlimited budget.
+#[derive(Debug, Default)]
 pub(crate) struct Reservation {
     budget: Arc<ByteBudget>,
     bytes: usize,
@@ -358,13 +365,6 @@ impl Reservation {
     #[inline]
     pub(crate) fn is_full(&self) -> bool {
         self.budget.is_full()
-    }
-}
-
-/// An empty reservation in an unlimited budget.
-impl Default for Reservation {
-    fn default() -> Self {
-        Self::new(&Arc::new(ByteBudget::new(usize::MAX)), 0)
     }
 }
 

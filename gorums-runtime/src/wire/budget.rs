@@ -55,10 +55,9 @@ impl AddressReplies {
     }
 
     pub(crate) fn unlimited() -> Self {
-        let account = || Arc::new(ByteBudget::new(usize::MAX));
         Self {
-            unread: account(),
-            set_aside: account(),
+            unread: Arc::default(),
+            set_aside: Arc::default(),
         }
     }
 
@@ -78,7 +77,7 @@ pub(crate) struct ReplyBudget {
     /// Whether a node stream's reply queue is at its own limits.
     is_queue_full: AtomicBool,
     /// Held by the first of the waiting senders.
-    turn: Mutex<()>,
+    first_in_line: Mutex<()>,
 }
 
 impl ReplyBudget {
@@ -88,7 +87,7 @@ impl ReplyBudget {
             address: Arc::clone(&address.unread),
             set_aside: Arc::clone(&address.set_aside),
             is_queue_full: AtomicBool::new(false),
-            turn: Mutex::new(()),
+            first_in_line: Mutex::new(()),
         })
     }
 
@@ -97,9 +96,15 @@ impl ReplyBudget {
         Arc::new(ByteBudget::part_of(&self.own, limit))
     }
 
-    /// Like [`reserve`](Self::reserve), for the account of a `call` that is read separately. While
-    /// memory lasts, a call without unread replies need not wait for the others.
+    /// Like [`reserve`](Self::reserve), for the account of a plain gRPC `call`.
     pub(crate) async fn reserve_for(&self, call: &Arc<ByteBudget>, bytes: usize) -> Reservation {
+        self.wait_for_call_room(call).await;
+        Reservation::new(call, bytes)
+    }
+
+    /// Like [`wait_for_room`](Self::wait_for_room), for the account of a `call` that is read
+    /// separately. While memory lasts, a call without unread replies need not wait for the others.
+    pub(crate) async fn wait_for_call_room(&self, call: &ByteBudget) {
         call.wait_for_capacity().await;
         let may_pass = async {
             // Every reply that is read wakes the waiters of the address, so keep those few.
@@ -112,11 +117,10 @@ impl ReplyBudget {
             self.address.wait_until(may_pass).await;
         };
         tokio::select! {
-            biased;
-            _ = self.reserve(0) => {}
-            () = may_pass => {}
+                    biased;
+                    () = self.wait_for_room() => {}
+                    () = may_pass => {}
         }
-        Reservation::new(call, bytes)
     }
 
     /// Charges `bytes` without waiting.
@@ -154,7 +158,7 @@ impl ReplyBudget {
         self.address.has_plenty()
     }
 
-    /// Returns the size up to which a plain gRPC call may buffer without a turn. It is a small part
+    /// Returns the size up to which a plain gRPC call may buffer without waiting in line. It is a small part
     /// of the address's limit, because a paused download keeps it.
     pub(crate) fn spare_bytes(&self) -> usize {
         if self.has_plenty() {
@@ -179,15 +183,20 @@ impl ReplyBudget {
         }
     }
 
+    /// Waits like [`reserve`](Self::reserve), before the size of the reply is known.
+    pub(crate) async fn wait_for_room(&self) {
+        self.reserve(0).await;
+    }
+
     /// Charges `bytes` if there is room, or else after the earlier waiters have had theirs.
     pub(crate) async fn reserve(&self, bytes: usize) -> Reservation {
-        let mut in_turn = pin!(async {
-            let _turn = self.turn.lock().await;
+        let mut in_line = pin!(async {
+            let _first = self.first_in_line.lock().await;
             self.address.wait_until(|| self.has_room()).await;
             self.charge(bytes)
         });
         while !self.has_room() {
-            if let Ok(reservation) = timeout(MAX_HOLD_UP, &mut in_turn).await {
+            if let Ok(reservation) = timeout(MAX_HOLD_UP, &mut in_line).await {
                 return reservation;
             }
         }
@@ -200,7 +209,7 @@ impl ReplyBudget {
     ///
     /// If the reply is unexpectedly large, and the server's memory is nearly used up.
     pub(crate) fn admit(&self, bytes: usize, reserved: Option<Reservation>) -> Result<(), Status> {
-        let reserved = reserved.map_or(0, |it| it.bytes());
+        let reserved = reserved.map_or(0, |reserved| reserved.bytes());
         let is_expected = bytes <= MAX_SMALL_REPLY_BYTES.max(2 * reserved);
         // Within the limit of their address, clients do not fail for each other's replies.
         let holder = if self.address.is_within(1) {
@@ -231,7 +240,7 @@ impl ReplySize {
     /// Returns `None` if the replies have been small.
     #[inline]
     pub(crate) fn get(&self) -> Option<usize> {
-        Some(self.bytes.load(Relaxed)).filter(|it| *it > MAX_SMALL_REPLY_BYTES)
+        Some(self.bytes.load(Relaxed)).filter(|bytes| *bytes > MAX_SMALL_REPLY_BYTES)
     }
 
     #[inline]
@@ -256,7 +265,8 @@ impl ReplySize {
         len: impl FnOnce(&F::Output) -> usize,
         reservation: &mut Option<Reservation>,
     ) -> (F::Output, usize) {
-        let (start, mut handler) = (Instant::now(), pin!(handler));
+        let start = Instant::now();
+        let mut handler = pin!(handler);
         let hold_up = (2 * self.usual_time()).clamp(MIN_HOLD_UP, MAX_HOLD_UP);
         let in_time = match reservation {
             Some(_) => timeout(hold_up, &mut handler).await,

@@ -11,7 +11,7 @@ use super::poll_budget::PollBudget;
 use super::replies::Replies;
 use super::stub::CallArgs;
 use crate::client::fan_out::{
-    AnySlot, CallKind, CallScope, FanOut, NodeResponse, NodeState, Recipients, Slot, Target,
+    AnySlot, CallKind, CallScope, FanOut, NodeResponse, Recipients, RequestState, Slot, Target,
 };
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
@@ -212,7 +212,7 @@ impl ResponsesCall {
         let state = std::mem::replace(&mut self.state, ResponsesState::Ready(None));
         if let ResponsesState::Opened(mut call, scope) = state {
             let running = RunningResponses::start(self.method, &mut call, scope)?;
-            self.skipped = running.fan_out.count(NodeState::Skipped);
+            self.skipped = running.fan_out.count(RequestState::Skipped);
             self.state = ResponsesState::Running(running);
         }
         Ok(())
@@ -319,7 +319,7 @@ impl Drop for RunningResponses {
         if self.is_undecided
             && let Some(outage) = Outage::among(nodes)
         {
-            let replied = |state| matches!(state, NodeState::Answered | NodeState::Streaming);
+            let replied = |state| matches!(state, RequestState::Answered | RequestState::Streaming);
             outage.expedite_if_critical(nodes, self.fan_out.nodes_in(replied).count());
         }
     }

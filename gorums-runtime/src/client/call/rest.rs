@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::responses::{Response, RunningResponses};
-use crate::client::fan_out::{AnyReply, AnySlot, NodeState, Slot, unbox};
+use crate::client::fan_out::{AnyReply, AnySlot, RequestState, Slot, unbox};
 use crate::client::nested::{BlockingCall, Waiter};
 use crate::client::node_state::NodeError;
 use crate::rpc::{Deadline, DeadlineTimer, NodeId};
@@ -190,7 +190,7 @@ impl RestTask {
                 self.lag = DeadlineTimer::Never;
                 let fan_out = &mut self.stragglers.fan_out;
                 let status = fan_out.nodes()[0].straggler_policy().lag_exceeded();
-                fan_out.cancel_if(NodeState::is_unanswered, Some(&status))
+                fan_out.cancel_if(RequestState::is_unanswered, Some(&status))
             }
         };
         Poll::Ready(Some(errors.into_iter().map(failure).collect()))

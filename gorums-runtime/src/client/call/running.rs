@@ -20,7 +20,7 @@ use super::responses::RunningResponses;
 use super::rest::Rest;
 use crate::client::configuration::Configuration;
 use crate::client::fan_out::{
-    FanOut, INLINE_NODES, NodeResponse, NodeState, PerNode, Progress, Recipients, reply_limit,
+    FanOut, INLINE_NODES, NodeResponse, PerNode, Progress, Recipients, RequestState, reply_limit,
 };
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
@@ -129,7 +129,7 @@ impl RunningCall {
     /// Returns an error if the remaining nodes cannot decide the call.
     #[inline]
     fn check_reachable(&self, plan: &dyn Plan) -> Result<(), Undecided> {
-        let nodes = self.fan_out.pending() + self.fan_out.count(NodeState::NotContacted);
+        let nodes = self.fan_out.pending() + self.fan_out.count(RequestState::NotContacted);
         let rest = Outstanding::new(nodes, &self.lost);
         if plan.reachable(&rest) {
             Ok(())
@@ -210,8 +210,8 @@ impl RunningCall {
                 }
                 Poll::Ready(Progress::Contact(nodes)) => {
                     // A call that can never succeed has no grace period.
-                    let is_first =
-                        self.fan_out.count(NodeState::NotContacted) == self.fan_out.nodes().len();
+                    let is_first = self.fan_out.count(RequestState::NotContacted)
+                        == self.fan_out.nodes().len();
                     match self.contact(plan, Recipients::At(&nodes)) {
                         Ok(()) if is_first => self.check_reachable(plan).err().map(Err),
                         Ok(()) => self.fail_if_unreachable(plan),
@@ -358,7 +358,7 @@ impl RunningCall {
         }
         let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
         // A thrifty call contacts no more nodes after its deadline.
-        let is_cut_short = || self.fan_out.count(NodeState::NotContacted) > 0;
+        let is_cut_short = || self.fan_out.count(RequestState::NotContacted) > 0;
         if self.fan_out.scope.deadline.has_passed()
             && (self.errors.iter().any(late) || is_cut_short())
         {
@@ -373,7 +373,7 @@ impl RunningCall {
         if let Some(outage) = &self.outage {
             outage.expedite_if_critical(
                 self.fan_out.nodes(),
-                self.nodes.len() + self.fan_out.count(NodeState::Skipped),
+                self.nodes.len() + self.fan_out.count(RequestState::Skipped),
             );
         }
     }
@@ -381,7 +381,7 @@ impl RunningCall {
     #[cold]
     fn end_undecided(&mut self, plan: &mut dyn Plan, cause: Undecided) -> QuorumCallError {
         outage::expedite(self.fan_out.nodes());
-        let unanswered = self.fan_out.nodes_in(NodeState::is_unanswered);
+        let unanswered = self.fan_out.nodes_in(RequestState::is_unanswered);
         let unanswered = unanswered.map(Node::id).collect();
         if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
             self.errors.extend(self.fan_out.cancel_all(None));

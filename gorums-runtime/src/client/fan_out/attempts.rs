@@ -23,14 +23,14 @@ use crate::wire::CallId;
 /// The call ids, retained requests, shutdown tokens and timer of a call's attempts.
 pub(super) struct Attempts {
     /// Indexed like the nodes of the call.
-    slots: Box<[Slot]>,
+    nodes: Box<[NodeAttempt]>,
     retry: Option<Retry>,
     timer: Option<(Instant, DeadlineTimer)>,
     /// Set until a call that waited for admission has sent its first requests.
     pub(super) waited: Option<Box<Waiting>>,
 }
 
-struct Slot {
+struct NodeAttempt {
     /// The call id of the latest attempt.
     call_id: CallId,
     request: Serialized,
@@ -57,12 +57,12 @@ impl Attempts {
     ) -> Box<Self> {
         // A reply stream may never end, so a shutdown does not wait for it.
         let is_awaited = !envelope.method.streams_replies();
-        let slot = |(index, node): (usize, &Node)| {
+        let attempt = |(index, node): (usize, &Node)| {
             let token = match &waited {
                 Some(waited) => waited.standby(index),
                 None => node.info().drain.track_standby().filter(|_| is_awaited),
             };
-            Slot {
+            NodeAttempt {
                 call_id,
                 request: Serialized::default(),
                 hold: token.map_or(Hold::None, Hold::Standby),
@@ -70,7 +70,7 @@ impl Attempts {
             }
         };
         Box::new(Self {
-            slots: nodes.iter().enumerate().map(slot).collect(),
+            nodes: nodes.iter().enumerate().map(attempt).collect(),
             retry,
             timer: None,
             waited,
@@ -79,7 +79,7 @@ impl Attempts {
 
     /// Returns the call id of the latest attempt for the node at `index`.
     pub(super) fn call_id(&self, index: usize) -> CallId {
-        self.slots[index].call_id
+        self.nodes[index].call_id
     }
 
     /// Keeps one copy of `request` for the retries of the nodes at `indices`.
@@ -92,14 +92,14 @@ impl Attempts {
         if self.retry.is_some() {
             let request = Serialized(request.to_vec().into());
             for index in indices {
-                self.slots[index].request = request.clone();
+                self.nodes[index].request = request.clone();
             }
         }
     }
 
     /// Returns the shutdown token for an attempt at `node`, unless the call started too late.
     pub(super) fn drain_token(&mut self, index: usize, node: &Node) -> Option<DrainToken> {
-        let hold = &mut self.slots[index].hold;
+        let hold = &mut self.nodes[index].hold;
         let token = match hold {
             Hold::None => return None,
             Hold::Standby(_) => node.info().drain.track_call().with_retry(self.retry),
@@ -111,29 +111,31 @@ impl Attempts {
 
     /// Lets a shutdown proceed although the request to the node at `index` is still in flight.
     pub(super) fn stop_awaiting(&self, index: usize) {
-        if let Hold::Contacted(token) = &self.slots[index].hold {
+        if let Hold::Contacted(token) = &self.nodes[index].hold {
             token.release();
         }
     }
 
     /// Frees the resources of a node that gets no further attempt.
     pub(super) fn release(&mut self, index: usize) {
-        let slot = &mut self.slots[index];
-        slot.request.clear();
-        slot.hold = Hold::None;
-        slot.closed = None;
+        let attempt = &mut self.nodes[index];
+        attempt.request.clear();
+        attempt.hold = Hold::None;
+        attempt.closed = None;
     }
 
     /// Starts to watch `node`, whose back-off must end if it closes.
     pub(super) fn back_off(&mut self, index: usize, node: &Node) {
         let closed = node.tasks().closed().clone().cancelled_owned();
-        self.slots[index].closed = Some(Box::pin(closed));
+        self.nodes[index].closed = Some(Box::pin(closed));
     }
 
     /// Polls for a node that has closed during its back-off.
     pub(super) fn poll_closed(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
-        let closed = self.slots.iter_mut().position(|slot| {
-            let closed = slot.closed.take_if(|it| it.poll_unpin(cx).is_ready());
+        let closed = self.nodes.iter_mut().position(|attempt| {
+            let closed = attempt
+                .closed
+                .take_if(|wait| wait.poll_unpin(cx).is_ready());
             closed.is_some()
         });
         closed.map_or(Poll::Pending, Poll::Ready)
@@ -141,14 +143,14 @@ impl Attempts {
 
     /// Encodes another attempt for the `node` at `index`.
     pub(super) fn retry(&mut self, index: usize, node: &Node, envelope: &Envelope) -> Encoded {
-        let slot = &mut self.slots[index];
+        let attempt = &mut self.nodes[index];
         // A node stream must never see the same id twice.
         let call_id = node.stream().call_ids().call();
         // A spawned call is no longer polled by the handler that made it.
-        let is_nested = CallId::is_nested(slot.call_id.get());
-        slot.call_id = if is_nested { call_id.nested() } else { call_id };
-        slot.closed = None;
-        Encoded::new(node, slot.call_id, &slot.request, envelope)
+        let is_nested = CallId::is_nested(attempt.call_id.get());
+        attempt.call_id = if is_nested { call_id.nested() } else { call_id };
+        attempt.closed = None;
+        Encoded::new(node, attempt.call_id, &attempt.request, envelope)
     }
 
     /// Completes at `at`, which replaces the time of the previous poll.

@@ -7,7 +7,7 @@ use gorums_quorum::{NodeSet, QuorumSystem};
 use tokio::time::Instant;
 use tonic::Code;
 
-use super::state::NodeState;
+use super::state::RequestState;
 use crate::client::node::Node;
 use crate::client::node_state::{Attempt, Standing};
 use crate::client::thrifty::{Pick, Thrifty};
@@ -78,7 +78,7 @@ struct LastChance {
 
 /// A snapshot of a call's nodes.
 struct View<'a> {
-    states: &'a [NodeState],
+    states: &'a [RequestState],
     nodes: &'a [Node],
     standings: Vec<Standing>,
     /// Whether each node's recent replies took longer than the timeout, or than a hedge would take.
@@ -127,9 +127,9 @@ impl Selection {
     }
 
     /// Records the first reply of `node`, which was in `state`.
-    pub(super) fn record_reply(&self, node: &Node, state: NodeState, latency: Duration) {
+    pub(super) fn record_reply(&self, node: &Node, state: RequestState, latency: Duration) {
         self.thrifty.record_latency(node.id(), latency);
-        if state == NodeState::InFlight {
+        if state == RequestState::InFlight {
             // Not all nodes are slow any more.
             self.thrifty.budget().forgive();
         }
@@ -164,7 +164,7 @@ impl Selection {
     /// Returns the nodes to contact at `now`.
     pub(super) fn next(
         &mut self,
-        states: &[NodeState],
+        states: &[RequestState],
         nodes: &[Node],
         now: Instant,
     ) -> Vec<usize> {
@@ -173,8 +173,10 @@ impl Selection {
         }
         // The first quorum is contacted even so, for its errors.
         let is_closed = nodes.iter().all(|node| node.tasks().is_closed())
-            && states.iter().any(|it| *it != NodeState::NotContacted);
-        if !states.contains(&NodeState::NotContacted) || self.deadline.had_passed(now) || is_closed
+            && states.iter().any(|it| *it != RequestState::NotContacted);
+        if !states.contains(&RequestState::NotContacted)
+            || self.deadline.had_passed(now)
+            || is_closed
         {
             self.wake_at = None;
             return Vec::new();
@@ -184,7 +186,7 @@ impl Selection {
         }
         self.wake_at = self.last_chance_after(now);
         let is_awaiting = states.iter().any(|state| is_awaited(*state));
-        let is_hedging = states.contains(&NodeState::Late) || self.is_last_chance(now);
+        let is_hedging = states.contains(&RequestState::Late) || self.is_last_chance(now);
         let needs_replacement = std::mem::take(&mut self.needs_replacement);
         if is_awaiting && !is_hedging && !needs_replacement {
             return Vec::new();
@@ -198,7 +200,7 @@ impl Selection {
         }
         if !contacts.is_empty() {
             contacts
-        } else if !is_awaiting && !states.contains(&NodeState::Late) {
+        } else if !is_awaiting && !states.contains(&RequestState::Late) {
             // The quorum did not decide the call.
             view.uncontacted()
         } else if is_hedging {
@@ -223,7 +225,7 @@ impl Selection {
         }
     }
 
-    fn view<'a>(&self, states: &'a [NodeState], nodes: &'a [Node], now: Instant) -> View<'a> {
+    fn view<'a>(&self, states: &'a [RequestState], nodes: &'a [Node], now: Instant) -> View<'a> {
         let standings = nodes.iter().map(|node| node.health().standing(self.method));
         let mut view = View {
             states,
@@ -314,7 +316,7 @@ impl Selection {
     /// Returns the nodes to contact in place of late nodes.
     fn hedges(&mut self, view: &View<'_>, is_awaiting: bool, now: Instant) -> Vec<usize> {
         // Moving from a demoted node to a healthy one takes no token.
-        let is_hung = |index| view.states[index] == NodeState::Late && view.is_demoted(index);
+        let is_hung = |index| view.states[index] == RequestState::Late && view.is_demoted(index);
         if (0..view.nodes.len()).any(is_hung) {
             let mut free = view.uncontacted_in(self.cheapest_quorum(view, is_hung));
             free.retain(|&index| !view.is_demoted(index));
@@ -323,7 +325,7 @@ impl Selection {
             }
         }
         let quorum = self.cheapest_quorum(view, |_| true);
-        let has_replied = |&index: &usize| view.states[index] == NodeState::Answered;
+        let has_replied = |&index: &usize| view.states[index] == RequestState::Answered;
         if !is_awaiting && quorum.iter().all(has_replied) {
             // A quorum has replied without deciding the call, and only late nodes are left.
             return view.uncontacted();
@@ -356,7 +358,7 @@ impl Selection {
         let is_alive = |index: usize| {
             matches!(
                 view.states[index],
-                NodeState::Answered | NodeState::Streaming
+                RequestState::Answered | RequestState::Streaming
             ) || !is_silent(index)
         };
         let is_hung = |index: usize| view.states[index].is_pending() && is_silent(index);
@@ -378,7 +380,7 @@ impl Selection {
     /// Schedules another choice, by which time other calls may have added tokens or demoted a node.
     fn recheck(&mut self, view: &View<'_>, now: Instant) {
         let late = view.nodes.iter().zip(view.states);
-        let late = late.filter(|(_, state)| **state == NodeState::Late);
+        let late = late.filter(|(_, state)| **state == RequestState::Late);
         let before_deadline = self.deadline.instant().map(|end| now + (end - now) / 4);
         let at = late
             .filter_map(|(node, _)| self.late_at(node, now))
@@ -392,16 +394,16 @@ impl Selection {
     /// selects, and relies on the others.
     fn cheapest_quorum(&self, view: &View<'_>, abandons: impl Fn(usize) -> bool) -> Vec<usize> {
         self.pick(view, |index| match view.states[index] {
-            NodeState::Answered | NodeState::Streaming => Some(cost::REPLIED),
-            NodeState::NotContacted => Some(view.contact_cost(index, self.rank(view, index))),
-            NodeState::Late if !abandons(index) => Some(cost::AWAITED),
-            NodeState::InFlight
-            | NodeState::Local
-            | NodeState::BackingOff { is_replaced: false } => Some(cost::AWAITED),
-            NodeState::Late | NodeState::Probing | NodeState::BackingOff { is_replaced: true } => {
-                Some(cost::ABANDONED)
-            }
-            NodeState::Skipped | NodeState::Failed | NodeState::Detached => None,
+            RequestState::Answered | RequestState::Streaming => Some(cost::REPLIED),
+            RequestState::NotContacted => Some(view.contact_cost(index, self.rank(view, index))),
+            RequestState::Late if !abandons(index) => Some(cost::AWAITED),
+            RequestState::InFlight
+            | RequestState::UserFuture
+            | RequestState::BackingOff { is_replaced: false } => Some(cost::AWAITED),
+            RequestState::Late
+            | RequestState::Probing
+            | RequestState::BackingOff { is_replaced: true } => Some(cost::ABANDONED),
+            RequestState::Skipped | RequestState::Failed | RequestState::Detached => None,
         })
     }
 
@@ -439,13 +441,13 @@ impl Selection {
 }
 
 /// Returns whether the call counts on a reply from a node in `state`.
-fn is_awaited(state: NodeState) -> bool {
+fn is_awaited(state: RequestState) -> bool {
     matches!(
         state,
-        NodeState::InFlight
-            | NodeState::Streaming
-            | NodeState::Local
-            | NodeState::BackingOff { is_replaced: false }
+        RequestState::InFlight
+            | RequestState::Streaming
+            | RequestState::UserFuture
+            | RequestState::BackingOff { is_replaced: false }
     )
 }
 
@@ -477,7 +479,7 @@ impl View<'_> {
     }
 
     fn uncontacted_in(&self, mut nodes: Vec<usize>) -> Vec<usize> {
-        nodes.retain(|&index| self.states[index] == NodeState::NotContacted);
+        nodes.retain(|&index| self.states[index] == RequestState::NotContacted);
         nodes
     }
 }

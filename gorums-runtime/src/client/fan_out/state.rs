@@ -9,9 +9,9 @@
 //!                      └───────── BackingOff ──────────────┘
 //! ```
 //!
-//! A unary reply leads straight to `Answered`, or to `Local` while it is verified. The nodes of
-//! `each` start in `Local`, which ends in `Answered` or `Failed`. At the decision, an unanswered
-//! probe becomes `Detached`.
+//! A unary reply leads straight to `Answered`, or to `UserFuture` while it is verified. The nodes
+//! of `each` start in `UserFuture`, which ends in `Answered` or `Failed`. At the decision, an
+//! unanswered probe becomes `Detached`.
 
 use smallvec::SmallVec;
 use tokio::time::Instant;
@@ -26,11 +26,11 @@ use crate::rpc::status::{may_be_handled, maybe_sent};
 /// The number of nodes for which a call stores its per-node state without allocating.
 pub(crate) const INLINE_NODES: usize = 9;
 
-/// The state of one node in a call.
+/// The state of a call's request to one node, over all its attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 // An explicit tag makes the tests for a set of states cheap.
 #[repr(u8)]
-pub(crate) enum NodeState {
+pub(crate) enum RequestState {
     NotContacted,
     /// The per-node function returned no request.
     Skipped,
@@ -42,7 +42,7 @@ pub(crate) enum NodeState {
     /// In flight, with at least one streamed reply.
     Streaming,
     /// A user's future runs for the node: the steps of `each`, or the verification of its reply.
-    Local,
+    UserFuture,
     /// An attempt has failed, and another is scheduled.
     BackingOff {
         /// Whether a thrifty call contacts a replacement in the meantime.
@@ -54,7 +54,7 @@ pub(crate) enum NodeState {
     Detached,
 }
 
-impl NodeState {
+impl RequestState {
     /// Returns whether the transport holds a request.
     #[inline]
     pub(crate) fn is_in_flight(self) -> bool {
@@ -67,7 +67,7 @@ impl NodeState {
     /// Returns whether the node was contacted and may still reply.
     #[inline]
     pub(crate) fn is_pending(self) -> bool {
-        self.is_in_flight() || matches!(self, Self::BackingOff { .. } | Self::Local)
+        self.is_in_flight() || matches!(self, Self::BackingOff { .. } | Self::UserFuture)
     }
 
     /// Returns whether the node was contacted, and has neither replied nor failed.
@@ -83,7 +83,7 @@ impl NodeState {
 /// `Detached`.
 #[derive(Debug)]
 pub(super) struct CallState {
-    nodes: SmallVec<[NodeState; INLINE_NODES]>,
+    nodes: SmallVec<[RequestState; INLINE_NODES]>,
     /// The number of pending nodes, so that a poll need not count them.
     pending: usize,
     has_reply: bool,
@@ -148,7 +148,7 @@ impl CallState {
             })
         });
         Self {
-            nodes: SmallVec::from_elem(NodeState::NotContacted, nodes),
+            nodes: SmallVec::from_elem(RequestState::NotContacted, nodes),
             pending: 0,
             has_reply: false,
             started_at,
@@ -158,7 +158,7 @@ impl CallState {
 
     /// Returns the state of each node, in the order of the configuration.
     #[inline]
-    pub(super) fn nodes(&self) -> &[NodeState] {
+    pub(super) fn nodes(&self) -> &[RequestState] {
         &self.nodes
     }
 
@@ -187,7 +187,7 @@ impl CallState {
     #[inline]
     pub(super) fn send(&mut self, index: usize, nodes: &[Node], now: Instant) {
         let state = match &mut self.policy {
-            None => NodeState::InFlight,
+            None => RequestState::InFlight,
             Some(policy) => policy.send(index, &nodes[index], now),
         };
         self.set(index, state);
@@ -195,7 +195,7 @@ impl CallState {
 
     /// Records that the per-node function has no request for the node.
     pub(super) fn skip(&mut self, index: usize) {
-        self.set(index, NodeState::Skipped);
+        self.set(index, RequestState::Skipped);
         if let Some(selection) = self.selection() {
             selection.replace(None);
         }
@@ -203,36 +203,39 @@ impl CallState {
 
     /// Records that a user's future runs for the node, after its reply if it has a request in
     /// flight.
-    pub(super) fn run_local(&mut self, index: usize, nodes: &[Node]) {
+    pub(super) fn run_user_future(&mut self, index: usize, nodes: &[Node]) {
         if let Some(policy) = &self.policy {
             policy.first_reply(index, &self.nodes, nodes);
         }
-        self.set(index, NodeState::Local);
+        self.set(index, RequestState::UserFuture);
     }
 
     /// Records an accepted reply. More may follow if it `is_streamed`.
     #[inline(always)]
     pub(super) fn reply(&mut self, index: usize, nodes: &[Node], is_streamed: bool) {
         if let Some(policy) = &self.policy
-            && !matches!(self.nodes[index], NodeState::Streaming | NodeState::Local)
+            && !matches!(
+                self.nodes[index],
+                RequestState::Streaming | RequestState::UserFuture
+            )
         {
             policy.first_reply(index, &self.nodes, nodes);
         }
         self.has_reply = true;
         let state = if is_streamed {
-            NodeState::Streaming
+            RequestState::Streaming
         } else {
-            NodeState::Answered
+            RequestState::Answered
         };
         self.set(index, state);
     }
 
     /// Records the end of a reply stream. A stream without replies does not count for a quorum.
     pub(super) fn end_stream(&mut self, index: usize) {
-        if self.nodes[index] == NodeState::Streaming {
-            return self.set(index, NodeState::Answered);
+        if self.nodes[index] == RequestState::Streaming {
+            return self.set(index, RequestState::Answered);
         }
-        self.set(index, NodeState::Failed);
+        self.set(index, RequestState::Failed);
         if let Some(selection) = self.selection() {
             selection.replace(None);
         }
@@ -255,13 +258,14 @@ impl CallState {
         }
         let selection = policy.selection.as_mut();
         let is_replaced = selection.is_some_and(|it| it.replace(Some(status.code())));
-        self.set(index, NodeState::BackingOff { is_replaced });
+        self.set(index, RequestState::BackingOff { is_replaced });
         true
     }
 
     /// Makes the next attempt of a node that is backing off due at `now`.
     pub(super) fn skip_back_off(&mut self, index: usize, now: Instant) {
-        if let (Some(policy), NodeState::BackingOff { .. }) = (&mut self.policy, self.nodes[index])
+        if let (Some(policy), RequestState::BackingOff { .. }) =
+            (&mut self.policy, self.nodes[index])
         {
             policy.histories[index].due_at = Some(now);
         }
@@ -270,7 +274,7 @@ impl CallState {
     /// Fails a pending node for good. Returns `status`, without its "never sent" mark if an earlier
     /// attempt may have arrived.
     pub(super) fn fail(&mut self, index: usize, status: Status) -> Status {
-        self.set(index, NodeState::Failed);
+        self.set(index, RequestState::Failed);
         let Some(policy) = &mut self.policy else {
             return status;
         };
@@ -286,7 +290,7 @@ impl CallState {
     /// Records the decision. Pending nodes become stragglers, and no other node is contacted.
     /// Returns the pending probes with their last states, which the caller must detach.
     #[inline]
-    pub(super) fn decide(&mut self) -> Vec<(usize, NodeState)> {
+    pub(super) fn decide(&mut self) -> Vec<(usize, RequestState)> {
         let Some(selection) = self.policy.as_mut().and_then(|it| it.selection.take()) else {
             return Vec::new();
         };
@@ -295,7 +299,7 @@ impl CallState {
             .filter(|(index, state)| selection.is_probe(*index) && state.is_unanswered())
             .collect();
         for (index, _) in &probes {
-            self.set(*index, NodeState::Detached);
+            self.set(*index, RequestState::Detached);
         }
         probes
     }
@@ -307,7 +311,7 @@ impl CallState {
         for index in 0..self.nodes.len() {
             if self.due_at(index).is_some_and(|at| at <= now) {
                 match self.nodes[index] {
-                    NodeState::InFlight => self.set(index, NodeState::Late),
+                    RequestState::InFlight => self.set(index, RequestState::Late),
                     _ => retry = retry.or(Some(Action::Retry(index))),
                 }
             }
@@ -331,7 +335,12 @@ impl CallState {
     fn due_at(&self, index: usize) -> Option<Instant> {
         let due_at = self.policy.as_ref()?.histories[index].due_at;
         let state = self.nodes[index];
-        due_at.filter(|_| matches!(state, NodeState::InFlight | NodeState::BackingOff { .. }))
+        due_at.filter(|_| {
+            matches!(
+                state,
+                RequestState::InFlight | RequestState::BackingOff { .. }
+            )
+        })
     }
 
     #[inline]
@@ -340,7 +349,7 @@ impl CallState {
     }
 
     #[inline]
-    fn set(&mut self, index: usize, state: NodeState) {
+    fn set(&mut self, index: usize, state: RequestState) {
         let before = std::mem::replace(&mut self.nodes[index], state);
         self.pending += usize::from(state.is_pending());
         self.pending -= usize::from(before.is_pending());
@@ -355,7 +364,7 @@ impl CallState {
 impl Policy {
     /// Starts an attempt, and returns the node's new state.
     #[cold]
-    fn send(&mut self, index: usize, node: &Node, now: Instant) -> NodeState {
+    fn send(&mut self, index: usize, node: &Node, now: Instant) -> RequestState {
         let history = &mut self.histories[index];
         let is_first = history.failures == 0;
         if is_first
@@ -368,22 +377,22 @@ impl Policy {
         history.sent_at = now;
         history.due_at = selection.and_then(|it| it.late_at(node, now));
         if is_first && selection.is_some_and(|it| it.is_probe(index)) {
-            NodeState::Probing
+            RequestState::Probing
         } else {
-            NodeState::InFlight
+            RequestState::InFlight
         }
     }
 
     /// Reports a node's first reply to the selection, with the late requests that it overtook.
     #[cold]
-    fn first_reply(&self, index: usize, states: &[NodeState], nodes: &[Node]) {
+    fn first_reply(&self, index: usize, states: &[RequestState], nodes: &[Node]) {
         let Some(selection) = &self.selection else {
             return;
         };
         let sent_at = self.histories[index].sent_at;
         selection.record_reply(&nodes[index], states[index], sent_at.elapsed());
         for ((state, history), node) in states.iter().zip(&self.histories).zip(nodes) {
-            if *state == NodeState::Late && history.sent_at < sent_at {
+            if *state == RequestState::Late && history.sent_at < sent_at {
                 selection.record_overtaken(node, history.sent_at);
             }
         }

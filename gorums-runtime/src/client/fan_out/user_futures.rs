@@ -147,9 +147,9 @@ impl UserFutures {
         has_ended: impl Fn(usize) -> bool,
         cancelled: impl Fn(usize, Stage),
     ) {
-        for local in self.running.iter_mut().filter(|it| has_ended(it.index)) {
-            if local.future.take().is_some() {
-                cancelled(local.index, local.stage);
+        for node in self.running.iter_mut().filter(|node| has_ended(node.index)) {
+            if node.future.take().is_some() {
+                cancelled(node.index, node.stage);
             }
         }
         for index in (0..self.standby.len()).filter(|index| has_ended(*index)) {

@@ -32,7 +32,7 @@ impl Driver {
     pub(super) async fn flush(self: &Arc<Self>) {
         let has_sent = || self.state.lock().unacked().has_sent_one_way();
         let is_confirmed = || self.state.lock().unconfirmed() == 0;
-        if self.info.messages.is_legacy && (has_sent() || !is_confirmed()) {
+        if self.info.options.is_legacy && (has_sent() || !is_confirmed()) {
             // A Go server drops its unsent replies at a half-close.
             self.info.drain.detached.wait().await;
             self.info.drain.wait_for_calls().await;
@@ -78,7 +78,7 @@ impl Driver {
         let origin = Origin::Call(call_id, Request::new(&channel, 0, Instant::now(), None));
         let needs_open = self.state.lock().send_barrier(frame, origin);
         self.open_if(needs_open);
-        if self.info.messages.is_legacy {
+        if self.info.options.is_legacy {
             // The adapter omits the barrier, which then waits for the end of the stream.
             self.state.lock().close();
         }

@@ -60,7 +60,7 @@ impl NodeStream {
         call_ids: CallIds,
         options: StreamOptions,
     ) -> Self {
-        let opener = Opener::new(channels, reverse_stream, Arc::clone(&info.messages));
+        let opener = Opener::new(channels, reverse_stream, Arc::clone(&info.options));
         let stream = Self(Arc::new(Driver::new(info, opener, call_ids, options)));
         stream.0.opener.set_lane_support(if stream.is_to_itself() {
             LaneSupport::Yes
@@ -259,7 +259,7 @@ impl NodeStream {
     /// Returns `true` if the node is this process.
     fn is_to_itself(&self) -> bool {
         let info = &self.0.info;
-        has_node_id(info.id, &info.messages.metadata)
+        has_node_id(info.id, &info.options.metadata)
     }
 
     /// Ends the stream and resets the back-off after the node's address has changed.

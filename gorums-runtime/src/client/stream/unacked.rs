@@ -23,7 +23,7 @@ pub(super) struct Unacked {
     sent: Sent,
     read: Sent,
     /// An unanswered request, and the totals that its reply will acknowledge.
-    probe: Option<(CallId, Sent)>,
+    checkpoint: Option<(CallId, Sent)>,
     /// The number of one-way messages that have left the queue.
     taken: u64,
     /// The latest totals of a node that sends receipts. Its replies confirm no one-way message.
@@ -131,11 +131,11 @@ impl Unacked {
         self.read = self.sent;
     }
 
-    /// Records an enqueued request, and makes it the probe if one is needed.
+    /// Records an enqueued request, and makes it the checkpoint if one is needed.
     #[inline]
     pub(super) fn add_request(&mut self, call_id: CallId) {
-        if self.probe.is_none() && self.sent != self.read {
-            self.probe = Some((call_id, self.sent));
+        if self.checkpoint.is_none() && self.sent != self.read {
+            self.checkpoint = Some((call_id, self.sent));
         }
     }
 
@@ -152,13 +152,13 @@ impl Unacked {
         false
     }
 
-    /// Records the end of a request. If it is the probe, its reply acknowledges earlier data.
+    /// Records the end of a request. If it is the checkpoint, its reply acknowledges earlier data.
     #[inline]
     pub(super) fn end_request(&mut self, call_id: CallId, end: RequestEnd) {
-        if let Some((probe, sent)) = self.probe
-            && probe == call_id
+        if let Some((checkpoint, sent)) = self.checkpoint
+            && checkpoint == call_id
         {
-            self.probe = None;
+            self.checkpoint = None;
             match end {
                 RequestEnd::Dispatched => self.read = sent,
                 RequestEnd::Rejected => self.read.overhead = sent.overhead,
@@ -203,8 +203,8 @@ impl Unacked {
         self.read.one_way >= self.sent.one_way
     }
 
-    /// Makes the next request the probe, so that its reply confirms all messages before it.
-    pub(super) fn reset_probe(&mut self) {
-        self.probe = None;
+    /// Makes the next request the checkpoint, so that its reply confirms all messages before it.
+    pub(super) fn reset_checkpoint(&mut self) {
+        self.checkpoint = None;
     }
 }

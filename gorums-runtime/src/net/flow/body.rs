@@ -51,8 +51,8 @@ impl InboundStreams {
     pub(crate) fn accounts(&self) -> (Arc<ByteBudget>, Arc<ByteBudget>) {
         let streams = self.streams.lock();
         (
-            Arc::clone(streams.reservation.budget()),
-            Arc::clone(&streams.messages),
+            Arc::clone(streams.memory.unread.budget()),
+            Arc::clone(&streams.memory.messages),
         )
     }
 

@@ -54,7 +54,7 @@ pub(super) const MAX_OVERRUN_BYTES: i64 = 1024 * 1024;
 const MIN_THROTTLE_TIME: Duration = Duration::from_secs(1);
 
 /// The request bodies of one connection.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Streams {
     open: BTreeMap<u32, Stream>,
     last_id: u32,
@@ -62,9 +62,25 @@ pub(super) struct Streams {
     max_id: u32,
     /// The window of a stream without a throttle.
     pub(super) window: i64,
+    throttle: Throttle,
+    pub(super) memory: Accounts,
+    /// The streams that have an unsent update.
+    due: Vec<u32>,
+    /// The connection's task, unless it has been woken.
+    writer: Option<Waker>,
+    /// The data received beyond the windows.
+    overrun: i64,
+    /// The time since which no expected data has arrived.
+    stalled_since: Option<Instant>,
+    pub(super) round_trip: Option<Duration>,
+}
+
+/// The state of the throttle, and how much of it the peer knows.
+#[derive(Debug, Default)]
+struct Throttle {
+    is_on: bool,
     /// The initial window that the peer was last told.
     initial: i64,
-    is_throttled: bool,
     /// The time of the last SETTINGS frame that was inserted.
     changed_at: Option<Instant>,
     /// Whether the latest SETTINGS frame is unacknowledged.
@@ -72,32 +88,31 @@ pub(super) struct Streams {
     /// The size and the sizing period of the connection's window, which bound a throttled stream's
     /// too.
     link: (i64, Duration),
-    /// The streams that have an unsent update.
-    due: Vec<u32>,
-    /// The connection's task, unless it has been woken.
-    writer: Option<Waker>,
+}
+
+/// The connection's charges to the server's memory budget.
+#[derive(Debug, Default)]
+pub(super) struct Accounts {
     unread_bytes: usize,
     unread_frames: usize,
+    /// The memory for those bytes and frames.
+    pub(super) unread: Reservation,
+
     /// The most frames that were unread at once. h2 keeps the memory for those until the connection
     /// closes.
     peak_frames: usize,
+    /// The frame memory that h2 keeps and does not use.
+    spare: Reservation,
+
     /// The sum of the streams' promises.
     promised: i64,
     /// The memory for `promised`. Like `spare`, it never throttles this connection.
     grants: Reservation,
-    /// The frame memory that h2 keeps and does not use.
-    spare: Reservation,
-    /// The data received beyond the windows.
-    overrun: i64,
-    /// The time since which no expected data has arrived.
-    stalled_since: Option<Instant>,
-    /// The memory for the unread data.
-    pub(super) reservation: Reservation,
+
     /// The account of the connection's plain gRPC messages, from their admission until their
     /// handlers are done with them.
     pub(super) messages: Arc<ByteBudget>,
-    memory: Arc<MemoryBudget>,
-    pub(super) round_trip: Option<Duration>,
+    budget: Arc<MemoryBudget>,
 }
 
 /// A request body. All positions count the bytes from its start.
@@ -130,29 +145,22 @@ struct Stream {
 impl Streams {
     pub(super) fn new(memory: &Arc<MemoryBudget>) -> Self {
         Self {
-            open: BTreeMap::new(),
-            last_id: 0,
             max_id: u32::MAX,
             window: DEFAULT_WINDOW_BYTES,
-            initial: DEFAULT_WINDOW_BYTES,
-            is_throttled: false,
-            changed_at: None,
-            awaits_ack: true,
-            link: (0, Duration::ZERO),
-            due: Vec::new(),
-            writer: None,
-            unread_bytes: 0,
-            unread_frames: 0,
-            peak_frames: 0,
-            promised: 0,
-            grants: Reservation::new(&memory.account(Purpose::Grants), 0),
-            spare: Reservation::new(&memory.account(Purpose::Unread), 0),
-            overrun: 0,
-            stalled_since: None,
-            reservation: Reservation::new(&memory.account(Purpose::Unread), 0),
-            messages: memory.account(Purpose::Requests),
-            memory: Arc::clone(memory),
-            round_trip: None,
+            throttle: Throttle {
+                initial: DEFAULT_WINDOW_BYTES,
+                awaits_ack: true,
+                ..Throttle::default()
+            },
+            memory: Accounts {
+                unread: Reservation::new(&memory.account(Purpose::Unread), 0),
+                spare: Reservation::new(&memory.account(Purpose::Unread), 0),
+                grants: Reservation::new(&memory.account(Purpose::Grants), 0),
+                messages: memory.account(Purpose::Requests),
+                budget: Arc::clone(memory),
+                ..Accounts::default()
+            },
+            ..Self::default()
         }
     }
 
@@ -163,13 +171,7 @@ impl Streams {
             return false;
         }
         self.last_id = id;
-        self.open.insert(
-            id,
-            Stream {
-                is_ended: is_end,
-                ..Stream::default()
-            },
-        );
+        self.open.entry(id).or_default().is_ended = is_end;
         true
     }
 
@@ -191,28 +193,23 @@ impl Streams {
         stream.is_starved = false;
         stream.received += len as i64;
         stream.unread_frames += 1;
-        self.promised += stream.update_promise();
-        let beyond = (stream.received - self.initial - stream.granted).min(len as i64);
-        self.unread_bytes += len;
-        self.unread_frames += 1;
-        self.charge();
+        self.memory.promised += stream.update_promise();
+        let beyond = (stream.received - self.throttle.initial - stream.granted).min(len as i64);
+        self.memory.unread_bytes += len;
+        self.memory.unread_frames += 1;
+        self.memory.charge();
         self.overrun += beyond.max(0);
         // Until the peer has seen the throttle, it may use all of the connection's window.
-        let is_enforced = !self.is_throttling() || self.memory.is_overdrawn();
-        let is_wasteful = self.is_throttled && len < FRAME_BYTES && self.has_tiny_frames();
+        let is_enforced = !self.is_throttling() || self.memory.budget.is_overdrawn();
+        let is_wasteful = self.throttle.is_on
+            && len < FRAME_BYTES
+            && self.memory.has_tiny_frames(self.open.len());
         if (self.overrun > MAX_OVERRUN_BYTES && is_enforced)
-            || (is_wasteful && self.memory.is_exhausted())
+            || (is_wasteful && self.memory.budget.is_exhausted())
         {
             return Err(overrun());
         }
         Ok(())
-    }
-
-    /// Returns whether the unread frames cost far more than their data. Small windows split a few
-    /// frames of each stream.
-    fn has_tiny_frames(&self) -> bool {
-        let frames = self.unread_frames.saturating_sub(2 * self.open.len());
-        frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES + self.unread_bytes
     }
 
     /// Records that `bytes` of the latest DATA frame are padding, which the reader does not see.
@@ -228,8 +225,8 @@ impl Streams {
     fn end_if(&mut self, id: u32, is_end: bool) {
         if let Some(stream) = self.open.get_mut(&id).filter(|_| is_end) {
             stream.is_ended = true;
-            self.promised += stream.update_promise();
-            self.charge();
+            self.memory.promised += stream.update_promise();
+            self.memory.charge();
         }
     }
 
@@ -253,13 +250,14 @@ impl Streams {
 
     /// Records the `window` in the server's first SETTINGS frame.
     pub(super) fn start(&mut self, window: u32) {
-        (self.window, self.initial) = (window.into(), window.into());
+        self.window = window.into();
+        self.throttle.initial = window.into();
     }
 
     /// Records an acknowledgement of SETTINGS.
     pub(super) fn receive_ack(&mut self, round_trip: Option<Duration>) {
         self.round_trip = round_trip;
-        if std::mem::take(&mut self.awaits_ack) {
+        if std::mem::take(&mut self.throttle.awaits_ack) {
             self.overrun = 0;
         }
     }
@@ -267,15 +265,16 @@ impl Streams {
     /// Returns whether the peer has yet to apply the throttle. The connection's window must not be
     /// refilled meanwhile.
     pub(super) fn is_throttling(&self) -> bool {
-        self.is_throttled && (self.awaits_ack || self.initial > THROTTLED_WINDOW_BYTES)
+        self.throttle.is_on
+            && (self.throttle.awaits_ack || self.throttle.initial > THROTTLED_WINDOW_BYTES)
     }
 
     /// Appends the frames that are due.
     #[inline]
     pub(super) fn write_frames(&mut self, output: &mut Inserted, writer: &Waker, pacer: &Pacer) {
-        let is_full = self.is_full(pacer.uncharged());
-        if self.is_throttled || is_full {
-            self.link = (pacer.size() as i64, pacer.period());
+        let is_full = self.memory.is_full(pacer.uncharged());
+        if self.throttle.is_on || is_full {
+            self.throttle.link = (pacer.size() as i64, pacer.period());
             self.adapt(output, is_full);
         }
         if !self.writer.as_ref().is_some_and(|it| it.will_wake(writer)) {
@@ -288,48 +287,38 @@ impl Streams {
         }
     }
 
-    /// Returns whether the connection holds its share of the memory, or would if the peer used its
-    /// `uncharged` window.
-    #[inline]
-    fn is_full(&self, uncharged: usize) -> bool {
-        self.unread_frames > MAX_UNREAD_FRAMES
-            || self.reservation.is_full()
-            || self.messages.is_full()
-            || (uncharged > 0 && uncharged > self.reservation.budget().max_bytes())
-    }
-
     /// Starts or ends the throttle, and announces the initial window that goes with that.
     #[cold]
     fn adapt(&mut self, output: &mut Inserted, is_full: bool) {
         let has_room = |account: &ByteBudget| account.bytes() < account.max_bytes() / 2;
-        let is_settled = self
-            .changed_at
-            .is_none_or(|at| at.elapsed() >= MIN_THROTTLE_TIME);
+        let changed_at = self.throttle.changed_at;
+        let is_settled = changed_at.is_none_or(|at| at.elapsed() >= MIN_THROTTLE_TIME);
         let may_open = is_settled
             && !is_full
-            && has_room(self.reservation.budget())
-            && has_room(&self.messages)
-            && self.unread_frames < MAX_UNREAD_FRAMES / 2;
-        if !self.is_throttled && is_full {
-            (self.is_throttled, self.overrun) = (true, 0);
-            if self.unread_frames <= MAX_UNREAD_FRAMES {
-                telemetry::memory_budget_reached(&self.messages);
+            && has_room(self.memory.unread.budget())
+            && has_room(&self.memory.messages)
+            && self.memory.unread_frames < MAX_UNREAD_FRAMES / 2;
+        if !self.throttle.is_on && is_full {
+            self.throttle.is_on = true;
+            self.overrun = 0;
+            if self.memory.unread_frames <= MAX_UNREAD_FRAMES {
+                telemetry::memory_budget_reached(&self.memory.messages);
             }
         }
         if output.awaits_ack() {
             return;
         }
-        let initial = if self.is_throttled && self.initial > THROTTLED_WINDOW_BYTES {
+        let initial = if self.throttle.is_on && self.throttle.initial > THROTTLED_WINDOW_BYTES {
             THROTTLED_WINDOW_BYTES
         } else if may_open {
-            self.is_throttled = false;
+            self.throttle.is_on = false;
             self.window
         } else {
             return;
         };
-        self.changed_at = Some(Instant::now());
-        if std::mem::replace(&mut self.initial, initial) != initial {
-            self.awaits_ack = true;
+        self.throttle.changed_at = Some(Instant::now());
+        if std::mem::replace(&mut self.throttle.initial, initial) != initial {
+            self.throttle.awaits_ack = true;
             output.push_initial_window(initial as u32);
         }
         self.open.values_mut().for_each(|it| it.sizer = None);
@@ -384,7 +373,7 @@ impl Streams {
     pub(super) fn read(&mut self, id: u32, len: Option<usize>) -> Option<Waker> {
         let stream = self.open.get_mut(&id)?;
         stream.is_starved = len.is_none();
-        if len.is_some() || self.is_throttled {
+        if len.is_some() || self.throttle.is_on {
             let len = (len.unwrap_or(0)).min((stream.received - stream.consumed) as usize);
             self.consume(id, len, len > 0);
         }
@@ -401,8 +390,8 @@ impl Streams {
         let frames = usize::from(ends_frame).min(stream.unread_frames);
         stream.consumed += bytes as i64;
         stream.unread_frames -= frames;
-        self.unread_bytes -= bytes;
-        self.unread_frames -= frames;
+        self.memory.unread_bytes -= bytes;
+        self.memory.unread_frames -= frames;
         self.refill(id, bytes);
     }
 
@@ -410,40 +399,59 @@ impl Streams {
     /// frame.
     #[inline]
     fn refill(&mut self, id: u32, bytes: usize) {
-        let is_shrunk = self.is_throttled && self.initial <= THROTTLED_WINDOW_BYTES;
+        let is_shrunk = self.throttle.is_on && self.throttle.initial <= THROTTLED_WINDOW_BYTES;
         let Some(stream) = self.open.get_mut(&id) else {
             return;
         };
         let (limit, step) = if is_shrunk {
-            let (shared, period) = self.link;
+            let (shared, period) = self.throttle.link;
             // A reader may stop at any time and leave its window full.
-            let room = (self.grants.budget().max_bytes() as i64 + stream.promised) / 2;
+            let room = (self.memory.grants.budget().max_bytes() as i64 + stream.promised) / 2;
             let step = stream.throttled_window(bytes, period, room.min(shared).min(self.window));
             let limit = stream.consumed.max(stream.expected) + step;
             (limit.min(stream.consumed + MAX_LEAD_BYTES), step)
         } else {
             (stream.consumed + self.window, self.window)
         };
-        let increment = limit - self.initial - stream.granted;
+        let increment = limit - self.throttle.initial - stream.granted;
         if increment > step / REFILL_DIVISOR && !stream.is_ended {
             self.due.extend((stream.unsent == 0).then_some(id));
             stream.granted += increment;
             stream.unsent += increment;
         }
-        self.promised += stream.update_promise();
-        self.charge();
+        self.memory.promised += stream.update_promise();
+        self.memory.charge();
     }
 
     pub(super) fn remove(&mut self, id: u32) {
         if let Some(stream) = self.open.remove(&id) {
-            self.unread_bytes -= (stream.received - stream.consumed) as usize;
-            self.unread_frames -= stream.unread_frames;
-            self.promised -= stream.promised;
+            self.memory.unread_bytes -= (stream.received - stream.consumed) as usize;
+            self.memory.unread_frames -= stream.unread_frames;
+            self.memory.promised -= stream.promised;
             if stream.received < stream.expected {
                 self.stalled_since = None;
             }
-            self.charge();
+            self.memory.charge();
         }
+    }
+}
+
+impl Accounts {
+    /// Returns whether the connection holds its share of the memory, or would if the peer used its
+    /// `uncharged` window.
+    #[inline]
+    fn is_full(&self, uncharged: usize) -> bool {
+        self.unread_frames > MAX_UNREAD_FRAMES
+            || self.unread.is_full()
+            || self.messages.is_full()
+            || (uncharged > 0 && uncharged > self.unread.budget().max_bytes())
+    }
+
+    /// Returns whether the unread frames cost far more than their data. Small windows split a few
+    /// frames of each stream.
+    fn has_tiny_frames(&self, streams: usize) -> bool {
+        let frames = self.unread_frames.saturating_sub(2 * streams);
+        frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES + self.unread_bytes
     }
 
     #[inline]
@@ -452,7 +460,7 @@ impl Streams {
         let spare_frames = self.peak_frames - self.unread_frames;
         self.spare.set_coarse(spare_frames * FRAME_BYTES);
         self.grants.set_coarse(self.promised as usize);
-        self.reservation
+        self.unread
             .set_coarse(self.unread_bytes + self.unread_frames * FRAME_BYTES);
     }
 }

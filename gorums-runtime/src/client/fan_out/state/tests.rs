@@ -84,13 +84,13 @@ impl Call<'_> {
         match self.state.next_action(self.nodes, now) {
             Some(Action::Contact(nodes)) => {
                 for index in nodes {
-                    assert_eq!(self.state.nodes()[index], NodeState::NotContacted);
+                    assert_eq!(self.state.nodes()[index], RequestState::NotContacted);
                     self.send(index, rng);
                 }
             }
             Some(Action::Retry(index)) => {
                 let state = self.state.nodes()[index];
-                assert!(matches!(state, NodeState::BackingOff { .. }));
+                assert!(matches!(state, RequestState::BackingOff { .. }));
                 self.send(index, rng);
             }
             None => return false,
@@ -117,7 +117,7 @@ impl Call<'_> {
             let pending = states.iter().filter(|state| state.is_pending());
             assert_eq!(pending.count(), self.state.pending());
             for (before, after) in before.iter().zip(states) {
-                let has_ended = !before.is_pending() && *before != NodeState::NotContacted;
+                let has_ended = !before.is_pending() && *before != RequestState::NotContacted;
                 assert!(!has_ended || before == after, "{before:?} became {after:?}");
             }
         }
@@ -188,8 +188,9 @@ async fn run_calls(rng: &mut Rng) {
         // Replies that disagree make a call need more than a quorum.
         let min_replies = if rng.bool() { 1 } else { rng.usize(1..=NODES) };
         let decides = |ids: Vec<NodeId>| ids.len() >= min_replies && system.is_quorum_of(&ids);
-        let is_decided =
-            |call: &Call<'_>| decides(call.ids(|it| call.state.nodes()[it] == NodeState::Answered));
+        let is_decided = |call: &Call<'_>| {
+            decides(call.ids(|it| call.state.nodes()[it] == RequestState::Answered))
+        };
         call.run(rng, is_decided).await;
 
         let can_reply = call.ids(|index| match call.behaviors[index] {
