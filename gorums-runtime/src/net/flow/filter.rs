@@ -357,10 +357,7 @@ impl Filter {
         }
         if let Some(increment) = pacer.update() {
             inserted.push_window_update(0, increment);
-            // nginx fails a call after 1000 SETTINGS frames from its server. A proxy is usually
-            // near.
-            let may_probe = |it: &InboundStreams| it.is_direct.is_set() || pacer.is_long();
-            if pacer.needs_round_trip() && self.inbound.as_ref().is_none_or(may_probe) {
+            if pacer.needs_round_trip() {
                 inserted.push_probe();
             }
         }

@@ -112,10 +112,6 @@ impl Pacer {
         self.round_trip.map(|(round_trip, _)| round_trip)
     }
 
-    pub(super) fn is_long(&self) -> bool {
-        self.round_trip().is_some_and(|it| it >= LONG_ROUND_TRIP)
-    }
-
     pub(super) fn needs_round_trip(&self) -> bool {
         (self.round_trip).is_some_and(|(_, at)| at.elapsed() >= MEASUREMENT_INTERVAL)
     }
@@ -127,7 +123,7 @@ impl Pacer {
         let remeasured = (measured / 2).min(MAX_REMEASURED_PERIOD);
         self.sizer.period = first.max(remeasured).clamp(MIN_PERIOD, MAX_PERIOD);
         if let (Some(memory), None) = (&self.memory, &self.reservation) {
-            let is_long = self.is_long();
+            let is_long = first >= LONG_ROUND_TRIP;
             let account = memory.account(Purpose::Window { is_long });
             self.reservation = Some(Reservation::new(&account, 0));
         }
