@@ -1,4 +1,23 @@
 //! Limits on the bytes that a server holds for its peers.
+//!
+//! A [`Reservation`] charges bytes to a [`ByteBudget`], which is the *account* of one stream,
+//! connection or IP address. Accounts share the server's [`MemoryBudget`]. A charge always
+//! succeeds: a full account only makes its owner wait before it takes on more.
+//!
+//! With the default budget of 1 GiB, of which requests leave 128 MiB to replies, an account is full
+//! at these sizes in MiB, unless its own limit is lower:
+//!
+//! | [`Purpose`] | Threshold | As the only account | While 768 MiB are in use |
+//! |---|---|---|---|
+//! | `Requests` | 2 × (free − 128) | 597 | 256 |
+//! | `Unread` | (free − 128) / 2 | 298 | 64 |
+//! | `Replies` | free / 2 | 341 | 128 |
+//! | `Window`, long link | like `Unread`, up to 256 − all windows | 128 | 64 |
+//! | `Window`, short link | like `Unread`, up to 64 − all windows | 32 | 64 |
+//! | `Grants` | like `Unread`, up to 128 − all grants | 64 | 64 |
+//!
+//! The last column assumes no windows or grants. No threshold makes an account full below 256 KiB.
+//! A waiter checks again when its own account shrinks, and with every 4 MiB that others free.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
@@ -142,7 +161,8 @@ impl MemoryBudget {
         if let Some(promised) = self.promised(purpose) {
             promised.fetch_sub(bytes, Relaxed);
         }
-        let (before, step) = (self.used.fetch_sub(bytes, SeqCst), self.limit / 256);
+        let before = self.used.fetch_sub(bytes, SeqCst);
+        let step = self.limit / 256;
         if before / step != (before - bytes) / step {
             self.freed.notify_waiters();
         }
@@ -239,15 +259,16 @@ impl ByteBudget {
 
     fn add(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, SeqCst);
-        self.parent.iter().for_each(|it| it.add(bytes));
+        self.parent.iter().for_each(|parent| parent.add(bytes));
         if let Some((memory, purpose)) = &self.memory {
             memory.add(*purpose, bytes);
         }
     }
 
     fn subtract(&self, bytes: usize) {
-        self.bytes.fetch_sub(bytes, SeqCst);
-        self.parent.iter().for_each(|it| it.subtract(bytes));
+        let before = self.bytes.fetch_sub(bytes, SeqCst);
+        debug_assert!(bytes <= before, "freed {bytes} of {before} charged bytes");
+        self.parent.iter().for_each(|parent| parent.subtract(bytes));
         if let Some((memory, purpose)) = &self.memory {
             memory.subtract(*purpose, bytes);
         }
@@ -273,7 +294,7 @@ impl ByteBudget {
         loop {
             // Register before the check, so that no notification is missed.
             let own = self.freed.notified();
-            let shared = self.memory.as_ref().map(|(it, _)| it.freed.notified());
+            let shared = self.memory.as_ref().map(|(all, _)| all.freed.notified());
             self.is_awaited.store(true, SeqCst);
             if condition() {
                 return;

@@ -3,6 +3,13 @@
 //! While a client has no room for more unread replies, its handlers wait to start and its sinks
 //! wait to send, and they take turns. A handler that has started cannot wait, so it reserves room
 //! for the reply that its method is expected to make.
+//!
+//! | Method of [`ReplyBudget`] | Used by | Without room |
+//! |---|---|---|
+//! | `wait_for_room`, `wait_for_call_room` | a handler that is about to start | waits in line |
+//! | `reserve`, `reserve_for` | a sink, or any sender that knows its size | waits in line, then charges |
+//! | `charge`, `charge_expected` | a queue, or a handler that has started | charges anyway |
+//! | `admit` | a handler that has returned | fails an unexpectedly large reply if memory is short |
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -37,8 +44,8 @@ pub(crate) struct Capacity {
     pub(crate) bytes: usize,
 }
 
-/// The accounts for the replies to one IP address.
-#[derive(Clone, Debug)]
+/// The accounts for the replies to one IP address. The default has no limit.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct AddressReplies {
     unread: Arc<ByteBudget>,
     /// The expected replies of slow handlers. They take memory, but hold up no other call.
@@ -51,13 +58,6 @@ impl AddressReplies {
         Self {
             unread: account(),
             set_aside: account(),
-        }
-    }
-
-    pub(crate) fn unlimited() -> Self {
-        Self {
-            unread: Arc::default(),
-            set_aside: Arc::default(),
         }
     }
 
@@ -196,6 +196,7 @@ impl ReplyBudget {
             self.charge(bytes)
         });
         while !self.has_room() {
+            tracing::trace!(unread = self.own.bytes(), "waiting for reply room");
             if let Ok(reservation) = timeout(MAX_HOLD_UP, &mut in_line).await {
                 return reservation;
             }

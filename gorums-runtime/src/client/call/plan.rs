@@ -1,5 +1,19 @@
 //! The typed parts of a quorum call. Its state machine uses them as trait objects, so that it is
 //! compiled once instead of once per method and quorum function.
+//!
+//! `RunningCall` never sees the type of a reply. It moves each one through these steps:
+//!
+//! 1. The fan-out decodes the bytes into the [`Slot`], through [`AnySlot`]. Verification and
+//!    interceptors may still reject the reply there.
+//! 2. [`AnyInbox::push`] moves it from the slot to the [`Replies`]. The [`Inbox`] holds both.
+//! 3. [`Plan::decide`] passes the replies to [`Decide`](super::Decide). Generated code implements
+//!    that trait by calling the user's quorum function. For `majority` and the other built-in
+//!    rules, it forwards to an [`Ending`](super::ending::Ending), which `each` uses directly.
+//! 4. If there is a result, the plan keeps it and returns `true`. The typed future takes it from
+//!    there when `RunningCall` has ended the call.
+//!
+//! After a node's failure, [`Plan::reachable`] tells whether the remaining nodes could still decide
+//! the call. During a grace period, step 3 is postponed, so that later replies join the result.
 
 use std::sync::Arc;
 

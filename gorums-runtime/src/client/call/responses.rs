@@ -374,14 +374,12 @@ impl<M: Method> Stream for SuccessfulResponses<M> {
     type Item = (NodeId, M::Reply);
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        loop {
-            match self.0.poll_next_unpin(cx) {
-                Poll::Ready(Some((node, Ok(reply)))) => return Poll::Ready(Some((node, reply))),
-                Poll::Ready(Some((_, Err(_)))) => {}
-                Poll::Ready(None) => return Poll::Ready(None),
-                Poll::Pending => return Poll::Pending,
+        while let Some((node, response)) = ready!(self.0.poll_next_unpin(cx)) {
+            if let Ok(reply) = response {
+                return Poll::Ready(Some((node, reply)));
             }
         }
+        Poll::Ready(None)
     }
 }
 

@@ -258,6 +258,7 @@ impl CallState {
         }
         let selection = policy.selection.as_mut();
         let is_replaced = selection.is_some_and(|it| it.replace(Some(status.code())));
+        tracing::trace!(node = %node.id(), "backing off before a retry");
         self.set(index, RequestState::BackingOff { is_replaced });
         true
     }
@@ -351,8 +352,11 @@ impl CallState {
     #[inline]
     fn set(&mut self, index: usize, state: RequestState) {
         let before = std::mem::replace(&mut self.nodes[index], state);
+        // A node ends only once.
+        debug_assert!(before.is_pending() || before == RequestState::NotContacted);
         self.pending += usize::from(state.is_pending());
         self.pending -= usize::from(before.is_pending());
+        debug_assert!(self.pending > 0 || !self.nodes.iter().any(|node| node.is_pending()));
         if before != state
             && let Some(selection) = self.selection()
         {

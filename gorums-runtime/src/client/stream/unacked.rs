@@ -78,6 +78,7 @@ impl Unacked {
             self.progress_at = Some(Instant::now());
         }
         self.taken += messages as u64;
+        debug_assert!(self.taken <= self.sent.one_way, "{self:?}");
     }
 
     pub(super) fn expect_receipts(&mut self) {
@@ -91,8 +92,8 @@ impl Unacked {
     /// Records a receipt, and returns the number of newly lost messages. A node cannot take back a
     /// count, or count more messages than it was sent.
     pub(super) fn add_receipt(&mut self, new: Receipt) -> u64 {
-        let (old, max) = (self.receipt.unwrap_or_default(), self.taken - self.refused);
-        let settled = new.settled.min(max).max(old.settled);
+        let old = self.receipt.unwrap_or_default();
+        let settled = new.settled.min(self.taken - self.refused).max(old.settled);
         let lost = new.lost.min(settled).max(old.lost);
         if settled > old.settled {
             self.progress_at = Some(Instant::now());
@@ -122,8 +123,13 @@ impl Unacked {
         Some((since.elapsed(), self.unsettled()))
     }
 
+    /// Returns the number of messages that have left the queue, and whose fate is unknown.
     fn unsettled(&self) -> u64 {
-        self.taken - self.refused - self.receipt.unwrap_or_default().settled
+        let Receipt { settled, lost } = self.receipt.unwrap_or_default();
+        // The node's numbers are clamped on arrival, so it cannot break these.
+        debug_assert!(lost <= settled && settled + self.refused <= self.taken);
+        debug_assert!(self.refused <= self.failures && self.failures <= self.taken);
+        self.taken - self.refused - settled
     }
 
     /// Records that the node has answered a half-close with OK.

@@ -316,6 +316,7 @@ impl Streams {
         } else {
             return;
         };
+        tracing::trace!(is_on = self.throttle.is_on, "throttle changed");
         self.throttle.changed_at = Some(Instant::now());
         if std::mem::replace(&mut self.throttle.initial, initial) != initial {
             self.throttle.awaits_ack = true;

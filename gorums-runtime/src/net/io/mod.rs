@@ -1,4 +1,20 @@
 //! Byte streams of any kind, and wrappers around them.
+//!
+//! Seven types, here and in higher layers, find out whether the other end is alive:
+//!
+//! | Type | Level | Sends | Times out |
+//! |---|---|---|---|
+//! | [`Watchdog`] | connection, either end | nothing; hyper sends the pings | the peer, if a ping or a write waits and nothing arrives |
+//! | [`Heartbeat`] | connection, the end that receives | an ignored frame while data keeps arriving | never; it feeds the sender's `Watchdog` |
+//! | [`Probe`] | connection, client | an empty SETTINGS frame after two silent intervals | the server, after the third |
+//! | `KeepAlive` in `server/stream` | node stream, server | a keepalive after an idle interval | never; it feeds the next |
+//! | `KeepaliveMonitor` | node stream, client | nothing | the server, after three silent intervals |
+//! | `KeepaliveSender` | node stream behind a proxy, client | a keepalive at each interval | never; it feeds the next |
+//! | `MonitoredBody` | node stream behind a proxy, server | nothing | the client, after three silent intervals |
+//!
+//! A proxy answers pings and SETTINGS itself, so only the last four reach through it. The three
+//! types that count intervals share [`SilenceTimer`]. This module's [`KeepAlive`] only holds the
+//! settings of a `Watchdog`.
 
 mod coop;
 mod frames;

@@ -259,7 +259,7 @@ impl PlainCall {
             let (quota_in_use, mut reserved) = (reply_size.get().map(|_| quota()), None);
             if let Some(quota) = &quota_in_use {
                 // The expected size may change while the call waits.
-                let _turn = quota.replies.reserve(reply_size.get().unwrap_or(0)).await;
+                let _room = quota.replies.reserve(reply_size.get().unwrap_or(0)).await;
                 reserved = quota.replies.charge_expected(&reply_size);
             }
             let handler = shared.count_if_cancelled(&context, handler);

@@ -1,4 +1,21 @@
 //! The server's end of a node stream.
+//!
+//! One task per stream runs a [`Session`](session::Session), which reads the messages. Its
+//! [`Scheduler`](scheduler::Scheduler) polls one handler at a time, in the *dispatch slot*. A
+//! handler that calls `release` moves to a task of its own. Other requests wait in the
+//! [`Backlog`](backlog::Backlog) until all five conditions of `Scheduler::can_start` hold:
+//!
+//! | Condition | Otherwise, the task is woken by | Registered in |
+//! |---|---|---|
+//! | The dispatch slot is free. | the handler's own future, or its `release` | `poll_current` |
+//! | The client has room for another reply. | the `ReplyBudget`, when replies are sent or dropped, or memory is freed | `check_room` |
+//! | The session is not behind with reading. | itself: it yields after slow handlers, and reads ahead before it starts more | `Session::serve` |
+//! | No older stream of the client has requests to start. | the drop of that stream's `OrderingGuard` | `refresh` |
+//! | The released handlers are below their limit. | the end of one of them | `poll_released` |
+//!
+//! The session keeps reading meanwhile, because a cancellation, or a nested call that raises the
+//! limit, may end the wait. [`Intake`](intake::Intake) bounds the backlog: it withholds credit, or
+//! stops reading from a client that has none.
 
 mod ageing;
 mod backlog;
