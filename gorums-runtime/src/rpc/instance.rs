@@ -6,6 +6,8 @@ use std::sync::LazyLock;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
+use crate::util::random_id::random_id;
+
 const INSTANCE: HeaderName = HeaderName::from_static("gorums-instance");
 
 /// The random id that a server announces in its responses. The default announces none.
@@ -14,15 +16,7 @@ pub(crate) struct InstanceId(Option<HeaderValue>);
 
 impl InstanceId {
     pub(crate) fn random() -> Self {
-        let mut bytes = [0; 16];
-        if getrandom::fill(&mut bytes).is_err() {
-            return Self::default();
-        }
-        Self(
-            format!("{:032x}", u128::from_ne_bytes(bytes))
-                .try_into()
-                .ok(),
-        )
+        Self(random_id())
     }
 
     pub(crate) fn add_to(&self, headers: &mut HeaderMap) {

@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::HeaderValue;
 
+use crate::util::random_id::random_id;
+
 /// The call id bit that marks one-way calls, which are not in the table of in-flight calls.
 const ONE_WAY: NonZeroU64 = NonZeroU64::new(1 << 62).expect("it is not 0");
 
@@ -128,10 +130,7 @@ pub(crate) struct ClientId(HeaderValue);
 impl ClientId {
     /// Generates an id. Returns `None` if the operating system's random source fails.
     pub(crate) fn random() -> Option<Self> {
-        let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes).ok()?;
-        let id = format!("{:032x}", u128::from_ne_bytes(bytes));
-        let mut id = HeaderValue::try_from(id).ok()?;
+        let mut id = random_id()?;
         // Keep the secret out of logs and HPACK tables.
         id.set_sensitive(true);
         Some(Self(id))

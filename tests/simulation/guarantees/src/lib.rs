@@ -14,8 +14,8 @@
 //! | `WITH=Hedging` | Switches features on in every seed. |
 //! | `WITHOUT=Tls,Groups` | Switches features off, to narrow a failure down. |
 //!
-//! tokio makes random choices of its own. Build with `RUSTFLAGS='--cfg tokio_unstable'` to seed
-//! those too.
+//! tokio makes random choices of its own. `cargo simulate` builds it so that the seed decides those
+//! too, and then some seeds run twice to check that they repeat.
 
 #![cfg(test)]
 

@@ -20,6 +20,9 @@ use crate::{checks, payload, tls};
 /// clock.
 const HANG_TIMEOUT: Duration = Duration::from_secs(180);
 
+/// One in this many seeds runs twice.
+const SEEDS_PER_REPEAT: u64 = 8;
+
 const MAX_PRINTED_VIOLATIONS: usize = 5;
 
 /// The heap that may stay allocated after all seeds, for the statics of libraries.
@@ -61,6 +64,9 @@ pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
                 timeline,
                 reached,
             } = supervise(scenario.clone());
+            if violations.is_empty() && runs_twice(&scenario) {
+                violations.extend(difference(&timeline, &supervise(scenario.clone()).timeline));
+            }
             for event in reached {
                 *coverage.lock().unwrap().entry(event).or_default() += 1;
             }
@@ -69,7 +75,8 @@ pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
                     println!("{}", timeline.join("\n"));
                 }
                 violations.truncate(MAX_PRINTED_VIOLATIONS);
-                println!("{scenario}\n  - {}", violations.join("\n  - "));
+                let command = replay_hint(&scenario);
+                println!("{scenario}\n  - {}\n  {command}", violations.join("\n  - "));
                 failed.lock().unwrap().push(seed);
             }
         }
@@ -101,6 +108,41 @@ pub(crate) fn run_seeds(mode: Mode, default_count: u64) {
         leaked <= MAX_LEAKED_BYTES,
         "{count} seeds leaked {leaked} bytes"
     );
+}
+
+/// Returns whether to check that `scenario` repeats exactly.
+fn runs_twice(scenario: &Scenario) -> bool {
+    cfg!(tokio_unstable)
+        && scenario.mode == Mode::Simulated
+        && scenario.seed.is_multiple_of(SEEDS_PER_REPEAT)
+}
+
+/// Describes the first difference between two runs of one seed.
+fn difference(first: &[String], second: &[String]) -> Option<String> {
+    let mut lines = (0..=first.len()).map(|line| (first.get(line), second.get(line)));
+    let (first, second) = lines.find(|(first, second)| first != second)?;
+    Some(format!(
+        "the seed does not repeat: {first:?} became {second:?}"
+    ))
+}
+
+/// Returns the command that runs `scenario` again, and what it does not repeat.
+fn replay_hint(scenario: &Scenario) -> String {
+    let mut command = format!("SEED={}", scenario.seed);
+    for name in ["WITH", "WITHOUT"] {
+        if let Ok(value) = env::var(name) {
+            command += &format!(" {name}={value}");
+        }
+    }
+    command += " cargo simulate";
+    if !cfg!(debug_assertions) {
+        command += " --release";
+    }
+    match scenario.mode {
+        Mode::Simulated if cfg!(tokio_unstable) => format!("repeat with: {command} simulated"),
+        Mode::Simulated => format!("tokio was not seeded, so this may differ: {command} simulated"),
+        Mode::Real => format!("repeat, with other timing: {command} real"),
+    }
 }
 
 fn cores() -> usize {
@@ -173,6 +215,7 @@ fn supervise(scenario: Scenario) -> Outcome {
 fn run(scenario: &Scenario) -> Outcome {
     // The runtime draws back-off jitter and thrifty quorums from this generator.
     fastrand::seed(scenario.seed);
+    gorums_runtime::simulation::HAS_SEEDED_IDS.set(true);
     let delays = Delays::new(scenario);
     delays.install();
     let world = runtime(scenario, &delays).block_on(async {
@@ -190,7 +233,8 @@ fn run(scenario: &Scenario) -> Outcome {
     }
     let history = world.history();
     let violations = checks::violations(scenario, &history);
-    let timeline = (!violations.is_empty()).then(|| history.timeline());
+    let needs_timeline = !violations.is_empty() || runs_twice(scenario);
+    let timeline = needs_timeline.then(|| history.timeline());
     Outcome {
         violations,
         timeline: timeline.unwrap_or_default(),

@@ -244,6 +244,16 @@ impl Scenario {
         }
     }
 
+    /// Returns the longest pause of a link, or silence of a connection. With short ages, the other
+    /// links open hundreds of connections per second meanwhile.
+    pub(crate) fn max_outage_millis(&self) -> usize {
+        if self.has(Feature::ShortAges) {
+            4000
+        } else {
+            60_000
+        }
+    }
+
     pub(crate) fn grace(&self) -> Duration {
         Duration::from_millis(match self.mode {
             _ if self.has(Feature::ShortGrace) => 200,
