@@ -481,4 +481,63 @@ mod tests {
         drop((wait, waker));
         assert_eq!(Arc::strong_count(&task), 1);
     }
+
+    #[test]
+    fn thresholds_are_those_of_the_documented_table() {
+        for (purpose, alone, crowded) in [
+            (Purpose::Requests, 597, 256),
+            (Purpose::Unread, 298, 64),
+            (Purpose::Replies, 341, 128),
+            (Purpose::Window { is_long: true }, 128, 64),
+            (Purpose::Window { is_long: false }, 32, 64),
+            (Purpose::Grants, 64, 64),
+        ] {
+            let memory = Arc::<MemoryBudget>::default();
+            let mut held = Reservation::new(&memory.account(purpose), alone * MIB - 1);
+            assert!(!held.is_full(), "{purpose:?}");
+            held.set((alone + 1) * MIB);
+            assert!(held.is_full(), "{purpose:?}");
+
+            held.set(0);
+            let mut others = Reservation::new(&memory.account(Purpose::Replies), 768 * MIB);
+            assert_eq!(held.budget().max_bytes(), crowded * MIB, "{purpose:?}");
+            others.set(memory.limit());
+            held.set(MIB / 4 - 1);
+            assert!(!held.is_full(), "{purpose:?}");
+        }
+    }
+
+    #[test]
+    fn overdraft_shrinks_as_the_budget_is_exhausted_and_overdrawn() {
+        let memory = Arc::<MemoryBudget>::default();
+        let account = memory.account(Purpose::Replies);
+        for (used, is_exhausted, is_overdrawn, overdraft) in [
+            (924, false, false, 200),
+            (1024, true, false, 32),
+            (1280, true, false, 32),
+            (1281, true, true, 16),
+        ] {
+            let _held = Reservation::new(&account, used * MIB);
+            assert_eq!(memory.is_exhausted(), is_exhausted, "{used}");
+            assert_eq!(memory.is_overdrawn(), is_overdrawn, "{used}");
+            assert!(account.may_overdraw(overdraft * MIB - 1), "{used}");
+            assert!(!account.may_overdraw(overdraft * MIB), "{used}");
+        }
+    }
+
+    #[test]
+    fn coarse_reservation_ignores_small_changes_but_returns_to_zero() {
+        let mut held = Reservation::default();
+        for (bytes, charged) in [(1, 0), (MIB, MIB), (MIB - 1, MIB), (1, 1), (0, 0)] {
+            held.set_coarse(bytes);
+            assert_eq!(held.budget().bytes(), charged);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn accounts_share_one_warning() {
+        let memory = Arc::new(MemoryBudget::new(0));
+        let report = || memory.account(Purpose::Requests).limit_to_report();
+        assert_eq!([report(), report()], [Some(MIB), None]);
+    }
 }

@@ -290,3 +290,214 @@ impl ReplySize {
         (reply, bytes)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use futures::{FutureExt, poll};
+    use tokio::sync::mpsc;
+    use tokio::time::sleep;
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+    const MS: Duration = Duration::from_millis(1);
+
+    /// The limit of the address.
+    const LIMIT: usize = 8 * MIB;
+
+    /// Returns a server's memory, and the budgets of two clients at one address.
+    fn clients() -> (Arc<MemoryBudget>, [Arc<ReplyBudget>; 2]) {
+        let memory = Arc::new(MemoryBudget::new(128 * MIB));
+        let address = AddressReplies::new(LIMIT, &memory);
+        (memory, [(); 2].map(|()| ReplyBudget::new(&address)))
+    }
+
+    fn exhaust(memory: &Arc<MemoryBudget>) -> Reservation {
+        Reservation::new(&memory.account(Purpose::Requests), memory.limit())
+    }
+
+    /// Runs a handler that makes a reply of `bytes` after `time`.
+    async fn handle(
+        size: &ReplySize,
+        time: Duration,
+        bytes: usize,
+        reserved: &mut Option<Reservation>,
+    ) {
+        let observed = size.observe(sleep(time), |()| bytes, reserved).await;
+        assert_eq!(observed, ((), bytes));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiters_get_room_in_order_and_as_soon_as_it_is_free() {
+        for seed in 0..100 {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let (_, [budget, _]) = clients();
+            let mut unread = vec![budget.charge(LIMIT)];
+            let (sender, mut admitted) = mpsc::unbounded_channel();
+            let mut waiters = Vec::new();
+            for number in 0..30 {
+                let budget = Arc::clone(&budget);
+                let sender = sender.clone();
+                let bytes = rng.usize(1..=4 * MIB);
+                let task = async move { sender.send((number, budget.reserve(bytes).await)) };
+                waiters.push((number, tokio::spawn(task)));
+                sleep(MS).await;
+            }
+            while !waiters.is_empty() {
+                assert!(!budget.has_room(), "seed {seed}: room is unused");
+                if rng.u8(..4) == 0 {
+                    waiters.remove(rng.usize(..waiters.len())).1.abort();
+                }
+                unread.remove(rng.usize(..unread.len()));
+                sleep(MS).await;
+                while let Ok((number, reservation)) = admitted.try_recv() {
+                    assert_eq!(number, waiters.remove(0).0, "seed {seed}");
+                    assert!(
+                        unread.iter().map(Reservation::bytes).sum::<usize>() < LIMIT,
+                        "seed {seed}"
+                    );
+                    unread.push(reservation);
+                }
+            }
+            drop(unread);
+            assert_eq!(budget.free_bytes(), LIMIT, "seed {seed}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiter_that_is_not_polled_holds_up_the_next_only_for_a_while() {
+        let (_, [budget, _]) = clients();
+        let unread = budget.charge(LIMIT);
+        let mut first = pin!(budget.wait_for_room());
+        let mut second = pin!(budget.wait_for_room());
+        assert!(poll!(&mut first).is_pending() && poll!(&mut second).is_pending());
+        drop(unread);
+        let start = Instant::now();
+        timeout(2 * MAX_HOLD_UP, second).await.expect("room");
+        assert_eq!(start.elapsed(), MAX_HOLD_UP);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn full_queue_holds_up_replies_until_it_shrinks() {
+        let (_, [budget, _]) = clients();
+        budget.set_queue_full(true);
+        let mut wait = pin!(budget.wait_for_room());
+        assert!(poll!(&mut wait).is_pending());
+        budget.set_queue_full(false);
+        assert!(poll!(&mut wait).is_ready());
+    }
+
+    #[test]
+    fn client_at_a_full_address_has_room_for_one_reply() {
+        let (_, [greedy, other]) = clients();
+        let _unread = greedy.charge(LIMIT);
+        assert!(other.has_room());
+        let _reply = other.charge(1);
+        assert!(!other.has_room());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn call_without_unread_replies_passes_the_others_while_memory_lasts() {
+        let (memory, [budget, _]) = clients();
+        let call = budget.for_call(MIB);
+        let reserve = |bytes| budget.reserve_for(&call, bytes).now_or_never();
+        let whole = reserve(MIB).expect("room");
+        assert!(reserve(1).is_none(), "the call is full");
+        drop(whole);
+
+        let mut others = budget.charge(LIMIT);
+        let reply = reserve(1).expect("it passes");
+        assert!(reserve(1).is_none(), "it has an unread reply");
+        drop(reply);
+        others.set(MAX_SHARES * LIMIT);
+        assert!(reserve(1).is_none(), "the address holds too much");
+        others.set(LIMIT);
+        let _requests = exhaust(&memory);
+        assert!(reserve(1).is_none(), "memory is short");
+    }
+
+    #[test]
+    fn reply_fails_only_if_it_is_unexpected_and_memory_is_short() {
+        let (memory, [greedy, other]) = clients();
+        let mut unread = greedy.charge(6 * MIB);
+        assert!(greedy.admit(MIB, None).is_ok());
+        let _requests = exhaust(&memory);
+        assert!(greedy.admit(MIB, None).is_err());
+        assert!(greedy.admit(MAX_SMALL_REPLY_BYTES, None).is_ok());
+        assert!(greedy.admit(2 * MIB, Some(greedy.charge(MIB))).is_ok());
+        assert!(greedy.admit(3 * MIB, Some(greedy.charge(MIB))).is_err());
+
+        let reply = other.charge(1);
+        assert!(
+            other.admit(MIB, None).is_ok(),
+            "the address is within its limit"
+        );
+        unread.set(LIMIT);
+        assert!(other.admit(MIB, None).is_err());
+        drop(reply);
+        assert!(other.admit(MIB, None).is_ok(), "it has read everything");
+    }
+
+    #[test]
+    fn sinks_get_larger_buffers_only_while_there_is_plenty() {
+        let (memory, [budget, _]) = clients();
+        assert!((1..LIMIT / 4).contains(&budget.spare_bytes()));
+        let unread = budget.charge(LIMIT / 4);
+        assert_eq!(budget.spare_bytes(), 0);
+        drop(unread);
+        let _requests = Reservation::new(&memory.account(Purpose::Requests), memory.limit() / 4);
+        assert_eq!(budget.spare_bytes(), 0);
+    }
+
+    #[test]
+    fn expected_size_rises_at_once_and_decays_slowly() {
+        let size = ReplySize::default();
+        size.record(MAX_SMALL_REPLY_BYTES);
+        assert_eq!(size.get(), None);
+        size.record(8 * MIB);
+        size.record(0);
+        assert_eq!(size.get(), Some(7 * MIB));
+        (0..100).for_each(|_| size.record(0));
+        assert_eq!(size.get(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn replies_of_slow_handlers_are_set_aside_up_to_a_limit() {
+        let (_, [budget, _]) = clients();
+        let size = ReplySize::default();
+        assert!(budget.charge_expected(&size).is_none());
+        handle(&size, MIN_HOLD_UP, LIMIT, &mut None).await;
+        let quick = budget.charge_expected(&size);
+        assert!(!budget.has_room());
+        drop(quick);
+
+        handle(&size, 2 * MIN_HOLD_UP, LIMIT, &mut None).await;
+        let _first = budget.charge_expected(&size);
+        assert!(budget.has_room());
+        let _second = budget.charge_expected(&size);
+        assert!(!budget.has_room());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn long_poll_loses_its_reservation_and_sets_no_usual_time() {
+        let (_, [budget, _]) = clients();
+        let size = ReplySize::default();
+        handle(&size, 200 * MS, MIB, &mut None).await;
+        let mut reserved = budget.charge_expected(&size);
+        handle(&size, 300 * MS, MAX_SMALL_REPLY_BYTES, &mut reserved).await;
+        assert!(reserved.is_some());
+        handle(&size, 2 * MAX_HOLD_UP, MIB, &mut reserved).await;
+        assert!(reserved.is_none());
+        assert_eq!(size.usual_time(), 200 * MS);
+    }
+
+    #[cfg(feature = "metrics")]
+    #[test]
+    fn metrics_count_unread_and_expected_replies() {
+        let memory = Arc::default();
+        let address = AddressReplies::new(LIMIT, &memory);
+        let _unread = Reservation::new(&address.unread, 5);
+        let _expected = Reservation::new(&address.set_aside, 2);
+        assert_eq!((address.bytes(), memory.used()), (7, 7));
+    }
+}

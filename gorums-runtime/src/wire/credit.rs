@@ -105,3 +105,82 @@ impl SendCredit {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::ids::FROM_SERVER;
+
+    const KIB: usize = 1024;
+
+    fn enabled() -> SendCredit {
+        let mut credit = SendCredit::default();
+        credit.enable(FROM_SERVER);
+        credit
+    }
+
+    fn waiting(credit: &mut SendCredit, unsent: usize) -> Option<Waiting> {
+        credit.take_usage(unsent).map(|usage| usage.waiting)
+    }
+
+    #[test]
+    fn limit_applies_only_to_the_stream_that_announced_it() {
+        let mut credit = SendCredit::default();
+        credit.spend(1024 * KIB - 1, 1, 0);
+        credit.grant(Grant(0));
+        assert!(credit.allows() && credit.report(1).is_none());
+        credit.enable(0);
+        assert!(credit.allows());
+        credit.spend(1, 1, 0);
+        assert!(!credit.allows());
+        credit.reset();
+        assert!(credit.allows());
+    }
+
+    #[test]
+    fn usage_is_reported_after_each_step_and_later_if_it_needs_its_own_write() {
+        let mut credit = enabled();
+        for (unsent, step, used) in [(1, 256 * KIB, 256 << 10), (0, 512 * KIB, 768 << 10)] {
+            credit.spend(step - 1, 1, unsent);
+            assert!(credit.report(unsent).is_none());
+            credit.spend(1, 1, unsent);
+            let waiting = Waiting::Nothing;
+            let expected = Control::Usage(Usage { used, waiting }).encode_for(FROM_SERVER);
+            assert_eq!(
+                credit.report(unsent).expect("it is due").as_slice(),
+                expected.as_slice()
+            );
+        }
+    }
+
+    #[test]
+    fn wait_is_reported_once_and_lasts_until_the_queue_is_empty() {
+        let mut credit = enabled();
+        credit.spend(1, 1, 0);
+        credit.grant(Grant(1));
+        assert_eq!(waiting(&mut credit, 0), Some(Waiting::Nothing));
+        assert_eq!(waiting(&mut credit, 1), Some(Waiting::Requests));
+        assert_eq!(waiting(&mut credit, 1), None);
+        credit.add_nested(2);
+        assert_eq!(waiting(&mut credit, 3), Some(Waiting::Nested));
+        credit.grant(Grant(100));
+        for (unsent, reported) in [
+            (2, None),
+            (1, Some(Waiting::Requests)),
+            (0, Some(Waiting::Nothing)),
+        ] {
+            credit.spend(1, 1, unsent);
+            assert_eq!(waiting(&mut credit, unsent), reported);
+        }
+    }
+
+    #[test]
+    fn nested_message_is_still_known_on_the_next_stream() {
+        let mut credit = enabled();
+        credit.add_nested(1);
+        credit.reset();
+        credit.enable(0);
+        credit.grant(Grant(0));
+        assert_eq!(waiting(&mut credit, 1), Some(Waiting::Nested));
+    }
+}

@@ -83,3 +83,40 @@ impl PendingReceipt {
         receipt.encode_for(self.receipts.direction).share()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+
+    use tokio::time::{Instant, sleep, timeout};
+
+    use super::*;
+    use crate::wire::{Batch, BatchSource, Capacity, FROM_SERVER};
+
+    #[tokio::test(start_paused = true)]
+    async fn one_receipt_has_the_totals_and_later_messages_do_not_postpone_it() {
+        let queue = Arc::new(Queue::new(Capacity {
+            messages: 1,
+            bytes: 1,
+        }));
+        let receipts = Receipts::new(FROM_SERVER, &queue);
+        for round in 1..=2 {
+            let start = Instant::now();
+            for fate in [
+                Receipt::STARTED,
+                Receipt::STARTED,
+                Receipt::PANICKED,
+                Receipt::REFUSED,
+            ] {
+                receipts.add(fate);
+                sleep(RECEIPT_DELAY / 10).await;
+            }
+            let mut batch = Batch::default();
+            let taken = poll_fn(|cx| queue.poll_take(queue.stream(), &mut batch, cx));
+            timeout(2 * RECEIPT_DELAY, taken).await.expect("a receipt");
+            assert_eq!(start.elapsed(), RECEIPT_DELAY);
+            let totals = Control::Receipt(Receipt::new(3 * round, 2 * round));
+            assert_eq!(batch.send(), totals.encode_for(FROM_SERVER).as_slice());
+        }
+    }
+}

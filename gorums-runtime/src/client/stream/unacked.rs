@@ -214,3 +214,144 @@ impl Unacked {
         self.checkpoint = None;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn send(unacked: &mut Unacked, messages: usize) {
+        (0..messages).for_each(|_| unacked.add_one_way());
+        unacked.take_one_way(messages);
+    }
+
+    fn call(unacked: &mut Unacked, end: RequestEnd) {
+        unacked.add_request(CallId::call(9));
+        unacked.end_request(CallId::call(9), end);
+    }
+
+    #[test]
+    fn each_message_is_counted_once_whatever_the_node_claims() {
+        for seed in 0..200 {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let mut unacked = Unacked::default();
+            unacked.expect_receipts();
+            let mut lost = 0;
+            for _ in 0..100 {
+                match rng.u8(..3) {
+                    0 => send(&mut unacked, rng.usize(..4)),
+                    1 => lost += unacked.add_receipt(Receipt::new(rng.u64(..60), rng.u64(..60))),
+                    _ => lost += unacked.add_failure(rng.bool()).unwrap_or(0),
+                }
+                let receipt = unacked.receipt.expect("it is expected");
+                let handled = receipt.settled - receipt.lost;
+                assert_eq!(
+                    handled + lost + unacked.one_way(0),
+                    unacked.sent.one_way,
+                    "seed {seed}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn error_counts_as_a_loss_unless_a_receipt_will() {
+        let mut unacked = Unacked::default();
+        send(&mut unacked, 3);
+        assert_eq!(unacked.add_failure(false), Some(1));
+        unacked.expect_receipts();
+        assert_eq!(unacked.add_failure(false), Some(0));
+        assert_eq!(unacked.add_failure(true), Some(1));
+        assert_eq!(unacked.add_failure(true), None);
+    }
+
+    #[test]
+    fn without_receipts_a_reply_confirms_the_messages_before_its_request() {
+        let mut unacked = Unacked::default();
+        assert!(!unacked.has_sent_one_way());
+        unacked.add_request(CallId::call(1));
+        send(&mut unacked, 3);
+        call(&mut unacked, RequestEnd::Rejected);
+        call(&mut unacked, RequestEnd::Forgotten);
+        assert_eq!(unacked.one_way(0), 3);
+
+        unacked.add_request(CallId::call(2));
+        send(&mut unacked, 2);
+        unacked.end_request(CallId::call(2), RequestEnd::Dispatched);
+        unacked.add_one_way();
+        assert_eq!(unacked.one_way(1), 2);
+        assert!(unacked.has_sent_one_way() && !unacked.has_later_reply());
+
+        // A barrier does not wait for the reply to an earlier request.
+        unacked.add_request(CallId::call(3));
+        unacked.reset_checkpoint();
+        call(&mut unacked, RequestEnd::Dispatched);
+        assert!(unacked.has_later_reply());
+    }
+
+    #[test]
+    fn unsent_messages_move_to_the_next_stream() {
+        let mut unacked = Unacked::default();
+        send(&mut unacked, 2);
+        unacked.add_one_way();
+        let mut draining = unacked.start_drain([CallId::one_way(3)].into_iter());
+        unacked.take_one_way(1);
+        assert_eq!((draining.one_way(0), unacked.one_way(0)), (2, 1));
+        draining.complete();
+        assert_eq!(draining.one_way(0), 0);
+    }
+
+    #[test]
+    fn small_frames_are_padded_until_the_node_has_read_them() {
+        let mut unacked = Unacked::default();
+        for end in [
+            RequestEnd::Rejected,
+            RequestEnd::Dispatched,
+            RequestEnd::Rejected,
+        ] {
+            let unpadded = (0..2000).filter(|_| !unacked.add_frame(128)).count();
+            assert_eq!(unpadded, 1024);
+            assert!(!unacked.add_frame(0) && !unacked.add_frame(SMALL_FRAME_BYTES));
+            call(&mut unacked, end);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn stall_lasts_from_the_first_unsettled_message_or_the_last_progress() {
+        let mut unacked = Unacked::default();
+        send(&mut unacked, 2);
+        assert_eq!(unacked.stall(), None);
+        unacked.expect_receipts();
+        sleep(SECOND).await;
+        send(&mut unacked, 1);
+        for (settled, stall) in [
+            (0, Some((SECOND, 3))),
+            (1, Some((Duration::ZERO, 2))),
+            (3, None),
+        ] {
+            unacked.add_receipt(Receipt::new(settled, 0));
+            assert_eq!(unacked.stall(), stall);
+        }
+    }
+
+    #[test]
+    fn errors_that_can_overtake_the_backlog_count_as_rejections() {
+        for (code, is_rejection) in [
+            (Code::Unavailable, true),
+            (Code::OutOfRange, true),
+            (Code::ResourceExhausted, true),
+            (Code::NotFound, false),
+        ] {
+            // A message whose only field is a status with this code.
+            let bytes = bytes::Bytes::from(vec![0x1a, 2, 0x08, code as u8]);
+            let reply = StreamMessage::decode(&bytes, &bytes).expect("it is well-formed");
+            assert_eq!(
+                matches!(RequestEnd::of(&reply), RequestEnd::Rejected),
+                is_rejection
+            );
+        }
+    }
+}

@@ -317,4 +317,66 @@ mod tests {
         assert_eq!(model.server.reservation.bytes(), 0);
         assert!(model.client.allows());
     }
+
+    /// Reports that the client has used `used` bytes, and returns the window of the next grant.
+    fn window_after(server: &mut Grantor, used: u64, overflow: usize) -> Option<usize> {
+        let waiting = Waiting::Nothing;
+        server.record_usage(Usage { used, waiting });
+        server
+            .grant(overflow)
+            .map(|grant| (grant.0 - used) as usize)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn window_is_limited_by_the_link_the_backlog_and_memory() {
+        let mut server = Model::new().server;
+        server.max_overflow = 1 << 20;
+        assert!(!server.is_due());
+        assert_eq!(
+            window_after(&mut server, 10 << 20, 0),
+            Some(server.max_window())
+        );
+        assert_eq!(window_after(&mut server, (10 << 20) + 4096, 0), None);
+        assert_eq!(window_after(&mut server, 20 << 20, 1 << 19), Some(1 << 19));
+        let _others = Reservation::new(server.reservation.budget(), 128 << 20);
+        assert_eq!(window_after(&mut server, 30 << 20, 0), Some(256 << 10));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn last_batch_may_exceed_the_credit_by_its_cost() {
+        for (size, max_batches) in [(12, 2), (100, 6), (4096, 3)] {
+            let mut server = Model::new().server;
+            server.record_request(INITIAL_CREDIT_BYTES as usize - 1);
+            let mut send_batches = |batches| {
+                for _ in 0..batches * MAX_BATCH_BYTES / size {
+                    server.record_request(size + REQUEST_COST_BYTES);
+                }
+                server.is_honoured()
+            };
+            assert!(send_batches(1), "{size}");
+            assert!(!send_batches(max_batches - 1), "{size}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn latest_report_tells_whether_a_nested_message_waits() {
+        let mut server = Model::new().server;
+        for (waiting, has_nested) in [(Waiting::Nested, true), (Waiting::Requests, false)] {
+            server.record_usage(Usage { used: 0, waiting });
+            assert_eq!(server.has_nested(), has_nested);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn polls_do_not_postpone_the_check_for_unused_credit() {
+        let mut server = Model::new().server;
+        window_after(&mut server, 10 << 20, 0);
+        let _others = Reservation::new(server.reservation.budget(), 30 << 20);
+        let mut cx = Context::from_waker(Waker::noop());
+        for _ in 0..2 {
+            assert_eq!(server.poll_idle(&mut cx), None);
+            sleep(IDLE_INTERVAL * 2 / 3).await;
+        }
+        assert!(server.poll_idle(&mut cx).is_some());
+    }
 }
