@@ -9,7 +9,7 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum ParameterError {
     /// There is no such parameter.
-    #[error("unknown parameter `{name}`; the parameters are: {}", valid.join(", "))]
+    #[error("unknown parameter `{name}`; {}", remedy(name, valid))]
     Unknown {
         /// The name that was given.
         name: String,
@@ -34,6 +34,34 @@ pub enum ParameterError {
         /// The cause and its remedy.
         text: String,
     },
+}
+
+/// Returns our way to the result of a parameter of protoc-gen-prost or protoc-gen-tonic, or else
+/// the list of `valid` names.
+fn remedy(name: &str, valid: &[&str]) -> String {
+    match name {
+        "file_descriptor_set" => {
+            "write the set with protoc's `--descriptor_set_out=FILE --include_imports`, with \
+             `buf build -o FILE`, or with `Builder::descriptor_set_out` in a build.rs, and embed it \
+             with `include_bytes!`"
+        }
+        "no_client" => "use `client=false`",
+        "no_server" => {
+            "tonic's server is generated only with `server`, and `replica=false` also omits the \
+             replica's trait and server"
+        }
+        "no_include" => "remove it, because an `include!` is inserted only with `insert_include`",
+        "no_transport" => {
+            "gorums-runtime always enables tonic's transport; for clients without `connect`, pass \
+             it to protoc-gen-tonic, and set `extern_client` here"
+        }
+        "disable_package_emission" => {
+            "the path of a call always has the package, so declare the service in a proto without \
+             `package`"
+        }
+        _ => return format!("the parameters are: {}", valid.join(", ")),
+    }
+    .to_owned()
 }
 
 /// A list of parameter errors, displayed one per line.

@@ -135,6 +135,30 @@ mod tests {
     }
 
     #[test]
+    fn parameters_of_the_prost_and_tonic_plugins_are_known_or_have_a_hint() {
+        // Those of version 0.5 of both plugins.
+        let known = "boxed btree_map bytes client_attribute client_mod_attribute \
+            compile_well_known_types default_package_filename disable_comments enable_type_names \
+            enum_attribute extern_path field_attribute flat_output_dir message_attribute \
+            retain_enum_prefix server_attribute server_mod_attribute skip_debug type_attribute";
+        for name in known.split(' ') {
+            assert!(TABLE.iter().any(|entry| entry.name == name), "{name}");
+        }
+        for (name, hint) in [
+            ("disable_package_emission", "without `package`"),
+            ("file_descriptor_set", "`--descriptor_set_out="),
+            ("no_client", "`client=false`"),
+            ("no_include", "`insert_include`"),
+            ("no_server", "`replica=false`"),
+            ("no_transport", "`extern_client`"),
+        ] {
+            for parameter in [name, &format!("{name}=true")] {
+                assert!(errors(parameter).contains(hint), "{}", errors(parameter));
+            }
+        }
+    }
+
+    #[test]
     fn all_errors_are_reported_together() {
         assert_eq!(
             errors("client=no,bytes,type_attribute=.,extern_path=a=b,default_package_filename="),
