@@ -7,4 +7,5 @@ mod golden;
 mod imports;
 mod mutations;
 mod parameters;
+mod status_proto;
 mod support;
