@@ -8,17 +8,15 @@ use std::time::{Duration, Instant};
 
 use gorums_runtime::{Manager, Server};
 use nix::sys::resource::{Resource, UsageWho, getrlimit, getrusage, setrlimit};
+use nix::sys::time::TimeValLike;
 use tests::numbered_replica::{Cluster, connect, request};
 use tests::spec::Count;
 
 /// Returns the CPU time used by the process.
 fn used() -> Duration {
     let usage = getrusage(UsageWho::RUSAGE_SELF).expect("usage");
-    let [user, system] = [usage.user_time(), usage.system_time()].map(|time| {
-        let micros = time.tv_sec() * 1_000_000 + time.tv_usec();
-        Duration::from_micros(micros.try_into().expect("it has passed"))
-    });
-    user + system
+    let micros = (usage.user_time() + usage.system_time()).num_microseconds();
+    Duration::from_micros(micros.try_into().expect("it has passed"))
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ mod edits;
 mod equivalence;
 mod guards;
 mod imports;
+mod linked;
 mod overwritten;
 mod project;
 mod pruning;

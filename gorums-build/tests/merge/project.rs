@@ -143,19 +143,8 @@ pub(crate) fn rustc(project: &Project, modules: &[(&str, &str)]) -> Result<(), S
     }
     fs::write(project.path("lib.rs"), code).unwrap();
 
-    let test = env::current_exe().unwrap();
-    let libraries = test.parent().unwrap();
-    let is_prost = |name: &str| name.starts_with("libprost-") && name.ends_with(".rlib");
-    let prost = (fs::read_dir(libraries).unwrap().map(Result::unwrap))
-        .filter(|it| it.file_name().to_str().is_some_and(is_prost))
-        .max_by_key(|it| it.metadata().unwrap().modified().unwrap());
-    let output = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()))
-        .args(["--edition=2024", "--crate-type=lib", "--emit=metadata"])
-        .arg(format!("-Ldependency={}", libraries.display()))
-        .arg(format!(
-            "--extern=prost={}",
-            prost.unwrap().path().display()
-        ))
+    let output = crate::linked::rustc_with("prost")
+        .arg("--emit=metadata")
         .arg("--out-dir")
         .args([project.0.path(), &project.path("lib.rs")])
         .output()
