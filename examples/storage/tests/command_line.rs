@@ -180,9 +180,11 @@ fn script_may_have_a_byte_order_mark() {
 
 #[test]
 fn nodes_are_listed_in_aligned_columns() {
-    let output = run(&["--replicas", "12"], "qc write k v\nnodes\n");
+    let replicas = [(); 2].map(|()| Replica::start());
+    let peers = format!("1={},12={}", replicas[0].address, replicas[1].address);
+    let output = run(&["client", "--peers", &peers], "qc write k v\nnodes\n");
     let lines: Vec<&str> = text(&output.stdout).lines().skip(1).collect();
-    assert_eq!(lines.len(), 12);
+    assert_eq!(lines.len(), 2);
     let columns: Vec<_> = lines.iter().map(|line| line.find("127.0.0.1")).collect();
     assert!(columns.iter().all(|column| *column == Some(4)), "{lines:?}");
 }

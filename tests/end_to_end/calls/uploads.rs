@@ -233,7 +233,7 @@ async fn an_upload_takes_options_and_fails_as_other_calls_do() {
 }
 
 /// Each chunk gets its own DATA frame, because the next one is not ready yet.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unread_small_chunks_do_not_close_the_connection() {
     const UPLOADS: usize = 4;
     const CHUNKS: u64 = 15_000;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use gorums_runtime::codegen::ProstCodec;
-use gorums_runtime::server::{Clients, RunningServer};
+use gorums_runtime::server::Clients;
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, Transport};
 use tests::network::Network;
@@ -15,9 +15,8 @@ use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, connect, request, wish};
 use tests::spec::Count;
-use tests::{SECOND, on_both, settle, soon};
+use tests::{MS, SECOND, on_both, settle, soon};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
-use tokio::net::TcpStream;
 use tonic::codegen::http::uri::PathAndQuery;
 
 /// An empty SETTINGS frame.
@@ -90,30 +89,36 @@ async fn unprocessed_request_is_retried_once() {
     .await;
 }
 
-/// Serves replica 1 with a maximum connection age, and returns a manager builder for it.
-async fn ageing(
+/// Serves replica 1 with a maximum connection age. Returns a manager builder for it, and the count
+/// of its connections.
+///
+/// The clock must be paused: a client that the machine stalls for the grace period loses requests.
+fn ageing(
     cluster: &Cluster,
     transport: Transport,
     age: Duration,
-) -> (RunningServer, ManagerBuilder) {
+) -> (ManagerBuilder, Arc<AtomicUsize>) {
     let server = Server::new(cluster.router(1))
         .grace(2 * age)
         .configure(|server| server.max_connection_age(age));
-    let server = server.bind("127.0.0.1:0").await.expect("a free port");
-    let server = server.start();
-    let builder = Manager::builder()
-        .transport(transport)
-        .address(server.address().to_string());
-    (server, builder)
+    let link = Link::new().with_delay(MS);
+    let servers = Servers::start([(server, link.clone())]);
+    let connections = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&connections);
+    let builder = servers.client().transport(transport).connector(move |_| {
+        counted.fetch_add(1, Ordering::SeqCst);
+        std::future::ready(servers.connect(NodeId::new(1), &link))
+    });
+    (builder, connections)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn max_connection_age_loses_no_calls_and_preserves_order() {
     on_both(async |transport| {
         const TASKS: u64 = 8;
         const CALLS: u64 = 250;
         let mut cluster = Cluster::start(0);
-        let (_server, builder) = ageing(&cluster, transport, Duration::from_millis(100)).await;
+        let (builder, connections) = ageing(&cluster, transport, Duration::from_millis(100));
         let numbered = connect(builder, Count(1)).await;
         let calls = (0..TASKS).map(|task| {
             let node = numbered.nodes().next().expect("a node");
@@ -132,36 +137,35 @@ async fn max_connection_age_loses_no_calls_and_preserves_order() {
             assert_eq!(of_task.clone().count() as u64, CALLS);
             assert!(of_task.is_sorted());
         }
+        assert!(connections.load(Ordering::SeqCst) > 3);
     })
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_way_calls_stay_in_order_across_goaway() {
     const CALLS: u64 = 20_000;
     let mut cluster = Cluster::start(0);
     let age = Duration::from_millis(50);
-    let (_server, builder) = ageing(&cluster, Transport::NodeStream, age).await;
+    let (builder, connections) = ageing(&cluster, Transport::NodeStream, age);
     let numbered = connect(builder, Count(1)).await;
     let node = numbered.nodes().next().expect("a node");
     for number in 1..=CALLS {
         node.unicast(request(number)).await.expect("it is sent");
+        if number % 20 == 0 {
+            tokio::time::sleep(MS).await;
+        }
     }
     node.call(request(CALLS + 1)).await.expect("a reply");
     assert!(cluster.began_at(1).into_iter().eq(1..=CALLS + 1));
+    assert!(connections.load(Ordering::SeqCst) > 3);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn new_calls_use_a_new_stream_while_the_old_one_drains() {
     let cluster = Cluster::start(0);
     let age = Duration::from_millis(50);
-    let (_server, builder) = ageing(&cluster, Transport::NodeStream, age).await;
-    let connections = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&connections);
-    let builder = builder.connector(move |address| {
-        counted.fetch_add(1, Ordering::SeqCst);
-        TcpStream::connect(address)
-    });
+    let (builder, connections) = ageing(&cluster, Transport::NodeStream, age);
     let numbered = connect(builder, Count(1)).await;
     let node = numbered.nodes().next().expect("a node");
     let long = tokio::spawn(node.call(wish(1, Wish::Release)).into_future());
@@ -181,11 +185,11 @@ async fn new_calls_use_a_new_stream_while_the_old_one_drains() {
     assert_eq!(reply.number, 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn client_that_ignores_goaway_loses_its_stream_after_the_grace_period() {
     let cluster = Cluster::start(0);
     let age = Duration::from_millis(50);
-    let (_server, builder) = ageing(&cluster, Transport::Grpc, age).await;
+    let (builder, _) = ageing(&cluster, Transport::Grpc, age);
     let manager = builder.connect().await.expect("it is up");
     let node = manager.nodes().next().expect("a node");
     let mut grpc = tonic::client::Grpc::new(node.channel());

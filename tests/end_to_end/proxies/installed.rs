@@ -16,14 +16,19 @@ use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, request, wish};
 use tests::{SECOND, on_both, soon, transfer};
 use tokio::net::TcpStream;
+use tokio::sync::Mutex;
 use tonic::codegen::http;
 
 use self::process::{Kind, Running};
 use crate::proxies::ageing::watch;
 use crate::proxies::connect;
 
+/// nginx opens a connection for each call, and two bursts would exceed a limit of 256 descriptors.
+static BURST: Mutex<()> = Mutex::const_new(());
+
 #[tokio::test]
 async fn bursts_and_large_replies_pass() {
+    let _alone = BURST.lock().await;
     on_both(async |transport| {
         for kind in Kind::installed() {
             let mut cluster = Cluster::start(0);
@@ -49,6 +54,7 @@ async fn bursts_and_large_replies_pass() {
 
 #[tokio::test]
 async fn burst_passes_a_low_stream_limit() {
+    let _alone = BURST.lock().await;
     // HAProxy exceeds the limit only if the burst arrives before the server's SETTINGS.
     for kind in Kind::installed().flat_map(|kind| [kind; 4]) {
         let mut cluster = Cluster::start(0);

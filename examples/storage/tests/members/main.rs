@@ -8,10 +8,9 @@ mod tls;
 
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
@@ -24,27 +23,23 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The processes of members 1, 2 and 3, which are killed on drop.
 struct Members {
     addresses: [String; 3],
+    _ports: [UdpSocket; 3],
     processes: [Option<Child>; 3],
     /// The directory for certificates and output, if the members use TLS.
     directory: Option<TempDir>,
 }
 
-/// Returns three free addresses that no other test gets.
-fn free_addresses() -> [String; 3] {
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    loop {
-        let tried = TRIED.fetch_add(3, Ordering::Relaxed);
-        assert!(tried < 9_000, "there are no free ports");
-        // Stay below the ephemeral port range. The process id separates concurrent test runs.
-        let first = 20_000 + (std::process::id() % 3_000 + tried) % 12_000;
-        let addresses = [0, 1, 2].map(|more| format!("127.0.0.1:{}", first + more));
-        if addresses
-            .iter()
-            .all(|address| TcpListener::bind(address).is_ok())
-        {
-            return addresses;
-        }
-    }
+/// Reserves a free TCP port below the ephemeral range.
+///
+/// The port is unbound while its member is down, so a UDP socket with the same number keeps other
+/// tests away from it, also those of other processes.
+fn reserve_port() -> UdpSocket {
+    let reserved = (20_000..32_000).find_map(|port| {
+        let reservation = UdpSocket::bind(("127.0.0.1", port)).ok()?;
+        TcpListener::bind(("127.0.0.1", port)).ok()?;
+        Some(reservation)
+    });
+    reserved.expect("a free port")
 }
 
 fn client(addresses: &str, options: &[&OsStr]) -> Command {
@@ -74,8 +69,11 @@ fn text(bytes: Vec<u8>) -> String {
 impl Members {
     /// Assigns addresses without starting the members.
     fn new() -> Self {
+        let ports = [(); 3].map(|()| reserve_port());
+        let address = |port: &UdpSocket| port.local_addr().expect("it is bound").to_string();
         Self {
-            addresses: free_addresses(),
+            addresses: ports.each_ref().map(address),
+            _ports: ports,
             processes: [const { None }; 3],
             directory: None,
         }

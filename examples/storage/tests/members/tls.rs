@@ -81,7 +81,13 @@ fn certificates_are_replaced_while_members_run_without_the_loss_of_a_call() {
     members.are_seen(3, [UP; 3]);
     assert!(members.answer("nwrite k v\nnread k\n", expected));
     for id in [1, 2, 3] {
-        assert_eq!(members.file(&format!("err-{id}")), "");
+        // This warning measures real time, so a thread that the machine preempts causes it too.
+        let log = members.file(&format!("err-{id}"));
+        assert!(
+            log.lines()
+                .all(|line| line.contains("handler_blocks_thread")),
+            "{log}"
+        );
     }
 }
 

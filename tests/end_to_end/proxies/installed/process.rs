@@ -13,7 +13,7 @@ use gorums_runtime::{ManagerBuilder, Server};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
-use tokio::io::copy_bidirectional;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::proxies::mock::{client, serve};
@@ -99,8 +99,7 @@ impl Running {
             }
         });
 
-        // The proxy inherits its listener as standard input, so no other test can take the port and
-        // no wait is needed.
+        // The proxy inherits its listener as standard input, so no other test can take the port.
         let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
         listener.set_nonblocking(true).expect("a socket");
         let address = listener.local_addr().expect("it is bound");
@@ -121,7 +120,7 @@ impl Running {
         };
         fs::write(&file, configuration).expect("it is writable");
         let process = command.arg(file).stdin(OwnedFd::from(listener)).spawn();
-        Self {
+        let running = Self {
             address,
             front: Link::new(),
             back,
@@ -129,7 +128,19 @@ impl Running {
             backend_connections,
             process: process.expect("it starts"),
             _folder: folder,
-        }
+        };
+        tests::soon("the proxy's start", running.until_started()).await;
+        running
+    }
+
+    /// Waits until the proxy closes an empty connection. Its start would otherwise count against
+    /// the client's connect timeout.
+    async fn until_started(&self) {
+        let mut socket = TcpStream::connect(self.address).await.expect("it listens");
+        socket.shutdown().await.expect("it is open");
+        // A reset is an answer too.
+        let _ = socket.read_to_end(&mut Vec::new()).await;
+        self.backend_connections.store(0, Ordering::Relaxed);
     }
 
     /// Returns a builder whose only node is the proxy.
