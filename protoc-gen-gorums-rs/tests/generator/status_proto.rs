@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
+use prost::Message;
+use prost_types::FileDescriptorSet;
 use quote::ToTokens;
 use syn::Item;
 
@@ -67,4 +69,16 @@ fn descriptor_set_matches_the_proto() {
         fs::read(set).expect("a file") == fs::read(checked_in).expect("a file"),
         "status.binpb is outdated; run this test with UPDATE_EXPECT=1"
     );
+}
+
+/// Without `json_name`, protoc would change them to camel case.
+#[test]
+fn json_names_are_the_field_names() {
+    let set = fs::read(runtime().join("proto/status.binpb")).expect("a file");
+    let set = FileDescriptorSet::decode(&*set).expect("a descriptor set");
+    for message in &set.file[0].message_type {
+        for field in &message.field {
+            assert_eq!(field.json_name(), field.name());
+        }
+    }
 }
