@@ -21,7 +21,7 @@ use super::serve::BoundServer;
 use super::service::Health;
 use super::service::{ReplicaServer, Router, Servable, ServiceName};
 use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server, with_window};
-use crate::net::io::{KeepAlive, Window};
+use crate::net::io::{PingSettings, Window};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{IdentityQuota, RotatingCredentials};
 use crate::util::timer_or;
@@ -56,7 +56,7 @@ pub struct Server {
     pub(super) handshake_timeout: Duration,
     /// `None` if pings are off, or `configure` may have changed their settings, which tonic 0.14
     /// does not expose.
-    pub(super) keep_alive: Option<KeepAlive>,
+    pub(super) keep_alive: Option<PingSettings>,
     /// How long a client behind a proxy may be silent.
     pub(super) silence_timeout: Option<Duration>,
     pub(super) max_connections: usize,
@@ -86,7 +86,7 @@ impl Server {
             handshake_timeout: Self::DEFAULT_HANDSHAKE_TIMEOUT,
             max_connections: usize::MAX,
             silence_timeout: Some(PING_INTERVAL + PING_TIMEOUT),
-            keep_alive: Some(KeepAlive {
+            keep_alive: Some(PingSettings {
                 interval: PING_INTERVAL,
                 timeout: PING_TIMEOUT,
             }),
@@ -197,7 +197,8 @@ impl Server {
     /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends
     /// keepalives on its node stream, and loses the stream if it is silent for
     /// `interval + timeout`. For plain gRPC, Go, `legacy_protocol` and older releases, only the
-    /// proxy's timeouts apply.
+    /// proxy's timeouts apply. nginx answers no ping while a reply waits for its client, so a client
+    /// that reads nothing of a large reply for `interval + timeout` loses that call.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         let interval = timer_or(interval, PING_INTERVAL);
         let timeout = timer_or(timeout, PING_TIMEOUT);
@@ -205,7 +206,7 @@ impl Server {
             .transport
             .http2_keepalive_interval(Some(interval))
             .http2_keepalive_timeout(Some(timeout));
-        self.keep_alive = Some(KeepAlive { interval, timeout });
+        self.keep_alive = Some(PingSettings { interval, timeout });
         self.silence_timeout = Some(interval + timeout);
         self
     }

@@ -23,7 +23,7 @@ use self::process::{Kind, Running};
 use crate::proxies::ageing::watch;
 use crate::proxies::connect;
 
-/// nginx opens a connection for each call, and two bursts would exceed a limit of 256 descriptors.
+/// nginx opens a connection for each call, and two bursts could exceed a limit of 256 descriptors.
 static BURST: Mutex<()> = Mutex::const_new(());
 
 #[tokio::test]
@@ -32,7 +32,9 @@ async fn bursts_and_large_replies_pass() {
     on_both(async |transport| {
         for kind in Kind::installed() {
             let mut cluster = Cluster::start(0);
-            let proxy = Running::start(kind, Server::new(cluster.router(1))).await;
+            // nginx answers no ping while the large reply waits, so pings would time the burst.
+            let server = Server::new(cluster.router(1)).without_keep_alive();
+            let proxy = Running::start(kind, server).await;
             let (_manager, node) = connect(proxy.client().transport(transport)).await;
             // More than either proxy's limit on concurrent streams.
             let calls = (0..300).map(|number| {
