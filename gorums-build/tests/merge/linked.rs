@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
+const LAYOUT: &str = "the `.fingerprint` directory should have the layout of Cargo 1.95";
+
 /// Returns a command that compiles a library, with `name` as its only direct dependency.
 pub(crate) fn rustc_with(name: &str) -> Command {
     let test = env::current_exe().expect("a test has a path");
@@ -30,7 +32,7 @@ fn linked_hash(test: &Path, name: &str) -> String {
         "test-integration-test-{}.json",
         env!("CARGO_CRATE_NAME")
     ));
-    let dependencies = fs::read_to_string(own).expect("Cargo's record of this test");
+    let dependencies = fs::read_to_string(own).expect(LAYOUT);
 
     let is_linked = |build: &PathBuf| {
         let hex = fs::read_to_string(build.join(format!("lib-{name}"))).unwrap_or_default();
@@ -38,9 +40,9 @@ fn linked_hash(test: &Path, name: &str) -> String {
             dependencies.contains(&format!(",{}]", fingerprint.swap_bytes()))
         })
     };
-    let builds = fs::read_dir(records).expect("Cargo's records");
+    let builds = fs::read_dir(records).expect(LAYOUT);
     let mut builds = builds.map(|build| build.expect("an entry").path());
-    hash(&builds.find(is_linked).expect("the linked build"))
+    hash(&builds.find(is_linked).expect(LAYOUT))
 }
 
 fn hash(path: &Path) -> String {

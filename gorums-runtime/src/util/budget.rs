@@ -285,6 +285,7 @@ impl ByteBudget {
     /// Waits until the budget is not full. Cancelling the future deregisters its waker.
     pub(crate) async fn wait_for_capacity(&self) {
         if self.is_full() {
+            tracing::trace!(bytes = self.bytes(), "waiting for a full account");
             self.wait_until(|| !self.is_full()).await;
         }
     }
@@ -528,7 +529,7 @@ mod tests {
     #[test]
     fn coarse_reservation_ignores_small_changes_but_returns_to_zero() {
         let mut held = Reservation::default();
-        for (bytes, charged) in [(1, 0), (MIB, MIB), (MIB - 1, MIB), (1, 1), (0, 0)] {
+        for (bytes, charged) in [(1, 0), (MIB, MIB), (MIB - 4096, MIB), (1, 1), (0, 0)] {
             held.set_coarse(bytes);
             assert_eq!(held.budget().bytes(), charged);
         }
@@ -539,5 +540,28 @@ mod tests {
         let memory = Arc::new(MemoryBudget::new(0));
         let report = || memory.account(Purpose::Requests).limit_to_report();
         assert_eq!([report(), report()], [Some(MIB), None]);
+    }
+
+    #[test]
+    fn base_window_and_overdraft_have_bounds() {
+        for (limit, window) in [(MIB, MIB / 8), (128 * MIB, MIB / 4), (1024 * MIB, MIB)] {
+            let memory = Arc::new(MemoryBudget::new(limit));
+            assert_eq!(memory.base_window(), window);
+            let all = Reservation::new(&memory.account(Purpose::Replies), limit);
+            assert!(all.budget().may_overdraw(MIB - 1));
+        }
+    }
+
+    #[test]
+    fn waiters_wake_once_for_each_step_of_freed_memory() {
+        let memory = Arc::<MemoryBudget>::default();
+        let mut held = Reservation::new(&memory.account(Purpose::Requests), 21 * MIB);
+        let mut wakes_at = |size: usize| {
+            let freed = memory.freed.notified();
+            held.set(size * MIB);
+            freed.now_or_never().is_some()
+        };
+        let woken: Vec<_> = (10..21).rev().filter(|size| wakes_at(*size)).collect();
+        assert_eq!(woken, [19, 15, 11]);
     }
 }

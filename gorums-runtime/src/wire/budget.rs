@@ -2,7 +2,8 @@
 //!
 //! While a client has no room for more unread replies, its handlers wait to start and its sinks
 //! wait to send, and they take turns. A handler that has started cannot wait, so it reserves room
-//! for the reply that its method is expected to make.
+//! for the reply that its method is expected to make: at its start with plain gRPC, and at its
+//! release on a node stream.
 //!
 //! | Method of [`ReplyBudget`] | Used by | Without room |
 //! |---|---|---|
@@ -117,9 +118,9 @@ impl ReplyBudget {
             self.address.wait_until(may_pass).await;
         };
         tokio::select! {
-                    biased;
-                    () = self.wait_for_room() => {}
-                    () = may_pass => {}
+            biased;
+            () = self.wait_for_room() => {}
+            () = may_pass => {}
         }
     }
 
@@ -158,8 +159,8 @@ impl ReplyBudget {
         self.address.has_plenty()
     }
 
-    /// Returns the size up to which a plain gRPC call may buffer without waiting in line. It is a small part
-    /// of the address's limit, because a paused download keeps it.
+    /// Returns the size up to which a plain gRPC call may buffer without waiting in line. It is a
+    /// small part of the address's limit, because a paused download keeps it.
     pub(crate) fn spare_bytes(&self) -> usize {
         if self.has_plenty() {
             self.max_bytes() / 32

@@ -3,6 +3,15 @@
 //!
 //! The caller reports the total cost of the requests that it has sent, and the other end answers
 //! with a limit on that total. Both numbers are cumulative, so only the latest of each matters.
+//!
+//! 1. At the limit, `StreamState::poll_take` holds back requests and sends a [`Usage`]. Control
+//!    messages and replies need no credit.
+//! 2. `Session::apply` records it. After each run, `Intake::grant` checks the backlog and memory.
+//! 3. The [`Grant`] overtakes the queued replies, and `StreamState::grant` wakes the writer.
+//!
+//! Reverse calls have their own credit. The client's `Reader` passes a usage to its session, and
+//! `NodeStream::deliver` applies the grant at the server. Without a session, the reader grants
+//! credit itself, so that the calls fail instead of waiting.
 
 use super::buffer::GrpcFrame;
 use super::control::{Control, Grant, Usage, Waiting};

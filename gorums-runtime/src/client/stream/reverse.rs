@@ -189,7 +189,7 @@ impl ReverseCalls {
     /// # Errors
     ///
     /// Fails if no server is running or the queue is full.
-    pub(super) fn take(&self, message: &[u8]) -> Result<(), Status> {
+    pub(super) fn enqueue(&self, message: &[u8]) -> Result<(), Status> {
         self.mark_active();
         let Self { capacity, .. } = *self;
         if self.queue()?.push(&GrpcFrame::received(message)) {

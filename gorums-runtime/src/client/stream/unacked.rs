@@ -280,6 +280,7 @@ mod tests {
 
         unacked.add_request(CallId::call(2));
         send(&mut unacked, 2);
+        unacked.add_request(CallId::call(4));
         unacked.end_request(CallId::call(2), RequestEnd::Dispatched);
         unacked.add_one_way();
         assert_eq!(unacked.one_way(1), 2);

@@ -11,7 +11,7 @@ use tokio::task::coop::has_budget_remaining;
 
 use super::filter::{Filter, Write};
 use crate::net::io::{
-    BoxedConnection, Connection, Heartbeat, IoBudget, KeepAlive, Probe, ReadShare, Watchdog,
+    BoxedConnection, Connection, Heartbeat, IoBudget, PingSettings, Probe, ReadShare, Watchdog,
 };
 use crate::util::Flag;
 
@@ -42,7 +42,7 @@ impl Http2Io {
     pub(crate) fn new(
         connection: BoxedConnection,
         filter: Filter,
-        keep_alive: Option<KeepAlive>,
+        keep_alive: Option<PingSettings>,
     ) -> Self {
         Self {
             connection,

@@ -16,7 +16,7 @@ use crate::rpc::{Deadline, DeadlineTimer};
 
 /// The settings for HTTP/2 keepalive pings, which are also sent on idle connections.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct KeepAlive {
+pub(crate) struct PingSettings {
     /// The idle time before a ping is sent.
     pub(crate) interval: Duration,
     /// The time to wait for the ping's acknowledgement.
@@ -25,7 +25,7 @@ pub(crate) struct KeepAlive {
 
 /// A timer that fails a connection whose peer owes a response and makes no progress.
 pub(crate) struct Watchdog {
-    settings: KeepAlive,
+    settings: PingSettings,
     /// `None` until the peer's first byte, because handshakes have their own timeout.
     last_progress: Option<Instant>,
     /// The time since which a ping has been unacknowledged or a write has been blocked.
@@ -35,7 +35,7 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    pub(crate) fn new(settings: KeepAlive) -> Self {
+    pub(crate) fn new(settings: PingSettings) -> Self {
         Self {
             settings,
             last_progress: None,
@@ -56,7 +56,7 @@ impl Watchdog {
         let Some(last_progress) = self.last_progress else {
             return Ok(());
         };
-        let KeepAlive { interval, timeout } = self.settings;
+        let PingSettings { interval, timeout } = self.settings;
         let waiting_since = *self.waiting_since.get_or_insert_with(Instant::now);
         let deadline = Deadline::at(waiting_since.max(last_progress + interval) + timeout);
         while self

@@ -13,8 +13,10 @@
 //! | `MonitoredBody` | node stream behind a proxy, server | nothing | the client, after three silent intervals |
 //!
 //! A proxy answers pings and SETTINGS itself, so only the last four reach through it. The three
-//! types that count intervals share [`SilenceTimer`]. This module's [`KeepAlive`] only holds the
-//! settings of a `Watchdog`.
+//! types that count intervals share [`SilenceTimer`].
+//!
+//! By default, both ends of a node stream notice a dead host after 15 s. A client has a `Watchdog`
+//! only with `ManagerBuilder::keep_alive`, and no `Probe` with `Transport::Grpc`.
 
 mod coop;
 mod frames;
@@ -29,7 +31,7 @@ pub(crate) use frames::{
     frame_len,
 };
 pub(crate) use inserted::Inserted;
-pub(crate) use keepalive::{Heartbeat, KeepAlive, Watchdog};
+pub(crate) use keepalive::{Heartbeat, PingSettings, Watchdog};
 pub(crate) use settings::{MAX_FRAME_BYTES, Window};
 pub(crate) use silence::{Probe, SilenceTimer};
 

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::Flag;
 
-/// The number of silent intervals after which a server counts as gone.
+/// The number of silent intervals after which the other end counts as gone.
 const MAX_SILENT_INTERVALS: u32 = 3;
 
 /// A timer that expires after three silent intervals.
@@ -40,7 +40,7 @@ impl SilenceTimer {
         self.interval
     }
 
-    /// Returns how long the server may be silent.
+    /// Returns how long the other end may be silent.
     pub(crate) fn timeout(&self) -> Duration {
         self.interval * MAX_SILENT_INTERVALS
     }

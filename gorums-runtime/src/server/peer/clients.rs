@@ -21,10 +21,6 @@ use crate::wire::StreamMessage;
 /// the node stream that the client opened, so the client does not need to listen and may be behind
 /// a firewall. For example, a multicast to all clients notifies subscribers:
 ///
-/// A client with two connections counts twice, and its calls end with their connection, as an
-/// exception to guarantees 3 and 6. A shutdown at either end can therefore fail them. A client that
-/// removes the server's node cancels their one-way handlers.
-///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
 /// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), Box<dyn std::error::Error>> {
@@ -41,6 +37,10 @@ use crate::wire::StreamMessage;
 /// # Ok(())
 /// # }
 /// ```
+///
+/// A client with two connections counts twice, and its calls end with their connection, as an
+/// exception to guarantees 3 and 6. A shutdown at either end can therefore fail them. A client that
+/// removes the server's node cancels their one-way handlers.
 ///
 /// Each client connection becomes a node with a new id, which is never reused. Ids start at 2²⁰, or
 /// above the ids of a system's members. [`ManagerBuilder::queue_limit`] applies as for any node:

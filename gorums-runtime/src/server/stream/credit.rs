@@ -79,8 +79,8 @@ impl Grantor {
     /// Records a request. Its `cost` must not exceed the one that the client counts.
     #[inline]
     pub(super) fn record_request(&mut self, cost: usize) {
-        // A client may start a batch with its last byte of credit. Only one of small requests costs
-        // much more than its size.
+        // A client may start a batch with its last byte of credit. A batch of 12-byte requests
+        // costs almost 12 times its size, and one of large requests less than twice.
         let batches = if cost < 16 * REQUEST_COST_BYTES {
             12
         } else {

@@ -85,7 +85,8 @@ impl Intake {
         if !self.memory.is_full() {
             return true;
         }
-        // The handler that fills the account may be waiting for that call.
+        // The handler that fills the account may depend on a nested call, so allow one more
+        // message.
         let account = self.memory.budget();
         if self.has_nested()
             && account.bytes().saturating_sub(self.max_message_bytes) < account.max_bytes()

@@ -7,15 +7,19 @@
 //!
 //! | Condition | Otherwise, the task is woken by | Registered in |
 //! |---|---|---|
-//! | The dispatch slot is free. | the handler's own future, or its `release` | `poll_current` |
+//! | The dispatch slot is free. | the handler's own future, or its `release` below the handler limit | `poll_current` |
 //! | The client has room for another reply. | the `ReplyBudget`, when replies are sent or dropped, or memory is freed | `check_room` |
 //! | The session is not behind with reading. | itself: it yields after slow handlers, and reads ahead before it starts more | `Session::serve` |
-//! | No older stream of the client has requests to start. | the drop of that stream's `OrderingGuard` | `refresh` |
-//! | The released handlers are below their limit. | the end of one of them | `poll_released` |
+//! | No older stream of the client has requests to start, or a handler in its slot. | the drop of that stream's `OrderingGuard` | `refresh` |
+//! | The released handlers are below their limit. | the end of one of them | `poll_finished` |
+//!
+//! The slot counts towards the handler limit. At that limit, a handler keeps the slot after its
+//! `release` until another has ended, so the last condition fails only after a raised limit has
+//! fallen. While the slot holds up requests, `check_blocking` also runs every 100 ms.
 //!
 //! The session keeps reading meanwhile, because a cancellation, or a nested call that raises the
-//! limit, may end the wait. [`Intake`](intake::Intake) bounds the backlog: it withholds credit, or
-//! stops reading from a client that has none.
+//! limit, may end the wait. [`Intake`](intake::Intake) bounds the backlog by withholding credit. It
+//! stops reading only if the client has not negotiated credit, or has overrun it.
 
 mod ageing;
 mod backlog;

@@ -23,7 +23,8 @@ enum Client {
     Finished,
 }
 
-/// The level of the reply queue.
+/// The room in the stream's `ReplyBudget`, which depends on its reply queue and on the account of
+/// its client's address.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Replies {
     #[default]
@@ -47,8 +48,8 @@ pub(super) enum Event {
     StopAccepting,
     /// A request was rejected on arrival.
     Rejection,
-    ReplyQueueFull,
-    ReplyQueueOpen,
+    NoReplyRoom,
+    ReplyRoom,
 }
 
 impl SessionState {
@@ -60,9 +61,9 @@ impl SessionState {
             (Event::LastRequest, ..) => self.client = Client::Finished,
             (Event::HalfClose, ..) => self.is_half_closed = true,
             (Event::StopAccepting, ..) => self.is_rejecting = true,
-            (Event::ReplyQueueFull, _, Replies::Open) => self.replies = Replies::Full,
+            (Event::NoReplyRoom, _, Replies::Open) => self.replies = Replies::Full,
             (Event::Rejection, _, Replies::Full) => self.replies = Replies::Overflowing,
-            (Event::ReplyQueueOpen, ..) => self.replies = Replies::Open,
+            (Event::ReplyRoom, ..) => self.replies = Replies::Open,
             _ => {}
         }
     }
@@ -121,8 +122,8 @@ mod tests {
         HalfClose,
         StopAccepting,
         Rejection,
-        ReplyQueueFull,
-        ReplyQueueOpen,
+        NoReplyRoom,
+        ReplyRoom,
     ];
 
     /// Returns the events after the last `event`.
@@ -141,8 +142,8 @@ mod tests {
                 state.apply(history[history.len() - 1]);
                 let has = |event| history.contains(&event);
                 let is_flushed = since(&history, OneWayMessage).contains(&Barrier);
-                let mut while_full = (since(&history, ReplyQueueOpen).iter())
-                    .skip_while(|it| **it != ReplyQueueFull)
+                let mut while_full = (since(&history, ReplyRoom).iter())
+                    .skip_while(|it| **it != NoReplyRoom)
                     .peekable();
                 let expected = [
                     has(HalfClose) || has(LastRequest),

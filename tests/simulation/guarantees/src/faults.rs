@@ -80,7 +80,7 @@ pub(crate) async fn inject(world: Arc<World>) {
         Feature::LinkPauses => {
             let directions = &[link.reversed(), link][..rng.usize(1..=2)];
             directions.iter().for_each(|link| link.set_paused(true));
-            sleep(world.duration(world.scenario.max_outage_millis())).await;
+            sleep(world.duration(world.scenario.max_pause_millis())).await;
             directions.iter().for_each(|link| link.set_paused(false));
             record(Cause::LinkPause, host, Some(peer));
         }
@@ -159,7 +159,7 @@ async fn silence(world: &World, mut connections: Vec<Arc<Connection>>) {
     // On the real clock, detection would take too long.
     connections.retain(|it| world.scenario.mode == Mode::Real || !is_monitored(world, it));
     if !connections.is_empty() {
-        sleep(world.duration(world.scenario.max_outage_millis())).await;
+        sleep(world.duration(60_000)).await;
         connections.iter().for_each(|it| it.reset());
     }
 }

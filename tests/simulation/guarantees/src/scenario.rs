@@ -244,9 +244,9 @@ impl Scenario {
         }
     }
 
-    /// Returns the longest pause of a link, or silence of a connection. With short ages, the other
-    /// links open hundreds of connections per second meanwhile.
-    pub(crate) fn max_outage_millis(&self) -> usize {
+    /// Returns the longest pause of a link. With short ages, the other links open hundreds of
+    /// connections per second meanwhile.
+    pub(crate) fn max_pause_millis(&self) -> usize {
         if self.has(Feature::ShortAges) {
             4000
         } else {
