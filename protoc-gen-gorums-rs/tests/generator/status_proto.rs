@@ -61,24 +61,20 @@ fn descriptor_set_matches_the_proto() {
     let output = protoc(folder.path(), arguments);
     assert!(output.status.success(), "{output:?}");
 
-    let checked_in = runtime().join("proto/status.binpb");
-    if env::var_os("UPDATE_EXPECT").is_some() {
-        fs::copy(&set, &checked_in).expect("a writable file");
-    }
-    assert!(
-        fs::read(set).expect("a file") == fs::read(checked_in).expect("a file"),
-        "status.binpb is outdated; run this test with UPDATE_EXPECT=1"
-    );
-}
-
-/// Without `json_name`, protoc would change them to camel case.
-#[test]
-fn json_names_are_the_field_names() {
-    let set = fs::read(runtime().join("proto/status.binpb")).expect("a file");
-    let set = FileDescriptorSet::decode(&*set).expect("a descriptor set");
-    for message in &set.file[0].message_type {
-        for field in &message.field {
-            assert_eq!(field.json_name(), field.name());
+    // Any `json_name` would change the names that grpcurl or `buf curl` prints for scripts.
+    let mut set = FileDescriptorSet::decode(&*fs::read(set).expect("a file")).expect("a set");
+    for message in &mut set.file[0].message_type {
+        for field in &mut message.field {
+            field.json_name = None;
         }
     }
+
+    let checked_in = runtime().join("proto/status.binpb");
+    if env::var_os("UPDATE_EXPECT").is_some() {
+        fs::write(&checked_in, set.encode_to_vec()).expect("a writable file");
+    }
+    assert!(
+        set.encode_to_vec() == fs::read(checked_in).expect("a file"),
+        "status.binpb is outdated; run this test with UPDATE_EXPECT=1"
+    );
 }
