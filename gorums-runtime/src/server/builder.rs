@@ -197,8 +197,8 @@ impl Server {
     /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends
     /// keepalives on its node stream, and loses the stream if it is silent for
     /// `interval + timeout`. For plain gRPC, Go, `legacy_protocol` and older releases, only the
-    /// proxy's timeouts apply. nginx answers no ping while a reply waits for its client, so a client
-    /// that reads nothing of a large reply for `interval + timeout` loses that call.
+    /// proxy's timeouts apply. nginx answers no ping while a reply waits for its client, so a
+    /// client that reads nothing of a large reply for `interval + timeout` loses that call.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         let interval = timer_or(interval, PING_INTERVAL);
         let timeout = timer_or(timeout, PING_TIMEOUT);

@@ -4,8 +4,8 @@
 //! The caller reports the total cost of the requests that it has sent, and the other end answers
 //! with a limit on that total. Both numbers are cumulative, so only the latest of each matters.
 //!
-//! 1. At the limit, `StreamState::poll_take` holds back requests and sends a [`Usage`]. Control
-//!    messages and replies need no credit.
+//! 1. `StreamState::poll_take` sends a [`Usage`] every 256 KiB, and holds back requests and sends
+//!    one at the limit. Control messages and replies need no credit.
 //! 2. `Session::apply` records it. After each run, `Intake::grant` checks the backlog and memory.
 //! 3. The [`Grant`] overtakes the queued replies, and `StreamState::grant` wakes the writer.
 //!

@@ -52,8 +52,8 @@ fn remedy(name: &str, valid: &[&str]) -> String {
         }
         "no_include" => "remove it, because an `include!` is inserted only with `insert_include`",
         "no_transport" => {
-            "gorums-runtime always enables tonic's transport; for clients without `connect`, pass \
-             it to protoc-gen-tonic, and set `extern_client` here"
+            "remove it, because gorums-runtime always enables tonic's transport; if \
+             protoc-gen-tonic already generates your clients, `extern_client` uses those"
         }
         "disable_package_emission" => {
             "the path of a call always has the package, so declare the service in a proto without \
