@@ -1,6 +1,8 @@
 //! End-to-end tests of the command-line interface.
 
+#[cfg(unix)]
 use harness::peer;
+#[cfg(unix)]
 use harness::processes::Processes;
 use harness::run::run;
 

@@ -1,5 +1,6 @@
 //! End-to-end tests of the command-line interface.
 
+#[cfg(unix)]
 use harness::peer;
 use harness::run::run;
 
