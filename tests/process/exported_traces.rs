@@ -1,5 +1,7 @@
 //! The traces of calls, as OpenTelemetry's SDK exports them.
 
+mod subscriber;
+
 use std::collections::HashMap;
 
 use futures::StreamExt;
@@ -47,7 +49,7 @@ impl Traces {
         Self {
             exporter,
             _provider: provider,
-            _guard: tracing::subscriber::set_default(subscriber),
+            _guard: subscriber::set_default(subscriber),
         }
     }
 
