@@ -254,11 +254,12 @@ async fn unread_small_chunks_do_not_close_the_connection() {
             let second = chunks.send(chunk(&"x".repeat(large))).await;
             second.expect("the upload goes on");
             for _ in 0..CHUNKS {
-                let sent = chunks.send(chunk(".")).await;
+                let sent = soon("room for a chunk", chunks.send(chunk("."))).await;
                 sent.expect("the upload goes on");
             }
         });
-        soon("all chunks", join_all(sent)).await;
+        // A timeout for all of them would measure the speed of the machine.
+        join_all(sent).await;
         let beside = fixture.client().send(chunk("beside")).await;
         beside.expect("other calls go on");
         fixture.replica.go_on.notify_waiters();
