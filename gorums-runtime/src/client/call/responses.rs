@@ -11,7 +11,8 @@ use super::poll_budget::PollBudget;
 use super::replies::Replies;
 use super::stub::CallArgs;
 use crate::client::fan_out::{
-    AnySlot, CallKind, CallScope, FanOut, NodeResponse, Recipients, RequestState, Slot, Target,
+    AnySlot, CallKind, CallScope, FanOut, Fate, NodeResponse, Recipients, RequestState, Slot,
+    Target,
 };
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
@@ -181,7 +182,7 @@ impl ResponsesCall {
 
     fn let_go(self) {
         if let ResponsesState::Running(mut running) = self.state {
-            running.fan_out.detach(None);
+            running.fan_out.finish(Fate::Detach, None);
             running.end(CallOutcome::Decided);
         }
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::responses::{Response, RunningResponses};
-use crate::client::fan_out::{AnyReply, AnySlot, RequestState, Slot, unbox};
+use crate::client::fan_out::{AnyReply, AnySlot, Fate, RequestState, Slot, unbox};
 use crate::client::nested::{BlockingCall, Waiter};
 use crate::client::node_state::NodeError;
 use crate::rpc::{Deadline, DeadlineTimer, NodeId};
@@ -52,14 +52,14 @@ impl<R: Send + Sync + 'static> Rest<R> {
         unused: Vec<(NodeId, R)>,
         stragglers: RunningResponses,
         slot: Slot<R>,
-        cancel_rest: bool,
+        fate: Fate,
     ) -> Self {
         let mut ready: VecDeque<_> = errors.into_iter().map(failure).collect();
         for (node, reply) in unused {
             ready.push_back((node, Ok(Box::new(reply))));
         }
         Self(
-            AnyRest::new(ready, stragglers, Box::new(slot), cancel_rest),
+            AnyRest::new(ready, stragglers, Box::new(slot), fate),
             PhantomData,
         )
     }
@@ -98,7 +98,7 @@ impl AnyRest {
         mut ready: VecDeque<Response<AnyReply>>,
         stragglers: RunningResponses,
         slot: Box<dyn AnySlot>,
-        cancel_rest: bool,
+        fate: Fate,
     ) -> Self {
         let nodes = stragglers.fan_out.nodes();
         // Each node of a unary call responds once, so only reply streams can fill the channel.
@@ -114,7 +114,7 @@ impl AnyRest {
             sender,
             decided_at,
             lag: Deadline::since(decided_at, max_lag).timer(),
-            cancel_rest,
+            fate,
         };
         let mut cx = Context::from_waker(Waker::noop());
         BlockingCall::suspend(|| {
@@ -155,7 +155,7 @@ struct RestTask {
     sender: mpsc::Sender<Response<AnyReply>>,
     decided_at: Instant,
     lag: DeadlineTimer,
-    cancel_rest: bool,
+    fate: Fate,
 }
 
 impl RestTask {
@@ -206,10 +206,8 @@ impl Drop for RestTask {
             for error in fan_out.cancel_all(Some(&status)) {
                 let _ = self.sender.try_send(failure(error));
             }
-        } else if self.cancel_rest {
-            fan_out.cancel_rest();
         } else {
-            fan_out.detach(Some(self.decided_at));
+            fan_out.finish(self.fate, Some(self.decided_at));
         }
     }
 }

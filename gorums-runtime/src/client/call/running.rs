@@ -20,7 +20,8 @@ use super::responses::RunningResponses;
 use super::rest::Rest;
 use crate::client::configuration::Configuration;
 use crate::client::fan_out::{
-    FanOut, INLINE_NODES, NodeResponse, PerNode, Progress, Recipients, RequestState, reply_limit,
+    FanOut, Fate, INLINE_NODES, NodeResponse, PerNode, Progress, Recipients, RequestState,
+    reply_limit,
 };
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
@@ -41,7 +42,7 @@ pub(super) struct RunningCall {
     outage: Option<Arc<Outage>>,
     /// `None` for node streams, which fail their requests when the manager closes.
     closing: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
-    cancel_rest: bool,
+    rest: Fate,
 }
 
 /// The end of a call: a decision, or the reason that it has none.
@@ -70,7 +71,11 @@ impl RunningCall {
             lost: Vec::new(),
             outage,
             closing,
-            cancel_rest: options.cancel_rest,
+            rest: if options.cancel_rest {
+                Fate::Cancel
+            } else {
+                Fate::Detach
+            },
         }
     }
 
@@ -147,11 +152,7 @@ impl RunningCall {
         let _span = self.fan_out.scope.enter();
         ready!(self.poll(plan, cx)).map_err(|cause| self.end_undecided(plan, cause))?;
         self.expedite_if_critical();
-        if self.cancel_rest {
-            self.fan_out.cancel_rest();
-        } else {
-            self.fan_out.detach(None);
-        }
+        self.fan_out.finish(self.rest, None);
         self.fan_out.scope.end(CallOutcome::Decided);
         Poll::Ready(Ok(()))
     }
@@ -309,7 +310,7 @@ impl RunningCall {
         let is_complete = catch_panic(|| plan.is_complete())?;
         if is_complete == Some(true) {
             grace.begin(true, self.fan_out.scope.started_at)?;
-            self.fan_out.stop_contacting(self.cancel_rest);
+            self.fan_out.stop_contacting(self.rest);
         }
         Ok(is_complete.is_some())
     }
@@ -402,19 +403,13 @@ impl RunningCall {
         selects_replies: bool,
         mut inbox: Inbox<R>,
     ) -> Rest<R> {
-        self.fan_out.decide(self.cancel_rest);
+        self.fan_out.decide(self.rest);
         let mut unused = Vec::new();
         if selects_replies {
             unused = inbox.replies.take_all();
         }
         let stragglers = RunningResponses::new(self.fan_out);
-        Rest::new(
-            self.errors,
-            unused,
-            stragglers,
-            inbox.slot,
-            self.cancel_rest,
-        )
+        Rest::new(self.errors, unused, stragglers, inbox.slot, self.rest)
     }
 
     /// Returns the nodes that have replied, in order of arrival.

@@ -172,12 +172,10 @@ impl Selection {
             return Vec::new();
         }
         // The first quorum is contacted even so, for its errors.
-        let is_closed = nodes.iter().all(|node| node.tasks().is_closed())
-            && states.iter().any(|it| *it != RequestState::NotContacted);
-        if !states.contains(&RequestState::NotContacted)
-            || self.deadline.had_passed(now)
-            || is_closed
-        {
+        let is_contacted = |state: &RequestState| *state != RequestState::NotContacted;
+        let is_closed =
+            nodes.iter().all(|node| node.tasks().is_closed()) && states.iter().any(is_contacted);
+        if states.iter().all(is_contacted) || self.deadline.had_passed(now) || is_closed {
             self.wake_at = None;
             return Vec::new();
         }
@@ -403,7 +401,7 @@ impl Selection {
             RequestState::Late
             | RequestState::Probing
             | RequestState::BackingOff { is_replaced: true } => Some(cost::ABANDONED),
-            RequestState::Skipped | RequestState::Failed | RequestState::Detached => None,
+            RequestState::Skipped | RequestState::Failed | RequestState::Abandoned => None,
         })
     }
 

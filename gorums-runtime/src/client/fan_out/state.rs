@@ -11,7 +11,7 @@
 //!
 //! A unary reply leads straight to `Answered`, or to `UserFuture` while it is verified. The nodes
 //! of `each` start in `UserFuture`, which ends in `Answered` or `Failed`. At the decision, an
-//! unanswered probe becomes `Detached`.
+//! unanswered probe becomes `Abandoned`.
 
 use smallvec::SmallVec;
 use tokio::time::Instant;
@@ -51,7 +51,7 @@ pub(crate) enum RequestState {
     Answered,
     Failed,
     /// The node was only probed, and the decided call no longer follows it.
-    Detached,
+    Abandoned,
 }
 
 impl RequestState {
@@ -80,7 +80,7 @@ impl RequestState {
 ///
 /// Its owner reports events, performs each [`next_action`](Self::next_action), and asks again at
 /// [`wake_at`](Self::wake_at). Each contacted node ends exactly once, as `Answered`, `Failed` or
-/// `Detached`.
+/// `Abandoned`.
 #[derive(Debug)]
 pub(super) struct CallState {
     nodes: SmallVec<[RequestState; INLINE_NODES]>,
@@ -300,7 +300,7 @@ impl CallState {
             .filter(|(index, state)| selection.is_probe(*index) && state.is_unanswered())
             .collect();
         for (index, _) in &probes {
-            self.set(*index, RequestState::Detached);
+            self.set(*index, RequestState::Abandoned);
         }
         probes
     }

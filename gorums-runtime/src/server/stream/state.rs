@@ -97,13 +97,13 @@ impl SessionState {
         self.client != Client::Active || (self.is_half_closed && !is_extended)
     }
 
-    /// Returns whether the reply queue allows another handler to start.
+    /// Returns whether the room for replies allows another handler to start.
     #[inline]
     pub(super) fn may_start(self) -> bool {
         self.replies == Replies::Open
     }
 
-    /// Returns whether the reply queue allows further requests to arrive.
+    /// Returns whether the room for replies allows further requests to arrive.
     #[inline]
     pub(super) fn may_take_requests(self) -> bool {
         self.replies != Replies::Overflowing
@@ -143,7 +143,7 @@ mod tests {
                 let has = |event| history.contains(&event);
                 let is_flushed = since(&history, OneWayMessage).contains(&Barrier);
                 let mut while_full = (since(&history, ReplyRoom).iter())
-                    .skip_while(|it| **it != NoReplyRoom)
+                    .skip_while(|event| **event != NoReplyRoom)
                     .peekable();
                 let expected = [
                     has(HalfClose) || has(LastRequest),

@@ -189,7 +189,7 @@ async fn run_calls(rng: &mut Rng) {
         let min_replies = if rng.bool() { 1 } else { rng.usize(1..=NODES) };
         let decides = |ids: Vec<NodeId>| ids.len() >= min_replies && system.is_quorum_of(&ids);
         let is_decided = |call: &Call<'_>| {
-            decides(call.ids(|it| call.state.nodes()[it] == RequestState::Answered))
+            decides(call.ids(|index| call.state.nodes()[index] == RequestState::Answered))
         };
         call.run(rng, is_decided).await;
 
