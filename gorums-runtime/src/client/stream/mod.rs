@@ -103,12 +103,13 @@ impl NodeStream {
 
     /// Delivers a reply that arrived on the reverse stream.
     pub(crate) fn deliver(&self, reply: &StreamMessage<'_>) {
-        let mut state = self.0.state.lock();
-        let (stream, opened) = (state.queue().stream(), state.queue().opened());
-        if let Some(Control::Grant(grant)) = Control::from_callee(reply) {
-            return state.grant(stream, grant);
-        }
+        let state = self.0.state.lock();
+        let stream = state.queue().stream();
+        let opened = state.queue().opened();
         drop(state);
+        if let Some(Control::Grant(grant)) = Control::from_callee(reply) {
+            return self.0.state.grant(stream, grant);
+        }
         let at = Instant::now();
         let arrival = Arrival {
             opened: opened.unwrap_or(at),
@@ -168,8 +169,10 @@ impl NodeStream {
             driver.failures.check()?;
             let sent = driver.state.send(&frame, origin);
             let had_capacity = sent.is_ok();
-            let wait = |origin| driver.state.lock().park(frame, origin);
-            driver.open_if(sent.unwrap_or_else(wait));
+            driver.open_if(sent.unwrap_or_else(|origin| {
+                tracing::trace!(node = %driver.info.id, "parked behind the send queue");
+                driver.state.lock().park(frame, origin)
+            }));
             Ok(had_capacity)
         })
     }
