@@ -21,10 +21,10 @@ impl Manager {
     ///
     /// It waits until each call with one reply has ended its last attempt, including retries, the
     /// replacements of a thrifty call and calls that wait for admission, and until the nodes have
-    /// confirmed all one-way messages. It does not wait for streamed replies, or for calls that
-    /// start later. New one-way calls fail, except in the steps of an earlier
-    /// [`each`](crate::Each::each). A call with such steps or with `verify` ends only if it is
-    /// polled.
+    /// confirmed that the handlers of all one-way messages have started. It does not wait for
+    /// streamed replies, or for calls that start later. New one-way calls fail, except in the steps
+    /// of an earlier [`each`](crate::Each::each). A call with such steps or with `verify` ends only
+    /// if it is polled.
     ///
     /// A failed call is not an error here, because its caller or [`node_errors`](Self::node_errors)
     /// reports it.
