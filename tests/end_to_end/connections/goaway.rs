@@ -150,10 +150,16 @@ async fn one_way_calls_stay_in_order_across_goaway() {
     let (builder, connections) = ageing(&cluster, Transport::NodeStream, age);
     let numbered = connect(builder, Count(1)).await;
     let node = numbered.nodes().next().expect("a node");
-    for number in 1..=CALLS {
+    // The first handler holds up its stream past a GOAWAY, so the next stream could overtake it.
+    node.unicast(wish(1, Wish::Wait)).await.expect("it is sent");
+    for number in 2..=CALLS {
         node.unicast(request(number)).await.expect("it is sent");
         if number % 20 == 0 {
             tokio::time::sleep(MS).await;
+        }
+        if number == CALLS / 10 {
+            assert!(connections.load(Ordering::SeqCst) > 1);
+            cluster.gate.open();
         }
     }
     node.call(request(CALLS + 1)).await.expect("a reply");
