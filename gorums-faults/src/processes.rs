@@ -63,7 +63,8 @@ impl Process {
         Ok(())
     }
 
-    /// Pauses the process with SIGSTOP. Its connections stay open.
+    /// Pauses the process with SIGSTOP. Its connections stay open. On a busy machine, its threads
+    /// may run for a moment after this returns.
     ///
     /// # Errors
     ///

@@ -1,5 +1,8 @@
 //! End-to-end tests of the command line and the prompt.
 
+#[cfg(unix)]
+mod signals;
+
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Output, Stdio};
 
@@ -250,9 +253,7 @@ fn with_two_of_three_replicas_hanging_calls_end_at_the_deadline() {
         .map(|replica| replica.address.as_str())
         .join(",");
     for hanging in &replicas[..2] {
-        let process = hanging.process.id().to_string();
-        let stopped = Command::new("kill").args(["-STOP", &process]).status();
-        assert!(stopped.expect("kill runs").success());
+        signals::send(&hanging.process, signals::Signal::SIGSTOP);
     }
     let output = run(
         &["client", "--timeout", "200", "--addrs", &addresses],

@@ -2,6 +2,8 @@
 
 #![cfg(unix)]
 
+#[path = "../signals/mod.rs"]
+mod signals;
 #[cfg(target_os = "linux")]
 mod terminal;
 mod tls;
@@ -14,6 +16,8 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
+
+use self::signals::Signal;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_storage");
 
@@ -109,12 +113,8 @@ impl Members {
     }
 
     /// Sends a signal to a member.
-    fn signal(&self, id: usize, signal: &str) {
-        let process = self.processes[id - 1].as_ref().expect("it runs");
-        let sent = Command::new("kill")
-            .args([signal, &process.id().to_string()])
-            .status();
-        assert!(sent.expect("kill runs").success());
+    fn signal(&self, id: usize, signal: Signal) {
+        signals::send(self.processes[id - 1].as_ref().expect("it runs"), signal);
     }
 
     fn kill(&mut self, id: usize) {
@@ -205,14 +205,14 @@ fn nested_calls_are_served_while_a_member_is_killed_started_again_and_stopped() 
         "k = 3 (sent by 2 of 3 replicas)\nk = 3\n"
     ));
 
-    members.signal(2, "-STOP");
+    members.signal(2, Signal::SIGSTOP);
     assert!(members.answer(
         "nwrite k 4\nnread k\n",
         "k = 4 (sent by 2 of 3 replicas)\nk = 4\n"
     ));
     members.are_seen(1, [UP, DOWN, UP]);
     members.are_seen(3, [UP, DOWN, UP]);
-    members.signal(2, "-CONT");
+    members.signal(2, Signal::SIGCONT);
     members.are_seen(1, [UP; 3]);
     members.are_seen(2, [UP; 3]);
     assert!(members.answer("nread k\n", "k = 4\n"));

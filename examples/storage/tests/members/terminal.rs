@@ -5,7 +5,7 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use super::{Members, PROGRAM, TIMEOUT, UP};
+use super::{Members, PROGRAM, Signal, TIMEOUT, UP};
 
 /// A client in a pseudo-terminal, created by `script(1)`.
 struct Terminal {
@@ -102,17 +102,17 @@ fn prompt_preserves_typing_reports_disconnects_and_handles_ctrl_c() {
 
     members.kill(2);
     terminal.prints("replica 2 disconnected");
-    members.signal(3, "-STOP");
+    members.signal(3, Signal::SIGSTOP);
     terminal.prints("replica 3 disconnected");
     terminal.types("qc read k\r");
     terminal.prints("1 of 3 replicas reachable, 2 required");
-    members.signal(3, "-CONT");
+    members.signal(3, Signal::SIGCONT);
     terminal.prints("replica 3 reconnected");
 
     members.start(2);
     terminal.prints("replica 2 reconnected");
-    members.signal(2, "-STOP");
-    members.signal(3, "-STOP");
+    members.signal(2, Signal::SIGSTOP);
+    members.signal(3, Signal::SIGSTOP);
     terminal.types("rpc 2 read k\r");
     // Ctrl-C only cancels a command that has started, so repeat it.
     let soon = Duration::from_millis(200);
