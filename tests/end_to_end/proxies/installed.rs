@@ -32,8 +32,9 @@ async fn bursts_and_large_replies_pass() {
     on_both(async |transport| {
         for kind in Kind::installed() {
             let mut cluster = Cluster::start(0);
-            // nginx answers no ping while the large reply waits, so pings would time the burst.
-            let server = Server::new(cluster.router(1)).without_keep_alive();
+            // nginx answers no ping while the large reply waits behind the burst. That can take
+            // longer than the default timeout on a busy machine, so this uses the manual's remedy.
+            let server = Server::new(cluster.router(1)).keep_alive(10 * SECOND, 60 * SECOND);
             let proxy = Running::start(kind, server).await;
             let (_manager, node) = connect(proxy.client().transport(transport)).await;
             // More than either proxy's limit on concurrent streams.

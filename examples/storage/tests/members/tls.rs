@@ -49,6 +49,22 @@ impl Members {
         fs::read_to_string(self.directory().path().join(name)).expect("a file")
     }
 
+    /// Returns `false` if Linux confirms that no thread of member `id` has waited long for a
+    /// processor.
+    fn may_have_starved(&self, id: usize) -> bool {
+        const MAX_WAIT_NANOS: u64 = 50_000_000;
+        let process = self.processes[id - 1].as_ref().expect("it runs");
+        let Ok(threads) = fs::read_dir(format!("/proc/{}/task", process.id())) else {
+            return true;
+        };
+        let waited = |thread: fs::DirEntry| -> Option<u64> {
+            let times = fs::read_to_string(thread.path().join("schedstat")).ok()?;
+            times.split(' ').nth(1)?.parse().ok()
+        };
+        let mut waits = threads.flatten().map(waited);
+        waits.any(|nanos| nanos.is_none_or(|nanos| nanos > MAX_WAIT_NANOS))
+    }
+
     /// Starts all members, and waits until they are connected.
     fn start_all(&mut self) {
         for id in [1, 2, 3] {
@@ -82,12 +98,10 @@ fn certificates_are_replaced_while_members_run_without_the_loss_of_a_call() {
     assert!(members.answer("nwrite k v\nnread k\n", expected));
     for id in [1, 2, 3] {
         // This warning measures real time, so a thread that the machine preempts causes it too.
+        let is_preemption =
+            |line: &str| line.contains("handler_blocks_thread") && members.may_have_starved(id);
         let log = members.file(&format!("err-{id}"));
-        assert!(
-            log.lines()
-                .all(|line| line.contains("handler_blocks_thread")),
-            "{log}"
-        );
+        assert!(log.lines().all(is_preemption), "{log}");
     }
 }
 
