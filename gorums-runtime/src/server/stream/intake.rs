@@ -125,3 +125,142 @@ impl Intake {
         credit.poll_idle(cx).or(raised)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::net::flow::LinkInfo;
+    use crate::observe::metrics::WaitTimer;
+    use crate::rpc::Deadline;
+    use crate::server::limits::StreamLimits;
+    use crate::server::stream::backlog::{QueuedRequest, Request};
+    use crate::wire::{INITIAL_CREDIT_BYTES, Payload, RawMetadata, Usage, Waiting};
+
+    const MIB: usize = 1 << 20;
+
+    /// The limit of the stream's account.
+    const LIMIT: usize = 16 * MIB;
+
+    /// A stream whose backlog is full with one request. Its window and largest request have 1 MiB.
+    struct Stream {
+        intake: Intake,
+        backlog: Backlog,
+    }
+
+    impl Stream {
+        fn new(uses_credit: bool) -> Self {
+            let link = LinkInfo {
+                window: MIB,
+                round_trip: None,
+            };
+            let credit = uses_credit.then(|| Grantor::new(&Arc::default(), link, MIB));
+            let mut limits = StreamLimits::default();
+            limits.backlog = 1;
+            Self {
+                intake: Intake::new(&Arc::new(ByteBudget::new(LIMIT)), credit, MIB),
+                backlog: Backlog::new(limits, Reservation::default()),
+            }
+        }
+
+        fn receive(&mut self, call_id: u64, bytes: usize) {
+            let request = Request {
+                call_id,
+                method: 0,
+                entries: RawMetadata::default(),
+                deadline: Deadline::none(),
+                is_nested: false,
+            };
+            let payload = Bytes::from(vec![0; bytes]);
+            let payload = Payload::whole(&payload);
+            let queued = QueuedRequest::new(request, payload, WaitTimer::default());
+            self.backlog.push(queued);
+            self.intake.charge(self.backlog.bytes());
+        }
+
+        /// Reports that the client has used up its first credit.
+        fn report(&mut self, waiting: Waiting) {
+            let used = INITIAL_CREDIT_BYTES;
+            let credit = self.intake.credit.as_mut().expect("it uses credit");
+            credit.record_usage(Usage { used, waiting });
+        }
+
+        fn has_room(&mut self) -> bool {
+            let mut cx = Context::from_waker(Waker::noop());
+            self.intake.has_room(&mut self.backlog, &mut cx)
+        }
+
+        fn grants(&mut self, awaits_peer: bool) -> bool {
+            let mut cx = Context::from_waker(Waker::noop());
+            let grant = self.intake.grant(&mut self.backlog, awaits_peer, &mut cx);
+            grant.is_some()
+        }
+    }
+
+    #[test]
+    fn only_a_client_with_credit_may_exceed_the_backlog_by_a_window() {
+        for uses_credit in [false, true] {
+            let mut stream = Stream::new(uses_credit);
+            assert_eq!(stream.intake.is_within_credit(), uses_credit);
+            assert!(stream.has_room());
+            for call_id in 1..=2 {
+                stream.receive(call_id, MIB / 2);
+                assert_eq!(stream.has_room(), uses_credit);
+            }
+            stream.receive(3, MIB / 2);
+            assert!(!stream.has_room());
+        }
+    }
+
+    #[test]
+    fn empty_requests_use_up_credit_too() {
+        let mut stream = Stream::new(true);
+        (0..100_000).for_each(|_| stream.intake.record_request(0));
+        assert!(!stream.intake.is_within_credit());
+    }
+
+    #[test]
+    fn full_account_admits_one_more_message_only_if_a_nested_one_waits() {
+        for (waiting, held, has_room) in [
+            (Waiting::Requests, LIMIT - 1, true),
+            (Waiting::Requests, LIMIT, false),
+            (Waiting::Nested, LIMIT + MIB - 1, true),
+            (Waiting::Nested, LIMIT + MIB, false),
+        ] {
+            let mut stream = Stream::new(true);
+            stream.report(waiting);
+            let _handlers = Reservation::new(stream.intake.account(), held);
+            assert_eq!(stream.has_room(), has_room, "{waiting:?}, {held}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn full_account_withholds_credit_until_its_requests_are_cancelled() {
+        let mut stream = Stream::new(true);
+        stream.receive(1, LIMIT);
+        stream.report(Waiting::Requests);
+        assert!(!stream.grants(false));
+        let _handlers = Reservation::new(stream.intake.account(), MIB);
+        stream.backlog.cancel(1);
+        assert!(stream.grants(false));
+        assert_eq!(stream.intake.account().bytes(), MIB);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn overflowing_backlog_withholds_credit_unless_both_ends_wait_for_each_other() {
+        for (waiting, awaits_peer, grants) in [
+            (Waiting::Requests, true, false),
+            (Waiting::Nested, false, false),
+            (Waiting::Nested, true, true),
+        ] {
+            let mut stream = Stream::new(true);
+            stream.receive(1, MIB);
+            stream.receive(2, MIB);
+            stream.report(waiting);
+            assert_eq!(stream.grants(awaits_peer), grants, "{waiting:?}");
+        }
+    }
+}
