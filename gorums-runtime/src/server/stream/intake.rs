@@ -158,8 +158,10 @@ mod tests {
                 round_trip: None,
             };
             let credit = uses_credit.then(|| Grantor::new(&Arc::default(), link, MIB));
-            let mut limits = StreamLimits::default();
-            limits.backlog = 1;
+            let limits = StreamLimits {
+                backlog: 1,
+                ..StreamLimits::default()
+            };
             Self {
                 intake: Intake::new(&Arc::new(ByteBudget::new(LIMIT)), credit, MIB),
                 backlog: Backlog::new(limits, Reservation::default()),
