@@ -1,6 +1,6 @@
 //! Three members on a network that an operator could have set up wrongly.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -38,8 +38,8 @@ struct Routes {
     links: BTreeMap<(u32, u32), Link>,
     faults: BTreeMap<(u32, u32), Fault>,
     dials: usize,
-    /// The host to which each name resolves.
-    names: BTreeMap<String, u32>,
+    /// The hosts to which each name resolves in turn.
+    names: BTreeMap<String, VecDeque<u32>>,
     /// Set if all hosts use mutual TLS.
     authority: Option<Authority>,
 }
@@ -73,7 +73,12 @@ impl FaultyNetwork {
 
     /// Points the name of member `id` at `host`.
     pub fn publish(&self, id: u32, host: u32) {
-        self.routes().names.insert(name(id), host);
+        self.publish_in_turn(id, [host]);
+    }
+
+    /// Makes each lookup of the name of member `id` return the next of `hosts`.
+    pub fn publish_in_turn(&self, id: u32, hosts: impl Into<VecDeque<u32>>) {
+        self.routes().names.insert(name(id), hosts.into());
     }
 
     /// Returns a builder for member `id`, with its certificate if it needs one.
@@ -174,7 +179,10 @@ impl FaultyNetwork {
     fn attach(&self, from: u32, builder: ManagerBuilder) -> ManagerBuilder {
         let (network, dns) = (self.clone(), self.clone());
         let builder = builder.resolver(move |name| {
-            let host = dns.routes().names.get(&name).copied();
+            let host = dns.routes().names.get_mut(&name).map(|hosts| {
+                hosts.rotate_left(1);
+                hosts[0]
+            });
             let addresses = host.map(|host| vec![([10, 0, 0, host as u8], 4000).into()]);
             std::future::ready(addresses.ok_or(io::ErrorKind::NotFound.into()))
         });

@@ -5,7 +5,7 @@ use futures::future::join_all;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::server::{Health, Router, StreamLimits};
 use gorums_runtime::status::ClusterStatus;
-use gorums_runtime::{CallOptions, Manager, NodeId, Server, System, Transport};
+use gorums_runtime::{CallOptions, Manager, NodeId, RunningSystem, Server, System, Transport};
 use gorums_store::{Owner, Store};
 use tests::courier::{Courier, parcel};
 use tests::faulty::{Fault, FaultyNetwork, list, names};
@@ -29,6 +29,18 @@ async fn in_each_setup(test: impl AsyncFn(FaultyNetwork, Transport)) {
 
 fn server(system: &System, router: Router) -> Server {
     Server::new(router.add_replica(system.status_service())).health(&Health::new())
+}
+
+/// Starts member `id` on `host`, as one of two that know each other by name.
+async fn start_named(
+    network: &FaultyNetwork,
+    transport: Transport,
+    id: u32,
+    host: u32,
+) -> (System, RunningSystem) {
+    let member = network.member(id, names(2));
+    let member = member.manager(|manager| manager.transport(transport));
+    network.start_at(host, member, server).await
 }
 
 fn courier(manager: &Manager, id: u32) -> CourierNode {
@@ -65,11 +77,7 @@ async fn member_with_a_new_ip_address_is_reached_within_three_seconds() {
         let is_refused = rng.u8(..4) == 0;
         println!("away for {absence:?}, DNS {dns_delay:?} later, refused: {is_refused}");
         in_each_setup(async |network, transport| {
-            let start = async |id, host| {
-                let member = network.member(id, names(2));
-                let member = member.manager(|it| it.transport(transport));
-                network.start_at(host, member, server).await
-            };
+            let start = |id, host| start_named(&network, transport, id, host);
             (1..=2).for_each(|id| network.publish(id, id));
             let ((peer, _running), _vanished) = (start(1, 1).await, start(2, 2).await);
             sleep(60 * SECOND).await;
@@ -93,6 +101,90 @@ async fn member_with_a_new_ip_address_is_reached_within_three_seconds() {
         })
         .await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_that_moves_before_its_first_contact_is_reached_within_three_seconds() {
+    in_each_setup(async |network, transport| {
+        let start = |id, host| start_named(&network, transport, id, host);
+        (1..=2).for_each(|id| network.publish(id, id));
+        network.unplug(2);
+        let _vanished = start(2, 2).await;
+        let (peer, _running) = start(1, 1).await;
+
+        let _returned = start(2, 12).await;
+        sleep(500 * MS).await;
+        network.publish(2, 12);
+
+        sleep(3 * SECOND).await;
+        assert_reaches(&peer, 2).await;
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_that_moves_without_a_restart_is_reached_within_three_seconds() {
+    in_each_setup(async |network, transport| {
+        (1..=2).for_each(|id| network.publish(id, id));
+        let (peer, _running) = start_named(&network, transport, 1, 1).await;
+        let _moving = start_named(&network, transport, 2, 2).await;
+        sleep(60 * SECOND).await;
+        assert_reaches(&peer, 2).await;
+
+        network.unplug(2);
+        sleep(20 * SECOND).await;
+        network.set_between(2, 1, None);
+        network.set(12, Some(Fault::Swapped(2)));
+        network.publish(2, 12);
+
+        sleep(3 * SECOND).await;
+        assert_reaches(&peer, 2).await;
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn names_that_resolve_to_valid_addresses_in_turn_break_no_connection() {
+    in_each_setup(async |network, transport| {
+        for id in [1, 2] {
+            network.publish_in_turn(id, [id, id + 10, id + 20]);
+            network.set(id + 10, Some(Fault::Swapped(id)));
+            network.set(id + 20, Some(Fault::Swapped(id)));
+        }
+        let start = async |id, replica: &Courier| {
+            let member = network.member(id, names(2));
+            let member = member.manager(|manager| manager.transport(transport));
+            network
+                .start_at(id, member, |_, _| Server::new(replica.router()))
+                .await
+        };
+        let (first, _running) = start(1, &Courier::default()).await;
+
+        // With a delay, the first member reaches the new process before it hears from that.
+        for delay in [MS, MS, 800 * MS] {
+            for host in [1, 11, 21] {
+                network.delay(2, host, delay);
+            }
+            let replica = Courier::default();
+            let (_second, running) = start(2, &replica).await;
+            sleep(500 * MS).await;
+
+            let node = courier(first.manager(), 2);
+            let lane = node.with_options(CallOptions::new().with_lane("bulk"));
+            let polls = [node, lane].map(|node| {
+                let poll = node.call(parcel(Task::Release, 10));
+                poll.timeout(60 * SECOND).into_future()
+            });
+            for result in join_all(polls).await {
+                let error = result.expect_err("it is never answered");
+                assert_eq!(error.code(), Code::DeadlineExceeded, "{delay:?}: {error}");
+            }
+
+            replica.gate.open();
+            running.stop().await.expect("it stops");
+        }
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -14,6 +14,7 @@ use tonic::Status;
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::{Channels, ServerChange};
 use crate::net::dial::Backoff;
+use crate::net::dial::Candidates;
 use crate::observe::telemetry;
 use crate::util::{Mutex, WarningLimit};
 
@@ -100,7 +101,7 @@ impl AliasWatch {
     async fn repair(self: Arc<Self>) {
         let mut attempts = 0_u32;
         loop {
-            self.channels.abort_stale(None).await;
+            self.channels.abort_stale(Candidates::All).await;
             attempts = attempts.saturating_add(1);
             sleep(Backoff::default().delay(attempts)).await;
             let mut is_repairing = self.is_repairing.lock();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::Node;
+use crate::net::dial::Candidates;
 use crate::rpc::Address;
 
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
@@ -27,17 +28,19 @@ impl Node {
 
     /// Resolves the node's name repeatedly, because DNS can lag behind the member.
     async fn follow_name(self) {
-        let recently_seen_at = || {
-            let mut seen_at = self.inner.seen_at.lock();
-            seen_at.take_if(|it| it.elapsed() >= MAX_DNS_LAG);
-            *seen_at
-        };
-        while let Some(seen_at) = recently_seen_at() {
-            if self.lane().channels.abort_stale(Some(seen_at)).await {
+        while self.continue_search() {
+            if self.lane().channels.abort_stale(Candidates::Doubtful).await {
                 self.skip_backoff();
             }
             sleep(LOOKUP_INTERVAL).await;
         }
+    }
+
+    /// Ends the search in DNS if it has lasted long enough. Returns whether it goes on.
+    fn continue_search(&self) -> bool {
+        let mut seen_at = self.inner.seen_at.lock();
+        seen_at.take_if(|time| time.elapsed() >= MAX_DNS_LAG);
+        seen_at.is_some()
     }
 
     pub(crate) fn skip_backoff(&self) {

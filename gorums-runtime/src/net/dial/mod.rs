@@ -15,5 +15,5 @@ pub(crate) use connector::Connector;
 pub(crate) use opening::Opening;
 pub(crate) use options::{ConnectionOptions, EndpointHook};
 pub(crate) use preface::PrefacedIo;
-pub(crate) use reconnect::Reconnector;
+pub(crate) use reconnect::{Candidates, Reconnector};
 pub(crate) use resolver::Resolver;
