@@ -233,7 +233,8 @@ impl Server {
     ///
     /// The members of a [`System`](crate::System) get in beyond the limit, and share a reserve of
     /// 16 connections per member. To recognize them, the server keeps 16 further connections open,
-    /// and fails the calls of other clients on those with `Unavailable`.
+    /// and fails the calls of other clients on those with `Unavailable`. Such a client can connect,
+    /// and [`may_be_handled`](crate::errors::NodeError::may_be_handled) is `false` for its errors.
     pub fn max_connections(mut self, connections: usize) -> Self {
         self.max_connections = connections;
         self

@@ -7,6 +7,7 @@ mod itself;
 mod membership;
 mod multicast;
 mod nested;
+mod refusals;
 mod simulated_client;
 mod status;
 mod stop;

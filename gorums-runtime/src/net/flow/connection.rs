@@ -81,6 +81,16 @@ impl Http2Io {
         self.filter.has_sent_goaway
     }
 
+    /// Sends a GOAWAY that refuses all streams, if that is possible without a wait. The caller must
+    /// close the connection afterwards.
+    pub(crate) fn refuse_all_streams(&mut self, cx: &mut Context<'_>) {
+        if self.filter.can_insert() {
+            self.filter.inserted.push_refusal();
+            // Without the frame, the client assumes that its requests may have been handled.
+            let _ = self.poll_output(cx, Output::Flush, |io, cx| io.poll_flush(cx));
+        }
+    }
+
     #[inline]
     fn record_progress(&mut self) {
         if let Some(watchdog) = &mut self.watchdog {

@@ -82,6 +82,11 @@ impl Inserted {
         self.push(FrameKind::UNASSIGNED, 0, 0, &[]);
     }
 
+    /// Queues a GOAWAY with the last stream id 0 and the code NO_ERROR.
+    pub(crate) fn push_refusal(&mut self) {
+        self.push(FrameKind::GOAWAY, 0, 0, &[0; 8]);
+    }
+
     fn push(&mut self, kind: FrameKind, flags: u8, stream: u32, payload: &[u8]) {
         let header = FrameHeader {
             len: payload.len(),
