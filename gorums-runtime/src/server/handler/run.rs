@@ -72,11 +72,17 @@ impl Future for RunToCompletion {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut std::task::Context<'_>) -> Poll<Self::Output> {
         let method = self.context.method();
-        let Some(handler) = &mut self.handler else {
+        let Self {
+            handler: Some(handler),
+            shared,
+            ..
+        } = &mut *self
+        else {
             panic!("a handler was polled after it ended");
         };
+        let warnings = &shared.slow_poll_warnings;
         // Unwind safety is left to the replica's own locks.
-        let polled = catch_panic(|| timed_poll(method, || handler.poll_unpin(cx)));
+        let polled = catch_panic(|| timed_poll(warnings, method, || handler.poll_unpin(cx)));
         let polled = polled.unwrap_or_else(|it| Poll::Ready(Err(panicked(method, &it))));
         if polled.is_ready() {
             self.handler = None;

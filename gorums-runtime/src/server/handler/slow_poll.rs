@@ -1,25 +1,31 @@
 //! Detects and logs handlers that block their thread.
 
 use std::ptr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::observe::telemetry;
 use crate::rpc::MethodDescriptor;
+use crate::util::WarningLimits;
 
 /// A poll that takes this long is logged, because it starves the other tasks on its thread.
 const SLOW_POLL_THRESHOLD: Duration = Duration::from_millis(100);
 
 /// Runs `poll`, and logs `method` if the poll is slow.
-pub(crate) fn timed_poll<T>(method: &MethodDescriptor, poll: impl FnOnce() -> T) -> T {
+pub(crate) fn timed_poll<T>(
+    warnings: &WarningLimits,
+    method: &MethodDescriptor,
+    poll: impl FnOnce() -> T,
+) -> T {
     let start = Instant::now();
     let polled = poll();
-    report(method, start.elapsed());
+    report(warnings, method, start.elapsed());
     polled
 }
 
-fn report(method: &MethodDescriptor, time: Duration) {
+fn report(warnings: &WarningLimits, method: &MethodDescriptor, time: Duration) {
     if time >= SLOW_POLL_THRESHOLD {
-        telemetry::blocked(method, time);
+        telemetry::blocked(warnings, method, time);
     }
 }
 
@@ -32,6 +38,7 @@ pub(crate) struct SlowPollDetector {
     since: Option<Instant>,
     polled: Polled,
     measures_each: bool,
+    warnings: Arc<WarningLimits>,
 }
 
 /// The methods polled in the current batch.
@@ -44,6 +51,17 @@ enum Polled {
 }
 
 impl SlowPollDetector {
+    pub(crate) fn new(warnings: &Arc<WarningLimits>) -> Self {
+        Self {
+            warnings: Arc::clone(warnings),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn warnings(&self) -> &Arc<WarningLimits> {
+        &self.warnings
+    }
+
     /// Starts timing a batch.
     #[inline]
     pub(crate) fn start(&mut self) {
@@ -70,7 +88,7 @@ impl SlowPollDetector {
     pub(crate) fn stop(&mut self) {
         let time = self.since.take().map_or(Duration::ZERO, |it| it.elapsed());
         match self.polled {
-            Polled::One(method) => report(method, time),
+            Polled::One(method) => report(&self.warnings, method, time),
             Polled::Several => self.measures_each |= time >= SLOW_POLL_THRESHOLD,
             Polled::None => {}
         }
