@@ -1,5 +1,6 @@
 //! Runs handlers and their interceptors, on both transports.
 
+mod buffer_limit;
 mod context;
 mod erased;
 mod future;

@@ -1,6 +1,7 @@
 //! Credit, the memory budget and adaptive windows. `memory_budget.rs` measures the memory itself.
 
 mod budget;
+mod buffer_limit;
 mod bursts_of_streams;
 mod credit;
 mod replies;
