@@ -1,4 +1,5 @@
-//! The kinds of workload in which the current code cannot match every release.
+//! The kinds of workload in which the current code cannot match every older release. No exception
+//! applies against the latest one.
 //!
 //! Larger workloads than these meet further conflicts, because the server can tell neither a watch
 //! from a download, nor a long poll from a slow read:
@@ -11,7 +12,7 @@
 use gorums_runtime::Transport;
 use workloads::{Kind, Record, Workload};
 
-use crate::verdict::{self, Measure, Regression};
+use crate::verdict::{self, Baseline, Measure, Regression};
 
 /// A reason why a regression is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,10 +25,44 @@ pub(crate) enum Exception {
     WatchWhileMemoryIsShort,
     /// The release failed reads that now succeed, and other calls wait behind their replies.
     BehindReadsThatUsedToFail,
+    /// 73e1716e ended a download sooner, because later scans waited for all of it.
+    DownloadSharesWithScans,
+    /// The events of a watch were fresher, because its writer waited instead.
+    WatchBuffersForItsWriter,
+    /// Plain gRPC calls time out on a full link in every release. HTTP/2 schedules them, and the size
+    /// of their buffers decides how many succeed.
+    GrpcTimeoutsOnAFullLink,
+}
+
+/// Returns the exception for a `regression` of a stream workload against the record `before`.
+pub(crate) fn find_for_streams(
+    workload: &stream_workloads::Workload,
+    regression: &Regression,
+    before: &Record,
+    now: &Record,
+) -> Option<Exception> {
+    use stream_workloads::Kind::{Scans, Watches};
+
+    // The first activity is the burst of scans, or the writer.
+    let old = before.outcomes[0];
+    let new = now.outcomes[0];
+    if workload.transport == Transport::Grpc && old.failures > 0 {
+        return Some(Exception::GrpcTimeoutsOnAFullLink);
+    }
+
+    let has_gained = new.failures < old.failures || new.latency_ms < old.latency_ms;
+    if !has_gained || regression.measure == Measure::Failures {
+        return None;
+    }
+    match workload.activities[regression.activity].kind {
+        Scans { calls: 1, .. } => Some(Exception::DownloadSharesWithScans),
+        Watches { .. } => Some(Exception::WatchBuffersForItsWriter),
+        _ => None,
+    }
 }
 
 /// Returns the exception for a `regression` against the record `before`. `released` has the records
-/// of all releases.
+/// of the releases before the latest.
 pub(crate) fn find(
     workload: &Workload,
     regression: &Regression,
@@ -39,7 +74,7 @@ pub(crate) fn find(
     let (activity, outcome) = (workload.activities[index], now.outcomes[index]);
     let matches_a_release = || {
         released.iter().any(|other| {
-            let regressions = verdict::regressions(workload, other, now);
+            let regressions = verdict::regressions(workload, Baseline::Older, other, now);
             outcome.failures <= other.outcomes[index].failures
                 && regressions.iter().all(|it| it.activity != index)
         })

@@ -7,17 +7,20 @@ use std::process::{Command, Stdio};
 use std::{fmt, fs};
 
 use twox_hash::XxHash3_128;
-use workloads::{Record, Workload};
+use workloads::Record;
 
 use crate::Result;
+use crate::suite::Suite;
 
 /// The releases that can run the workloads, oldest first.
-pub(crate) const RELEASES: [Release; 2] = [Release("73e1716e"), Release("2f6c8fcc")];
+pub(crate) const RELEASES: [Release; 3] = [
+    Release("73e1716e"),
+    Release("2f6c8fcc"),
+    Release("c002395c"),
+];
 
 /// The seeds whose records are checked in.
 pub(crate) const RECORDED_SEEDS: Range<u64> = 0..300;
-
-const PROGRAM: &str = "tests/released/workloads";
 
 /// A released commit.
 #[derive(Clone, Copy)]
@@ -32,53 +35,55 @@ impl Release {
     }
 
     /// Returns the records of `seeds`, and builds the release if some are missing.
-    pub(crate) fn records(self, seeds: Range<u64>) -> Result<Vec<Record>> {
-        let mut records = self.read(&self.checked_in()).map_err(|error| {
-            format!("the records of {self}: {error}; run `cargo run --release -p comparison record {self}`")
+    pub(crate) fn records(self, suite: Suite, seeds: Range<u64>) -> Result<Vec<Record>> {
+        let mut records = self.read(suite, &self.checked_in(suite)).map_err(|error| {
+            format!("the {suite} of {self}: {error}; run `cargo run --release -p comparison record {self} {suite}`")
         })?;
-        let cache = scratch().join(format!("{self}.txt"));
+
+        let cache = scratch().join(format!("{self}-{suite}.txt"));
         if seeds.end > RECORDED_SEEDS.end {
-            records.extend(self.read(&cache).unwrap_or_default());
+            records.extend(self.read(suite, &cache).unwrap_or_default());
         }
+
         if let Some(missing) = seeds.clone().find(|seed| !records.contains_key(seed)) {
-            records.extend(self.run(missing..seeds.end)?);
-            self.write(&cache, &records)?;
+            records.extend(self.run(suite, missing..seeds.end)?);
+            fs::write(cache, self.format(suite, &records)?)?;
         }
         Ok(seeds.map(|seed| records[&seed].clone()).collect())
     }
 
     /// Writes the records that are checked in.
-    pub(crate) fn record(self) -> Result<()> {
-        self.write(&self.checked_in(), &self.run(RECORDED_SEEDS)?)
+    pub(crate) fn record(self, suite: Suite) -> Result<()> {
+        let records = self.run(suite, RECORDED_SEEDS)?;
+        let text = self.format(suite, &records)?;
+        Ok(fs::write(self.checked_in(suite), text)?)
     }
 
-    fn checked_in(self) -> PathBuf {
-        root().join(format!("tests/released/{self}/workloads.txt"))
+    fn checked_in(self, suite: Suite) -> PathBuf {
+        root().join(format!("tests/released/{self}/{suite}.txt"))
     }
 
-    fn read(self, path: &Path) -> Result<Records> {
+    fn read(self, suite: Suite, path: &Path) -> Result<Records> {
         let text = fs::read_to_string(path)?;
         let records = parse(text.lines().skip(1))?;
-        if !text.lines().eq(self.format(&records)?.lines()) {
-            return Err("they were edited, or the workloads have changed".into());
+        if !text.lines().eq(self.format(suite, &records)?.lines()) {
+            return Err("the records were edited, or the workloads have changed".into());
         }
         Ok(records)
     }
 
-    fn write(self, path: &Path, records: &Records) -> Result<()> {
-        Ok(fs::write(path, self.format(records)?)?)
-    }
-
     /// Returns the text of a file. Its checksum ties the records to their commit and program.
-    fn format(self, records: &Records) -> Result<String> {
+    fn format(self, suite: Suite, records: &Records) -> Result<String> {
         let lines = String::from_iter(records.values().map(|record| format!("{record}\n")));
+
         // A new version of fastrand could draw other workloads from the same code.
-        let mut hashed = format!("{self}{lines}{:?}", Workload::draw(0));
-        for file in program_files()? {
-            let source = fs::read_to_string(root().join(PROGRAM).join(file))?;
-            let code = source.lines().filter(|it| !it.trim().starts_with("//"));
+        let mut hashed = format!("{self}{lines}{}", suite.first_workload());
+        for file in program_files(suite)? {
+            let source = fs::read_to_string(package(suite).join(file))?;
+            let code = source.lines().filter(|line| !line.trim().starts_with("//"));
             hashed.extend(code.flat_map(str::split_whitespace));
         }
+
         let checksum = XxHash3_128::oneshot(hashed.as_bytes());
         Ok(format!(
             "# Recorded from {self}; do not edit. Checksum: {checksum:032x}\n{lines}"
@@ -86,30 +91,23 @@ impl Release {
     }
 
     /// Runs the current workloads on the release's crates and locked dependencies.
-    fn run(self, seeds: Range<u64>) -> Result<Records> {
-        eprintln!("running the seeds {seeds:?} on {self}");
+    fn run(self, suite: Suite, seeds: Range<u64>) -> Result<Records> {
+        eprintln!("running the {suite} {seeds:?} on {self}");
         let tree = self.extract()?;
-        // The release may have its own version of the program.
-        let (from, to) = (
-            root().join(PROGRAM),
-            tree.join(format!("{PROGRAM}-current")),
-        );
-        for folder in SOURCE_FOLDERS {
-            fs::create_dir_all(to.join(folder))?;
-        }
-        for file in program_files()? {
-            fs::copy(from.join(&file), to.join(&file))?;
-        }
-        let manifest = fs::read_to_string(from.join("Cargo.toml"))?;
-        fs::write(to.join("Cargo.toml"), manifest + "\n[workspace]\n")?;
-        fs::copy(tree.join("Cargo.lock"), to.join("Cargo.lock"))?;
+
+        // The release may have its own versions of the programs in `tests/released`.
+        let workspace = tree.join("tests/current");
+        copy_programs(&workspace)?;
+        fs::copy(tree.join("Cargo.lock"), workspace.join("Cargo.lock"))?;
 
         let mut cargo = Command::new(env!("CARGO"));
         cargo
-            .current_dir(to)
-            .args(["run", "--release", "--target-dir"])
-            .arg(scratch().join("target"));
-        parse(output(cargo.args([seeds.start, seeds.end].map(|it| it.to_string())))?.lines())
+            .current_dir(workspace)
+            .args(["run", "--release", "--bin", &suite.to_string()])
+            .arg("--target-dir")
+            .arg(scratch().join("target"))
+            .args([seeds.start.to_string(), seeds.end.to_string()]);
+        parse(output(&mut cargo)?.lines())
     }
 
     /// Extracts the release from git, over any earlier copy, and returns its folder.
@@ -143,11 +141,37 @@ impl fmt::Display for Release {
 
 const SOURCE_FOLDERS: [&str; 2] = ["proto", "src"];
 
-/// Returns the sources of the workloads, relative to their package.
-fn program_files() -> Result<Vec<PathBuf>> {
+/// Makes `workspace` a Cargo workspace with the packages of all suites.
+fn copy_programs(workspace: &Path) -> Result<()> {
+    for suite in Suite::ALL {
+        let copy = workspace.join(suite.to_string());
+        for folder in SOURCE_FOLDERS {
+            fs::create_dir_all(copy.join(folder))?;
+        }
+        for file in program_files(suite)? {
+            copy_if_changed(&package(suite).join(&file), &copy.join(&file))?;
+        }
+        fs::copy(package(suite).join("Cargo.toml"), copy.join("Cargo.toml"))?;
+    }
+
+    let manifest = "[workspace]\nresolver = '3'\nmembers = ['*']\n";
+    Ok(fs::write(workspace.join("Cargo.toml"), manifest)?)
+}
+
+/// Leaves an equal file alone, so that cargo does not build its package again.
+fn copy_if_changed(from: &Path, to: &Path) -> Result<()> {
+    let contents = fs::read(from)?;
+    if !fs::read(to).is_ok_and(|old| old == contents) {
+        fs::write(to, contents)?;
+    }
+    Ok(())
+}
+
+/// Returns the sources of `suite`, relative to its package.
+fn program_files(suite: Suite) -> Result<Vec<PathBuf>> {
     let mut files = vec![PathBuf::from("build.rs")];
     for folder in SOURCE_FOLDERS {
-        for entry in fs::read_dir(root().join(PROGRAM).join(folder))? {
+        for entry in fs::read_dir(package(suite).join(folder))? {
             files.push(Path::new(folder).join(entry?.file_name()));
         }
     }
@@ -175,6 +199,10 @@ fn output(command: &mut Command) -> Result<String> {
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
+}
+
+fn package(suite: Suite) -> PathBuf {
+    root().join(format!("tests/released/{suite}"))
 }
 
 fn scratch() -> PathBuf {

@@ -4,11 +4,27 @@ use std::fmt;
 
 use workloads::{Kind, Record, Workload};
 
-/// The failures that an activity may have if it had none before.
+/// The failures that an activity may have beyond a quarter more than before.
 const MAX_NEW_FAILURES: u32 = 2;
 
 /// The time by which an activity may exceed twice its earlier time.
 const SLACK_MS: u32 = 200;
+
+/// The time by which a median may exceed a quarter more than before.
+const MEDIAN_SLACK_MS: u32 = 100;
+
+/// The amount by which the failures of all seeds may exceed those of the latest release.
+const MAX_TOTAL_RISE_PERCENT: u64 = 2;
+
+/// The kind of release with which a record is compared.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Baseline {
+    /// Each activity counts by itself.
+    Latest,
+    /// These releases disagree on how clients share a full link. An activity counts only if it had no
+    /// failures, and the bulk transfers of a link count together.
+    Older,
+}
 
 /// A figure of one activity that has become worse.
 #[derive(Debug, PartialEq)]
@@ -23,6 +39,7 @@ pub(crate) struct Regression {
 pub(crate) enum Measure {
     Failures,
     Latency,
+    Median,
     Duration,
     /// The time from the start of the first bulk transfer on a link to the end of the last.
     BulkDuration,
@@ -32,57 +49,95 @@ pub(crate) enum Measure {
 impl Measure {
     /// Returns the highest figure that is not worse than `before`.
     fn limit(self, before: u32) -> u32 {
+        let quarter_more = before + before / 4;
         match self {
-            Self::Failures => MAX_NEW_FAILURES,
+            Self::Failures => quarter_more + MAX_NEW_FAILURES,
             Self::Latency | Self::Duration | Self::BulkDuration => 2 * before + SLACK_MS,
-            Self::Requests => before + before / 4,
+            // Even if all calls of a burst end last, their median only doubles.
+            Self::Median => quarter_more + MEDIAN_SLACK_MS,
+            Self::Requests => quarter_more,
         }
     }
 }
 
-/// Returns the regressions of the activities that had no failures `before`.
-pub(crate) fn regressions(workload: &Workload, before: &Record, now: &Record) -> Vec<Regression> {
-    let mut regressions = Vec::new();
+/// The regressions of one seed.
+#[derive(Default)]
+struct Findings(Vec<Regression>);
+
+impl Findings {
+    fn check(&mut self, activity: usize, measure: Measure, before: u32, now: u32) {
+        if now > measure.limit(before) {
+            self.0.push(Regression {
+                activity,
+                measure,
+                before,
+                now,
+            });
+        }
+    }
+}
+
+/// Returns whether the failures of many seeds have risen too much since the latest release.
+pub(crate) fn is_total_worse(before: u64, now: u64) -> bool {
+    100 * now > (100 + MAX_TOTAL_RISE_PERCENT) * before
+}
+
+/// Returns the regressions of a mixed workload.
+pub(crate) fn regressions(
+    workload: &Workload,
+    baseline: Baseline,
+    before: &Record,
+    now: &Record,
+) -> Vec<Regression> {
+    let mut findings = Findings::default();
     for (index, activity) in workload.activities.iter().enumerate() {
-        let (old, new) = (before.outcomes[index], now.outcomes[index]);
-        if old.failures > 0 {
+        let old = before.outcomes[index];
+        let new = now.outcomes[index];
+        if baseline == Baseline::Older && old.failures > 0 {
             continue;
         }
-        let mut check = |measure: Measure, before, now| {
-            if now > measure.limit(before) {
-                regressions.push(Regression {
-                    activity: index,
-                    measure,
-                    before,
-                    now,
-                });
-            }
-        };
-        let unsent = unsent_events(workload, activity.kind, now);
-        check(
-            Measure::Failures,
-            old.failures,
-            new.failures.saturating_sub(unsent),
-        );
-        check(Measure::Requests, old.requests, new.requests);
+
+        let old_failures = own_failures(workload, index, before);
+        let new_failures = own_failures(workload, index, now);
+        findings.check(index, Measure::Failures, old_failures, new_failures);
+        findings.check(index, Measure::Requests, old.requests, new.requests);
+
         let transfers = bulk_transfers(workload, activity.client);
-        if !transfers.contains(&index) {
+        if baseline == Baseline::Latest || !transfers.contains(&index) {
             // Long polls start when their first read ends, so an earlier start meets other traffic.
             let is_poll = matches!(activity.kind, Kind::LongPolls { .. });
             if !is_poll || new.duration_ms > old.duration_ms {
-                check(Measure::Latency, old.latency_ms, new.latency_ms);
+                findings.check(index, Measure::Latency, old.latency_ms, new.latency_ms);
             }
-            check(Measure::Duration, old.duration_ms, new.duration_ms);
+            findings.check(index, Measure::Duration, old.duration_ms, new.duration_ms);
         } else if transfers[0] == index
             && transfers
                 .iter()
-                .all(|&it| before.outcomes[it].failures == 0)
+                .all(|&transfer| before.outcomes[transfer].failures == 0)
         {
-            let span = |record| span_ms(workload, &transfers, record);
-            check(Measure::BulkDuration, span(before), span(now));
+            let old_span = span_ms(workload, &transfers, before);
+            let new_span = span_ms(workload, &transfers, now);
+            findings.check(index, Measure::BulkDuration, old_span, new_span);
         }
     }
-    regressions
+    findings.0
+}
+
+/// Returns the regressions of a stream workload. Each activity counts by itself, against any release.
+pub(crate) fn stream_regressions(before: &Record, now: &Record) -> Vec<Regression> {
+    let mut findings = Findings::default();
+    for (index, (old, new)) in before.outcomes.iter().zip(&now.outcomes).enumerate() {
+        findings.check(index, Measure::Failures, old.failures, new.failures);
+        findings.check(index, Measure::Median, old.latency_ms, new.latency_ms);
+        findings.check(index, Measure::Duration, old.duration_ms, new.duration_ms);
+    }
+    findings.0
+}
+
+/// Returns the failures of an activity that no other one has caused.
+fn own_failures(workload: &Workload, index: usize, record: &Record) -> u32 {
+    let unsent = unsent_events(workload, workload.activities[index].kind, record);
+    record.outcomes[index].failures.saturating_sub(unsent)
 }
 
 /// Returns the events that watches may miss because their writes failed, which counts at the writer.
@@ -136,7 +191,7 @@ mod tests {
     use super::*;
 
     /// Compares the records of small calls beside two uploads.
-    fn measures(before: &str, now: &str) -> Vec<Measure> {
+    fn measures(baseline: Baseline, before: &str, now: &str) -> Vec<Measure> {
         let pace = Pace {
             calls: 10,
             interval_ms: 10,
@@ -158,7 +213,7 @@ mod tests {
             ..Workload::draw(0)
         };
         let [before, now] = [before, now].map(|it| it.parse().expect("a record"));
-        let found = regressions(&workload, &before, &now);
+        let found = regressions(&workload, baseline, &before, &now);
         found.iter().map(|it| it.measure).collect()
     }
 
@@ -168,11 +223,19 @@ mod tests {
 
         let before = "0 0/10/100/100 0/10/10/0 0/900/900/0";
         assert_eq!(
-            measures(before, "0 2/220/400/125 0/2000/2000/0 0/10/10/0"),
+            measures(
+                Baseline::Older,
+                before,
+                "0 2/220/400/125 0/2000/2000/0 0/10/10/0"
+            ),
             []
         );
         assert_eq!(
-            measures(before, "0 3/221/401/126 0/10/10/0 3/2001/2001/0"),
+            measures(
+                Baseline::Older,
+                before,
+                "0 3/221/401/126 0/10/10/0 3/2001/2001/0"
+            ),
             [
                 Failures,
                 Requests,
@@ -182,5 +245,39 @@ mod tests {
                 Failures
             ]
         );
+    }
+
+    #[test]
+    fn failed_activities_and_single_transfers_count_against_the_latest_release() {
+        use Measure::*;
+
+        let before = "0 40/10/100/0 0/10/10/0 0/900/900/0";
+        let at_limits = "0 52/10/100/0 0/220/220/0 0/900/900/0";
+        let beyond = "0 53/10/100/0 0/221/221/0 0/900/900/0";
+        assert_eq!(measures(Baseline::Latest, before, at_limits), []);
+        assert_eq!(
+            measures(Baseline::Latest, before, beyond),
+            [Failures, Latency, Duration]
+        );
+    }
+
+    #[test]
+    fn stream_workload_fails_just_beyond_its_limits() {
+        use Measure::*;
+
+        let before = "0 8/1000/2000/0".parse().expect("a record");
+        let at_limits = "0 12/1350/4200/0".parse().expect("a record");
+        assert_eq!(stream_regressions(&before, &at_limits), []);
+
+        let beyond = "0 13/1351/4201/0".parse().expect("a record");
+        let found = stream_regressions(&before, &beyond);
+        let measures = Vec::from_iter(found.iter().map(|regression| regression.measure));
+        assert_eq!(measures, [Failures, Median, Duration]);
+    }
+
+    #[test]
+    fn total_may_rise_by_two_percent() {
+        assert!(!is_total_worse(1000, 1020));
+        assert!(is_total_worse(1000, 1021));
     }
 }

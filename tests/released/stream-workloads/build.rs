@@ -1,0 +1,5 @@
+//! Generates the workloads' service.
+
+fn main() -> Result<(), gorums_build::Error> {
+    gorums_build::compile_protos("proto/table.proto")
+}
