@@ -179,5 +179,5 @@ pub enum DiskError {
 /// The batch may or may not be on the disk. All later commits fail too, because only a restart can
 /// tell which.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the disk has failed or a write has timed out; restart the replica")]
+#[error("the disk has failed; restart the replica")]
 pub struct DiskFailed;
