@@ -57,6 +57,21 @@ async fn scans_end_in_turn_beside_an_older_download_and_do_not_wait_for_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn last_scan_keeps_the_share_of_its_burst_beside_downloads() {
+    let reader = connect(100).await;
+    let downloads = burst(&reader, 10, query(u32::MAX, 16 * KIB, 0));
+    let scans = burst(&reader, 30, query(16, 16 * KIB, 0));
+    let durations = tokio::select! {
+        biased;
+        _ = downloads => unreachable!("they are endless"),
+        durations = scans => durations,
+    };
+
+    // In equal turns, 40 calls send 256 KiB each in 0.84 s, behind the first MiB of the downloads.
+    assert!(durations[29] < 1100 * MS, "{durations:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn read_does_not_wait_for_cancelled_downloads() {
     let reader = connect(20).await;
     let downloads = burst(&reader, 40, query(u32::MAX, 64 * KIB, 0));
