@@ -46,17 +46,14 @@ pub(crate) fn find_for_streams(
     // The first activity is the burst of scans, or the writer.
     let old = before.outcomes[0];
     let new = now.outcomes[0];
-    if workload.transport == Transport::Grpc && old.failures > 0 {
-        return Some(Exception::GrpcTimeoutsOnAFullLink);
-    }
-
     let has_gained = new.failures < old.failures || new.latency_ms < old.latency_ms;
-    if !has_gained || regression.measure == Measure::Failures {
-        return None;
-    }
+    let is_trade = has_gained && regression.measure != Measure::Failures;
+    let had_grpc_timeouts = workload.transport == Transport::Grpc && old.failures > 0;
+
     match workload.activities[regression.activity].kind {
-        Scans { calls: 1, .. } => Some(Exception::DownloadSharesWithScans),
-        Watches { .. } => Some(Exception::WatchBuffersForItsWriter),
+        Scans { calls: 1, .. } if is_trade => Some(Exception::DownloadSharesWithScans),
+        Watches { .. } if is_trade => Some(Exception::WatchBuffersForItsWriter),
+        _ if had_grpc_timeouts => Some(Exception::GrpcTimeoutsOnAFullLink),
         _ => None,
     }
 }

@@ -135,7 +135,9 @@ fn regressions(
     };
     let regressions = match suite {
         Suite::Workloads => verdict::regressions(&Workload::draw(now.seed), baseline, before, now),
-        Suite::StreamWorkloads => verdict::stream_regressions(before, now),
+        Suite::StreamWorkloads => {
+            verdict::stream_regressions(&stream_workloads::Workload::draw(now.seed), before, now)
+        }
     };
 
     let judged = regressions.into_iter().map(|regression| {

@@ -124,10 +124,26 @@ pub(crate) fn regressions(
 }
 
 /// Returns the regressions of a stream workload. Each activity counts by itself, against any release.
-pub(crate) fn stream_regressions(before: &Record, now: &Record) -> Vec<Regression> {
+pub(crate) fn stream_regressions(
+    workload: &stream_workloads::Workload,
+    before: &Record,
+    now: &Record,
+) -> Vec<Regression> {
     let mut findings = Findings::default();
     for (index, (old, new)) in before.outcomes.iter().zip(&now.outcomes).enumerate() {
-        findings.check(index, Measure::Failures, old.failures, new.failures);
+        // The events of failed writes count at the writer, which is the first activity.
+        let watches = match workload.activities[index].kind {
+            stream_workloads::Kind::Watches { calls, .. } => calls,
+            _ => 0,
+        };
+        let old_failures = old
+            .failures
+            .saturating_sub(watches * before.outcomes[0].failures);
+        let new_failures = new
+            .failures
+            .saturating_sub(watches * now.outcomes[0].failures);
+
+        findings.check(index, Measure::Failures, old_failures, new_failures);
         findings.check(index, Measure::Median, old.latency_ms, new.latency_ms);
         findings.check(index, Measure::Duration, old.duration_ms, new.duration_ms);
     }
@@ -265,12 +281,13 @@ mod tests {
     fn stream_workload_fails_just_beyond_its_limits() {
         use Measure::*;
 
+        let workload = stream_workloads::Workload::draw(0);
         let before = "0 8/1000/2000/0".parse().expect("a record");
         let at_limits = "0 12/1350/4200/0".parse().expect("a record");
-        assert_eq!(stream_regressions(&before, &at_limits), []);
+        assert_eq!(stream_regressions(&workload, &before, &at_limits), []);
 
         let beyond = "0 13/1351/4201/0".parse().expect("a record");
-        let found = stream_regressions(&before, &beyond);
+        let found = stream_regressions(&workload, &before, &beyond);
         let measures = Vec::from_iter(found.iter().map(|regression| regression.measure));
         assert_eq!(measures, [Failures, Median, Duration]);
     }
