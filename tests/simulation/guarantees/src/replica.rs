@@ -123,9 +123,13 @@ impl Replica {
         kind: Kind,
         ctx: &Context,
         request: Request,
-        sink: ReplySink<Reply>,
+        mut sink: ReplySink<Reply>,
     ) -> Result<(), Status> {
         let handler = self.start(kind, ctx, &request)?;
+        if handler.sometimes(Feature::BufferLimits, 2) {
+            sink = sink.with_buffer_limit(1 << self.world.rng().u8(8..20));
+        }
+
         for index in 0..handler.plan.replies {
             if handler.plan.handlers == Handlers::Prompt {
                 // Like a watch, this lets later requests start between its replies.

@@ -125,6 +125,8 @@ features! {
     Each: 35,
     /// With tight limits, a client reads a reply stream while it keeps large reads in flight.
     SteadyReads: 25,
+    /// Handlers lower the buffers of their sinks.
+    BufferLimits: 35,
 }
 
 impl Feature {
