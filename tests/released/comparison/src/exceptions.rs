@@ -12,6 +12,7 @@
 use gorums_runtime::Transport;
 use workloads::{Kind, Record, Workload};
 
+use crate::release::{RELEASES, Release};
 use crate::verdict::{self, Baseline, Measure, Regression};
 
 /// A reason why a regression is accepted.
@@ -29,16 +30,19 @@ pub(crate) enum Exception {
     DownloadSharesWithScans,
     /// The events of a watch were fresher, because its writer waited instead.
     WatchBuffersForItsWriter,
-    /// Plain gRPC calls time out on a full link in every release. HTTP/2 schedules them, and the size
-    /// of their buffers decides how many succeed.
+    /// Plain gRPC calls time out on a full link in every release, but in some workloads more often since
+    /// c002395c. This is no conflict but a known loss, and it must not grow.
     GrpcTimeoutsOnAFullLink,
 }
 
-/// Returns the exception for a `regression` of a stream workload against the record `before`.
+/// Returns the exception for a `regression` of a stream workload against `release`, whose record is
+/// `before`. `latest` is the record of the latest release.
 pub(crate) fn find_for_streams(
     workload: &stream_workloads::Workload,
     regression: &Regression,
+    release: Release,
     before: &Record,
+    latest: &Record,
     now: &Record,
 ) -> Option<Exception> {
     use stream_workloads::Kind::{Scans, Watches};
@@ -48,12 +52,16 @@ pub(crate) fn find_for_streams(
     let new = now.outcomes[0];
     let has_gained = new.failures < old.failures || new.latency_ms < old.latency_ms;
     let is_trade = has_gained && regression.measure != Measure::Failures;
-    let had_grpc_timeouts = workload.transport == Transport::Grpc && old.failures > 0;
+    let is_known_loss = workload.transport == Transport::Grpc
+        && (1..new.failures).contains(&old.failures)
+        && new.failures <= latest.outcomes[0].failures;
 
     match workload.activities[regression.activity].kind {
-        Scans { calls: 1, .. } if is_trade => Some(Exception::DownloadSharesWithScans),
+        Scans { calls: 1, .. } if is_trade && release == RELEASES[0] => {
+            Some(Exception::DownloadSharesWithScans)
+        }
         Watches { .. } if is_trade => Some(Exception::WatchBuffersForItsWriter),
-        _ if had_grpc_timeouts => Some(Exception::GrpcTimeoutsOnAFullLink),
+        _ if is_known_loss => Some(Exception::GrpcTimeoutsOnAFullLink),
         _ => None,
     }
 }

@@ -149,7 +149,14 @@ fn regressions(
             }
             (Baseline::Older, Suite::StreamWorkloads) => {
                 let workload = stream_workloads::Workload::draw(now.seed);
-                exceptions::find_for_streams(&workload, &regression, before, now)
+                exceptions::find_for_streams(
+                    &workload,
+                    &regression,
+                    RELEASES[position],
+                    before,
+                    released[LATEST],
+                    now,
+                )
             }
         };
         (regression, exception)

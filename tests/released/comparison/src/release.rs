@@ -23,7 +23,7 @@ pub(crate) const RELEASES: [Release; 3] = [
 pub(crate) const RECORDED_SEEDS: Range<u64> = 0..300;
 
 /// A released commit.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(crate) struct Release(&'static str);
 
 type Records = BTreeMap<u64, Record>;
