@@ -155,7 +155,7 @@ pub(crate) fn maybe_sent(status: Status) -> Status {
 }
 
 /// Returns whether this process made `status` from an error of the transport or of a connection
-/// attempt. A status from a peer never has a source.
+/// attempt, or from a refusal of its connection. A status from a handler never has a source.
 pub(crate) fn is_local(status: &Status) -> bool {
     status.source().is_some()
 }

@@ -104,7 +104,7 @@ async fn member_with_a_new_ip_address_is_reached_within_three_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn member_that_moves_before_its_first_contact_is_reached_within_three_seconds() {
+async fn member_that_moves_during_the_first_dial_is_reached_within_three_seconds() {
     in_each_setup(async |network, transport| {
         let start = |id, host| start_named(&network, transport, id, host);
         (1..=2).for_each(|id| network.publish(id, id));
@@ -123,7 +123,7 @@ async fn member_that_moves_before_its_first_contact_is_reached_within_three_seco
 }
 
 #[tokio::test(start_paused = true)]
-async fn member_that_moves_without_a_restart_is_reached_within_three_seconds() {
+async fn process_that_moves_during_a_long_outage_is_reached_within_three_seconds() {
     in_each_setup(async |network, transport| {
         (1..=2).for_each(|id| network.publish(id, id));
         let (peer, _running) = start_named(&network, transport, 1, 1).await;

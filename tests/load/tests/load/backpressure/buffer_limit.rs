@@ -130,10 +130,10 @@ async fn fill(sink: &ReplySink<Item>, bytes: usize) -> usize {
 async fn feed_stays_fresh_and_ends_within_the_grace_period() {
     on_both(async |transport| {
         for (bytes, megabits, limit, max_age) in [
-            (64 * KIB, 10, 16 * KIB, 400 * MS),
-            (KIB, 2, 16 * KIB, SECOND),
+            (64 * KIB, 10, 4 * KIB, 400 * MS),
+            (KIB, 2, 4 * KIB, 730 * MS),
             (100, 2, 0, SECOND),
-            (3 * MIB, 100, 16 * KIB, SECOND),
+            (3 * MIB, 100, 4 * KIB, SECOND),
         ] {
             let sinks = Sinks::new();
             let servers = Servers::start([(sinks.server(), link(megabits))]);
@@ -173,6 +173,23 @@ async fn feed_becomes_fresh_after_a_snapshot_and_beside_downloads() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn feed_keeps_its_share_beside_a_download_on_another_lane() {
+    let sinks = Sinks::new();
+    let host = Host::behind(link(10), sinks.server());
+    let manager = connect(&host, Transport::NodeStream).await;
+    let (sink, replies) = sinks.open(&manager).await;
+
+    let download =
+        FeedConfiguration::new(manager.configuration()).watch(query(u32::MAX, 64 * KIB, 0));
+    let _downloading = JoinSet::from_iter([download.with_lane("bulk").responses().count()]);
+
+    let mut states = 0;
+    let replies = replies.inspect(|_| states += 1);
+    let age = run_feed(sink.with_buffer_limit(4 * KIB), replies, KIB, 5 * SECOND).await;
+    assert!(states > 2500 && age < 400 * MS, "{states} states, {age:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn frozen_downloads_leave_the_memory_to_a_watch() {
     on_both(async |transport| {
         let sinks = Sinks::new();
@@ -192,8 +209,8 @@ async fn frozen_downloads_leave_the_memory_to_a_watch() {
 
         let of_first_watch = freeze(0, usize::MAX).await;
         for number in 1..=30 {
-            let buffered = freeze(number, 64 * KIB).await;
-            assert!(buffered <= 320 * KIB, "{buffered}");
+            let buffered = freeze(number, 256 * KIB).await;
+            assert!(buffered <= 512 * KIB, "{buffered}");
         }
         let of_last_watch = freeze(31, usize::MAX).await;
         assert!(
