@@ -23,6 +23,13 @@ impl InstanceId {
         if let Some(id) = &self.0 {
             headers.insert(INSTANCE, id.clone());
         }
+
+        // hyper 1 would add the real date, whose changes also keep a seed from repeating.
+        #[cfg(feature = "_simulation")]
+        if crate::util::random_id::HAS_SEEDED_IDS.get() {
+            let date = HeaderValue::from_static("Thu, 01 Jan 1970 00:00:00 GMT");
+            headers.insert(http::header::DATE, date);
+        }
     }
 }
 
