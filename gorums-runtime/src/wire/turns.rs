@@ -1,18 +1,18 @@
 //! The order in which the reply streams of a node stream take turns.
 //!
-//! Each call has a place in a ring, which yields one turn per cycle. If each call used its own turns,
-//! all calls of a burst would end last, and miss their timeouts together. So the *finished* calls,
-//! whose ends are buffered, give their turns to the one among them that would end first. Among calls
-//! of one size, that is the oldest.
+//! Each call has a place in a ring, which yields one turn per cycle. If each call used its own
+//! turns, all calls of a burst would end last, and miss their timeouts together. So the *finished*
+//! calls, whose ends are buffered, give their turns to the one among them that would end first.
+//! Among calls of one size, that is the oldest.
 //!
 //! ```text
 //! places:  a b c X  a b c X  a b c X     a, b and c are finished, and need three turns each
 //! turns:   a a a X  b b b X  c c c X     X is an endless download
 //! ```
 //!
-//! A call that ends early keeps its place until it has repaid the turns. No call therefore ends in a
-//! later cycle than with its own turns, and the unfinished calls keep exactly their share. Only the
-//! cancellation of a finished call ends the repayments early.
+//! A call that ends early keeps its place until it has repaid the turns. No call therefore ends in
+//! a later cycle than with its own turns, and the unfinished calls keep exactly their share. Only
+//! the cancellation of a finished call ends the repayments early.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -113,7 +113,8 @@ impl Turns {
     pub(super) fn cancel(&mut self, call_id: Option<CallId>) {
         let was_finished = self.end(call_id);
         if was_finished {
-            // The ended calls may owe their turns to this one. Their places would otherwise pile up.
+            // The ended calls may owe their turns to this one. Their places would otherwise pile
+            // up.
             self.places.retain(|place| !place.has_ended);
         }
     }

@@ -30,8 +30,8 @@ pub(crate) enum Exception {
     DownloadSharesWithScans,
     /// The events of a watch were fresher, because its writer waited instead.
     WatchBuffersForItsWriter,
-    /// Plain gRPC calls time out on a full link in every release, but in some workloads more often since
-    /// c002395c. This is no conflict but a known loss, and it must not grow.
+    /// Plain gRPC calls time out on a full link in every release, but in some workloads more often
+    /// since c002395c. This is no conflict but a known loss, and it must not grow.
     GrpcTimeoutsOnAFullLink,
 }
 

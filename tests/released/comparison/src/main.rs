@@ -76,7 +76,8 @@ fn released_records(suite: Suite, seeds: Range<u64>) -> Result<Vec<Vec<Record>>>
         .collect()
 }
 
-/// Prints each seed that is worse than on a release. Fails if there is one, or if the total is worse.
+/// Prints each seed that is worse than on a release. Fails if there is one, or if the total is
+/// worse.
 fn check(suite: Suite, released: &[Vec<Record>], current: &[Record]) -> Result<()> {
     let mut worse_seeds = 0;
     let mut excepted: BTreeMap<Exception, BTreeSet<u64>> = BTreeMap::new();
@@ -121,7 +122,8 @@ fn check(suite: Suite, released: &[Vec<Record>], current: &[Record]) -> Result<(
     Ok(())
 }
 
-/// Returns the regressions against the release at `position` in `released`, each with its exception.
+/// Returns the regressions against the release at `position` in `released`, each with its
+/// exception.
 fn regressions(
     suite: Suite,
     position: usize,

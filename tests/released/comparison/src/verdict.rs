@@ -21,8 +21,8 @@ const MAX_TOTAL_RISE_PERCENT: u64 = 2;
 pub(crate) enum Baseline {
     /// Each activity counts by itself.
     Latest,
-    /// These releases disagree on how clients share a full link. An activity counts only if it had no
-    /// failures, and the bulk transfers of a link count together.
+    /// These releases disagree on how clients share a full link. An activity counts only if it had
+    /// no failures, and the bulk transfers of a link count together.
     Older,
 }
 
@@ -123,7 +123,8 @@ pub(crate) fn regressions(
     findings.0
 }
 
-/// Returns the regressions of a stream workload. Each activity counts by itself, against any release.
+/// Returns the regressions of a stream workload. Each activity counts by itself, against any
+/// release.
 pub(crate) fn stream_regressions(
     workload: &stream_workloads::Workload,
     before: &Record,
