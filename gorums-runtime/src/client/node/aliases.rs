@@ -13,8 +13,7 @@ use tonic::Status;
 
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::{Channels, ServerChange};
-use crate::net::dial::Backoff;
-use crate::net::dial::Candidates;
+use crate::net::dial::{Backoff, Candidates};
 use crate::observe::telemetry;
 use crate::util::{Mutex, WarningLimit};
 
