@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// A conversion between snapshots of the type `D` and streams of bytes, for
-/// [`Member::start_with_codec`](crate::Member::start_with_codec).
+/// [`MemberBuilder::snapshot_codec`](crate::MemberBuilder::snapshot_codec).
 ///
 /// The leader encodes while the follower decodes, with backpressure, so neither has to hold the
 /// snapshot in memory. After an error at either end, nothing is installed, and openraft tries
@@ -60,7 +60,7 @@ pub trait SnapshotCodec<D>: Send + Sync + 'static {
     ) -> impl Future<Output = io::Result<D>> + Send;
 }
 
-/// The codec of [`Member::start`](crate::Member::start), for snapshots that are bytes in memory.
+/// The default codec, for snapshots that are bytes in memory.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct InMemory;
 

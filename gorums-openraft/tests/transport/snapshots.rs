@@ -7,12 +7,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use gorums_openraft::{InMemory, SnapshotCodec};
-use gorums_runtime::status::ClusterStatus;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::sleep;
 
-use crate::Result;
-use crate::cluster::{Cluster, TIMEOUT};
+use crate::cluster::{Cluster, Setup};
+use crate::{Result, SECOND};
 
 const MIB: usize = 1 << 20;
 const PADDING_MIB: usize = 150;
@@ -50,13 +49,13 @@ impl SnapshotCodec<Vec<u8>> for Padded {
 
 #[tokio::test(start_paused = true)]
 async fn slow_snapshot_has_backpressure_and_outlasts_all_timeouts() -> Result {
-    let (codec, timeout) = (Padded::default(), Duration::from_secs(1));
-    let cluster = Cluster::start(codec.clone(), move |_, it| {
-        it.manager(|it| it.default_timeout(timeout))
-    })
-    .await?;
-    cluster.compact().await?;
-    cluster.add_learner(2).await?;
+    let codec = Padded::default();
+    let cluster = Cluster::with_codec(codec.clone())
+        .configure(move |_, system| system.manager(|manager| manager.default_timeout(SECOND)))
+        .one_voter(Setup::default())
+        .await?;
+    cluster.compact(1).await?;
+    cluster.add_learner(2, 2).await?;
     assert_eq!(cluster.get(2).await?, "first");
     let buffered = codec.max_unread_mib.load(Relaxed);
     // The server's window and backlog.
@@ -100,25 +99,26 @@ impl SnapshotCodec<Vec<u8>> for Faulty {
 #[tokio::test(start_paused = true)]
 async fn failed_or_stalled_snapshot_is_sent_again() -> Result {
     let codec = Faulty(&[Fault::Fail, Fault::Hang], Arc::default());
-    let cluster = Cluster::start(codec.clone(), |_, it| it).await?;
-    cluster.compact().await?;
-    cluster.add_learner(2).await?;
+    let cluster = Cluster::with_codec(codec.clone())
+        .one_voter(Setup::default())
+        .await?;
+    cluster.compact(1).await?;
+    cluster.add_learner(2, 2).await?;
+    cluster.assert_problem("a bad sector").await?;
+
     assert_eq!(cluster.get(2).await?, "first");
     assert_eq!(codec.1.load(Relaxed), 3);
-    Ok(())
+    cluster.assert_healthy().await
 }
 
 #[tokio::test(start_paused = true)]
 async fn status_shows_a_failed_state_machine() -> Result {
-    let cluster = Cluster::start(Faulty(&[Fault::Truncate], Arc::default()), |_, it| it).await?;
-    cluster.compact().await?;
-    cluster.add_learner(2).await?;
-    sleep(Duration::from_secs(3)).await;
-    let status = ClusterStatus::query(&cluster.system(1).configuration(), TIMEOUT).await;
-    let problems = status.problems().concat();
-    assert!(
-        problems.contains("2 cannot serve: Raft group 7 has failed"),
-        "{problems}"
-    );
-    Ok(())
+    let cluster = Cluster::with_codec(Faulty(&[Fault::Truncate], Arc::default()))
+        .one_voter(Setup::default())
+        .await?;
+    cluster.compact(1).await?;
+    cluster.add_learner(2, 2).await?;
+    cluster
+        .assert_problem("2 cannot serve: Raft group 7 has failed")
+        .await
 }

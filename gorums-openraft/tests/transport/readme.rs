@@ -1,8 +1,8 @@
-//! The example in the README of `gorums-openraft`.
+//! The example in the README.
 
 use std::{error::Error, sync::Arc};
 
-use gorums_openraft::{Member, TypeConfig};
+use gorums_openraft::{Encoding, Member, TypeConfig};
 use gorums_runtime::server::{Groups, Router};
 use gorums_runtime::{RunningSystem, System};
 use openraft::storage::{RaftLogStorage, RaftStateMachine};
@@ -19,7 +19,9 @@ async fn start<C: TypeConfig, M: RaftStateMachine<C, SnapshotData = Vec<u8>>>(
         enable_pre_vote: Some(true),
         ..Default::default()
     };
-    let member = Arc::new(Member::start(&system, GROUP, config, log, machine).await?);
+    let builder = Member::builder(&system, GROUP, config).encoding(Encoding::MessagePack);
+    let member = Arc::new(builder.start(log, machine).await?);
+
     let groups = Groups::new();
     groups.insert(GROUP, Arc::clone(&member));
     let services = Router::new()
@@ -30,23 +32,27 @@ async fn start<C: TypeConfig, M: RaftStateMachine<C, SnapshotData = Vec<u8>>>(
 
 #[tokio::test]
 async fn example_of_the_readme_serves_writes() -> crate::Result {
-    use crate::store::{Log, Put, StateMachine};
+    use crate::storage::Storage;
+    use crate::types::{Command, Site, Types};
 
-    let readme = include_str!("../../../../gorums-openraft/README.md");
-    let code = readme.split("```").find_map(|it| it.strip_prefix("rust"));
+    let readme = include_str!("../../README.md");
+    let code = readme
+        .split("```")
+        .find_map(|part| part.strip_prefix("rust"));
     assert!(include_str!("readme.rs").contains(code.ok_or("no example")?));
 
     let endpoint = std::net::TcpListener::bind("127.0.0.1:0")?
         .local_addr()?
         .to_string();
-    let machine = StateMachine::default();
-    let (member, running) =
-        start(1, vec![(1, &endpoint)], (Log::default(), machine.clone())).await?;
-    let founders = std::collections::BTreeMap::from([(1, crate::Site { endpoint })]);
+    let disk = Storage::default();
+    let started = start::<Types, _>(1, vec![(1, &endpoint)], (disk.clone(), disk.clone()));
+    let (member, running) = started.await?;
+    let founders = std::collections::BTreeMap::from([(1, Site { endpoint })]);
     member.raft.initialize(founders).await?;
-    let (key, value) = ("key".to_owned(), "value".to_owned());
-    member.client_write(Put { key, value }).await?;
-    assert_eq!(machine.get("key").as_deref(), Some("value"));
+
+    member.client_write(Command::Text("value".into())).await?;
+    assert_eq!(disk.state().records, ["value"]);
+
     member.raft.shutdown().await?;
     Ok(running.stop().await?)
 }

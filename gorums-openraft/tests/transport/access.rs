@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use gorums_openraft::InMemory;
 use gorums_runtime::metrics::Metrics;
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::tonic::Code;
@@ -13,12 +12,12 @@ use rcgen::{
 };
 
 use crate::Result;
-use crate::cluster::{Cluster, TIMEOUT, call_each_method, raw_client};
+use crate::cluster::{Cluster, Setup, TIMEOUT, call_each_method, raw_client};
 
-const CLIENT: u32 = 4;
+const CLIENT: u32 = 5;
 
-/// Returns the credentials of three members and a client.
-fn credentials(has_node_keys: bool) -> Result<Vec<Credentials>> {
+/// Returns the credentials of four members and a client.
+pub(crate) fn credentials(has_node_keys: bool) -> Result<Vec<Credentials>> {
     let mut authority = CertificateParams::default();
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
@@ -56,26 +55,25 @@ async fn members_replicate_over_tls_and_clients_cannot_take_part() -> Result {
         let client = members.pop().ok_or("no client")?;
         let metrics = Metrics::new();
         let shared = metrics.clone();
-        let cluster = Cluster::start(InMemory, move |id, builder| {
-            let builder = builder.tls(members[id.get() as usize - 1].clone());
-            builder.cluster("prod").manager(|it| it.metrics(&shared))
-        })
-        .await?;
+        let cluster = Cluster::new()
+            .configure(move |id, builder| {
+                let builder = builder.tls(members[id as usize - 1].clone());
+                builder
+                    .cluster("prod")
+                    .manager(|manager| manager.metrics(&shared))
+            })
+            .one_voter(Setup::default())
+            .await?;
         // The older members learn of the third from the log.
         cluster.system(1).remove_member(3)?;
         cluster.system(2).remove_member(3)?;
-        cluster.compact().await?;
+        cluster.compact(1).await?;
         cluster.grow().await?;
         cluster.put(2, "second").await?;
         assert_eq!(cluster.get(3).await?, "second");
         assert!(format!("{:?}", metrics.snapshot()).contains("Append"));
 
-        let client = || {
-            cluster
-                .systems
-                .client(NodeId::new(CLIENT))
-                .tls(client.clone())
-        };
+        let client = || cluster.client().tls(client.clone());
         for claimed in [None, Some(2), Some(CLIENT)] {
             let mut metadata = MetadataMap::new();
             if let Some(id) = claimed {
@@ -97,12 +95,12 @@ async fn members_replicate_over_tls_and_clients_cannot_take_part() -> Result {
 #[tokio::test(start_paused = true)]
 async fn member_follows_an_unknown_leader_that_proves_its_id() -> Result {
     let members = credentials(false)?;
-    let cluster = Cluster::start(InMemory, move |id, it| {
-        it.tls(members[id.get() as usize - 1].clone())
-    })
-    .await?;
+    let cluster = Cluster::new()
+        .configure(move |id, builder| builder.tls(members[id as usize - 1].clone()))
+        .one_voter(Setup::default())
+        .await?;
     cluster.system(2).remove_member(1)?;
-    cluster.add_learner(2).await?;
+    cluster.add_learner(2, 2).await?;
     assert_eq!(cluster.get(2).await?, "first");
     Ok(())
 }

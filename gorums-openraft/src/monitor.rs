@@ -1,0 +1,96 @@
+//! The task that keeps the system's member list and status in step with a group.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gorums_runtime::status::Problem;
+use openraft::async_runtime::WatchReceiver;
+use openraft::errors::Fatal;
+use openraft::membership::RaftMembership;
+use openraft::storage::RaftStateMachine;
+use openraft::{LogIdOptionExt, Raft, RaftMetrics};
+use tokio::time::{MissedTickBehavior, interval};
+
+use crate::network::Network;
+use crate::types::TypeConfig;
+
+/// How often a member looks for changed members, and for a failure of openraft.
+const MONITOR_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Updates the system while openraft runs, and then reports openraft's failure.
+pub(crate) async fn monitor<C: TypeConfig, M: RaftStateMachine<C>>(
+    raft: Raft<C, M>,
+    network: Arc<Network<M::SnapshotData>>,
+) {
+    let fatal = follow(&raft, &network).await;
+    network.own_stall.clear();
+
+    if !matches!(fatal, Fatal::Stopped) {
+        let description = format!("Raft group {} has failed: {fatal}", network.group);
+        let _problem = network.system.report_problem(&description);
+        pending::<()>().await;
+    }
+}
+
+async fn follow<C: TypeConfig, M: RaftStateMachine<C>>(
+    raft: &Raft<C, M>,
+    network: &Network<M::SnapshotData>,
+) -> Fatal<C> {
+    // The metrics change with each entry, so waiting for changes would slow every write down.
+    let mut ticks = interval(MONITOR_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+    let mut _problems = Vec::new();
+    loop {
+        ticks.tick().await;
+        if let Err(fatal) = raft.is_initialized().await {
+            return fatal;
+        }
+
+        let metrics = raft.metrics().borrow_watched().clone();
+        network.own_stall.advance(metrics.last_applied.index());
+        _problems = update_members(network, &metrics);
+    }
+}
+
+/// Puts the group's members in the system's list, and reports those that the list cannot take.
+fn update_members<C: TypeConfig, D>(
+    network: &Network<D>,
+    metrics: &RaftMetrics<C>,
+) -> Vec<Problem> {
+    // An old part of the log lists members that have left.
+    if metrics.last_log_index < metrics.cluster_committed.index() {
+        return Vec::new();
+    }
+
+    let members = &metrics.membership_config;
+    network.addresses.retain(|id| {
+        let id = C::NodeId::try_from(id.get());
+        id.is_ok_and(|id| members.get_node(&id).is_some())
+    });
+
+    // After a restart, the list may be newer than the log.
+    let is_log_current = metrics.cluster_committed.is_some();
+    // A follower can serve without the other followers, so its leader reports them.
+    let leader = metrics.current_leader.as_ref();
+    let is_follower = leader.is_some_and(|id| *id != metrics.id);
+
+    let mut problems = Vec::new();
+    for id in members.membership().node_ids() {
+        let Some(node) = members.get_node(&id) else {
+            continue;
+        };
+        if is_log_current {
+            network.follow_log::<C>(&id, node);
+        }
+
+        if let Err(status) = network.client::<C>(&id, node)
+            && !is_follower
+        {
+            let description = format!("{}: {}", network.stall_subject(id), status.message());
+            problems.push(network.system.report_problem(&description));
+        }
+    }
+    problems
+}

@@ -1,0 +1,62 @@
+//! The checks of a write before it enters the log, where an entry that no message can carry would
+//! block all later entries.
+
+use gorums_runtime::tonic::Status;
+use openraft::async_runtime::WatchReceiver;
+use openraft::membership::RaftMembership;
+use openraft::storage::RaftStateMachine;
+
+use crate::encoding::Encoding;
+use crate::member::Member;
+use crate::types::TypeConfig;
+use crate::wire::leader_error;
+
+impl<C: TypeConfig, M: RaftStateMachine<C>> Member<C, M> {
+    /// Checks a write, and commits it. Fails with `FailedPrecondition` if this member is not the
+    /// leader, and has appended nothing.
+    pub(crate) async fn propose(&self, data: C::D) -> Result<C::R, Status> {
+        let data = self.admit(data)?;
+        let written = self.raft.client_write(data).await;
+        Ok(written.map_err(leader_error)?.data)
+    }
+
+    /// Returns the value to propose for `data`.
+    fn admit(&self, data: C::D) -> Result<C::D, Status> {
+        let encoding = self.network.encoding;
+        let encoded = encoding.encode(&data);
+        if let Ok(body) = &encoded {
+            self.check_size(body.data.len())?;
+        }
+
+        match encoded.and_then(|body| encoding.decode_write(&body.data)) {
+            // The followers will apply the decoded value, so the leader must too.
+            Ok(decoded) if encoding == Encoding::MessagePack => Ok(decoded),
+            Ok(_) => Ok(data),
+            Err(_) if self.is_alone() => Ok(data),
+            Err(status) => Err(Status::invalid_argument(format!(
+                "the write was refused: {}",
+                status.message()
+            ))),
+        }
+    }
+
+    fn check_size(&self, len: usize) -> Result<(), Status> {
+        let network = &self.network;
+        let max = network
+            .encoding
+            .max_write_bytes(network.max_message_bytes());
+        if len > max {
+            return Err(Status::out_of_range(format!(
+                "the entry has {len} bytes, more than the limit of {max}; raise max_message_size in the manager and the server of each member"
+            )));
+        }
+        Ok(())
+    }
+
+    fn is_alone(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let mut ids = metrics.membership_config.membership().node_ids();
+        ids.all(|id| id == metrics.id)
+    }
+}

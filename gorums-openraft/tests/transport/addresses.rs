@@ -1,0 +1,188 @@
+//! Members that move or are replaced, and wrong addresses in the log.
+
+use gorums_runtime::NodeId;
+use gorums_runtime::status::ClusterStatus;
+use openraft::ChangeMembers;
+use tokio::time::{sleep, timeout};
+
+use crate::access::credentials;
+use crate::cluster::{Cluster, Setup, TIMEOUT, site};
+use crate::network::address;
+use crate::types::{Command, Site};
+use crate::{Result, SECOND};
+
+/// Follows the README's procedure for a lost disk, and then restarts a member with its old list.
+async fn replace_third_member(cluster: Cluster, removes_first: bool) -> Result {
+    let cluster = cluster.three_voters(Setup::default()).await?;
+    cluster.kill(3).await?;
+    if removes_first {
+        cluster.set_voters([1, 2]).await?;
+    }
+
+    cluster
+        .start(4, &Setup::listing([(1, 1), (2, 2), (4, 3)]))
+        .await?;
+    let leader = cluster.member(1);
+    timeout(TIMEOUT, leader.raft.add_learner(4, site(3), true)).await??;
+    cluster.set_voters([1, 2, 4]).await?;
+    assert_eq!(cluster.get(4).await?, "first");
+
+    sleep(5 * SECOND).await;
+    let status = ClusterStatus::query(&cluster.system(2).configuration(), SECOND).await;
+    assert!(status.is_healthy(), "{status}");
+
+    cluster.kill(1).await?;
+    cluster.start(2, &Setup::default()).await?;
+    cluster.put(2, "second").await?;
+    assert_eq!(cluster.get(4).await?, "second");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_id_replaces_a_member_at_its_address() -> Result {
+    for removes_first in [false, true] {
+        replace_third_member(Cluster::new(), removes_first).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_id_replaces_a_member_over_tls() -> Result {
+    for has_node_keys in [false, true] {
+        let members = credentials(has_node_keys)?;
+        let cluster = Cluster::new()
+            .configure(move |id, system| system.tls(members[id as usize - 1].clone()));
+        replace_third_member(cluster, false).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn all_members_follow_a_move_in_the_log() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    cluster
+        .start(3, &Setup::listing([(1, 1), (2, 2), (3, 9)]))
+        .await?;
+    cluster.set_hosts([(3, 9)]).await?;
+    cluster.assert_healthy().await?;
+
+    cluster.start(2, &Setup::default()).await?;
+    cluster.assert_healthy().await
+}
+
+/// Follows the README's procedure, with new hosts and with exchanged ones.
+#[tokio::test(start_paused = true)]
+async fn cluster_recovers_after_all_addresses_have_changed() -> Result {
+    for hosts in [[(1, 7), (2, 8), (3, 9)], [(1, 2), (2, 3), (3, 1)]] {
+        let cluster = Cluster::new().three_voters(Setup::default()).await?;
+        for id in 1..=3 {
+            cluster.kill(id).await?;
+        }
+
+        let mut setup = Setup::listing(hosts);
+        setup.prefers_list = true;
+        for id in 1..=3 {
+            cluster.start(id, &setup).await?;
+        }
+        cluster.set_hosts(hosts).await?;
+
+        setup.prefers_list = false;
+        for id in 1..=3 {
+            cluster.start(id, &setup).await?;
+            cluster.assert_healthy().await?;
+            assert_eq!(cluster.get(id).await?, "first");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_names_a_learner_that_the_system_cannot_list() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    for (id, endpoint, cause) in [
+        (4, format!("http://{}", address(4)), "http://"),
+        (1 << 32, address(4), "is not between 1 and 4294967295"),
+        (4, address(1), "the same address"),
+        (4, address(2), "the same address"),
+    ] {
+        let learner = [(id, Site { endpoint })];
+        cluster
+            .change(ChangeMembers::AddNodes(learner.into()))
+            .await?;
+        cluster.assert_problem(cause).await?;
+
+        cluster
+            .change(ChangeMembers::RemoveNodes([id].into()))
+            .await?;
+        cluster.assert_healthy().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_list_applies_if_the_log_has_no_valid_address() -> Result {
+    let cluster = Cluster::new().one_voter(Setup::default()).await?;
+    let endpoint = "localhost".to_owned();
+    cluster
+        .change(ChangeMembers::SetNodes([(1, Site { endpoint })].into()))
+        .await?;
+
+    cluster.grow().await?;
+    cluster.put(2, "second").await?;
+    assert_eq!(cluster.get(3).await?, "second");
+    cluster.assert_healthy().await
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_keeps_its_address_against_a_typing_error_even_while_it_is_down() -> Result {
+    let cluster = Cluster::new().one_voter(Setup::default()).await?;
+    cluster.found_other_group(1).await?;
+    cluster.add_learner(4, 3).await?;
+
+    cluster.kill(3).await?;
+    cluster.start(1, &Setup::default()).await?;
+    let members = cluster.system(1).configuration();
+    sleep(10 * SECOND).await;
+
+    // The handles of a member would fail for good after even a brief removal.
+    cluster.start(3, &Setup::default()).await?;
+    sleep(5 * SECOND).await;
+    let status = ClusterStatus::query(&members, SECOND).await;
+    assert!(status.answers()[&NodeId::new(3)].is_ok(), "{status}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn groups_that_disagree_settle_on_the_address_that_works() -> Result {
+    for has_moved in [false, true] {
+        let cluster = Cluster::new().three_voters(Setup::default()).await?;
+        cluster.found_other_group(2).await?;
+        if has_moved {
+            cluster
+                .start(3, &Setup::listing([(1, 1), (2, 2), (3, 9)]))
+                .await?;
+        }
+        cluster.set_hosts([(3, 9)]).await?;
+        sleep(5 * SECOND).await;
+
+        // Neither an election nor a forwarded write brings the wrong address back.
+        cluster.member(1).raft.trigger().transfer_leader(3).await?;
+        cluster
+            .other_member(2)
+            .raft
+            .trigger()
+            .transfer_leader(3)
+            .await?;
+        sleep(SECOND).await;
+        for id in [1, 2, 1, 2] {
+            let member = cluster.other_member(id);
+            let written = member.client_write(Command::deposit(2));
+            let both = async { tokio::join!(written, cluster.put(id, "second")) };
+            let (written, put) = timeout(SECOND / 10, both).await?;
+            written?;
+            put?;
+            sleep(SECOND).await;
+        }
+    }
+    Ok(())
+}

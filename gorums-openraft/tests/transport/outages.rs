@@ -1,0 +1,153 @@
+//! Members that are down, silent, distant or stalled.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use gorums_runtime::NodeId;
+use gorums_runtime::tonic::Code;
+use tokio::time::{sleep, timeout};
+
+use crate::cluster::{Cluster, ENCODINGS, GROUP, Setup, sites};
+use crate::network::Network;
+use crate::types::Command;
+use crate::{Result, SECOND};
+
+#[tokio::test(start_paused = true)]
+async fn leader_purges_during_an_outage_and_the_member_catches_up_at_once() -> Result {
+    // The member catches up from the log, or from a snapshot.
+    for writes in [5, 200] {
+        let mut cluster = Cluster::new().short_logs();
+        cluster.config.backoff = Some("7s".to_owned());
+        let cluster = cluster.three_voters(Setup::default()).await?;
+
+        sleep(SECOND).await;
+        cluster.kill(3).await?;
+        for amount in 0..writes {
+            cluster.write(1, Command::deposit(amount)).await?;
+            sleep(SECOND / 100).await;
+        }
+        sleep(30 * SECOND).await;
+
+        let disk = cluster.disk(1);
+        let len = disk.state().entries.len();
+        assert!(len <= 30, "the leader keeps {len} entries");
+
+        let loads = disk.state().snapshot_loads;
+        sleep(10 * SECOND).await;
+        assert_eq!(disk.state().snapshot_loads, loads);
+
+        cluster.start(3, &Setup::default()).await?;
+        let connectivity = cluster.system(1).connectivity();
+        connectivity
+            .wait_until(|ids| ids.contains(&NodeId::new(3)))
+            .await?;
+        sleep(SECOND / 10).await;
+        assert_eq!(cluster.disk(3).state().records, disk.state().records);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_finds_the_end_of_a_log_without_a_search() -> Result {
+    const ROUND_TRIP: Duration = Duration::from_millis(40);
+    for encoding in ENCODINGS {
+        let setup = Setup::encoding(encoding);
+        let mut cluster = Cluster::new();
+        cluster.network = Network::with_round_trip(ROUND_TRIP);
+        let cluster = cluster.three_voters(setup.clone()).await?;
+
+        cluster.kill(3).await?;
+        join_all((0..2000).map(|amount| cluster.write(1, Command::deposit(amount)))).await;
+        cluster.member(1).raft.trigger().transfer_leader(2).await?;
+        sleep(SECOND).await;
+
+        cluster.start(3, &setup).await?;
+        cluster.system(2).connectivity().wait_for(3).await?;
+        sleep(6 * ROUND_TRIP).await;
+        assert_eq!(cluster.disk(3).state().records.len(), 2001);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn leaders_are_elected_with_a_round_trip_of_130_ms() -> Result {
+    for has_pre_vote in [false, true] {
+        let mut cluster = Cluster::new();
+        cluster.network = Network::with_round_trip(Duration::from_millis(130));
+        cluster.config.enable_pre_vote = Some(has_pre_vote);
+
+        let setup = Setup::default();
+        for id in 1..=3 {
+            cluster.start(id, &setup).await?;
+        }
+        cluster.member(1).raft.initialize(sites(setup.list)).await?;
+
+        // The first leaders may be short-lived.
+        sleep(30 * SECOND).await;
+        cluster.put(2, "first").await?;
+        assert_eq!(cluster.get(3).await?, "first");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn forwarded_write_fails_soon_after_a_silent_leader_is_replaced() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    cluster.put(2, "second").await?;
+    cluster.network.set_silent(&[1]);
+
+    let written = timeout(4 * SECOND, cluster.write(2, Command::deposit(1))).await?;
+    let error = written.expect_err("the outcome is unknown");
+    assert_eq!(error.code(), Code::Unavailable);
+    assert!(error.message().contains("may still take effect"), "{error}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_forwarded_write_outlasts_a_handover() -> Result {
+    for encoding in ENCODINGS {
+        let cluster = Cluster::new()
+            .three_voters(Setup::encoding(encoding))
+            .await?;
+        let handover = async {
+            sleep(SECOND).await;
+            cluster.member(1).raft.trigger().transfer_leader(3).await
+        };
+
+        let (written, handed_over) = tokio::join!(cluster.write(2, Command::Slow(10)), handover);
+        handed_over?;
+        written?;
+        assert!(cluster.member(3).raft.is_leader());
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn abandoned_writes_to_a_stalled_group_do_not_block_another() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    cluster.found_other_group(1).await?;
+
+    let writes = (0..1100).map(|_| timeout(SECOND, cluster.write(2, Command::Slow(1000))));
+    let outcomes = join_all(writes).await;
+    assert!(outcomes.iter().all(|outcome| outcome.is_err()));
+
+    let member = cluster.other_member(2);
+    timeout(SECOND, member.client_write(Command::deposit(2))).await??;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_shows_a_process_without_the_group_until_it_returns_or_leaves() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    let member = cluster.groups(3).remove(GROUP).ok_or("no member")?;
+    cluster.assert_problem("cannot replicate to node 3").await?;
+
+    cluster.groups(3).insert(GROUP, member);
+    cluster.assert_healthy().await?;
+
+    cluster.member(3).raft.shutdown().await?;
+    cluster.assert_problem("cannot replicate to node 3").await?;
+
+    cluster.set_voters([1, 2]).await?;
+    cluster.assert_healthy().await
+}
