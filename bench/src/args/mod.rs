@@ -183,6 +183,8 @@ pub(crate) enum Serves {
     Raft,
     /// The openraft store over node streams
     Openraft,
+    /// The openraft store over node streams, with MessagePack
+    OpenraftMessagePack,
     /// The openraft store over plain tonic
     TonicRaft,
     /// No-op handlers

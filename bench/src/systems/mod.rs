@@ -94,6 +94,7 @@ fn candidates(args: &Systems) -> Result<Vec<Box<dyn Candidate>>, Error> {
                 candidates.push(Box::new(openraft::Puts::All));
                 candidates.push(Box::new(openraft::Puts::Clients));
                 candidates.push(Box::new(openraft::Puts::Nothing));
+                candidates.push(Box::new(openraft::Puts::AllInMessagePack));
             }
         }
     }

@@ -4,6 +4,7 @@ use std::error::Error;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use gorums_openraft::Encoding;
 use gorums_runtime::server::Groups;
 use gorums_runtime::{CallOptions, Configuration, Server, System};
 use openraft_kv::proto::store::Pair;
@@ -21,9 +22,13 @@ use crate::tonic_raft::writes_gorums::WritesNode;
 const GROUP: u64 = 1;
 
 /// Builds the server of one replica.
-pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Send + Sync>> {
+pub(super) async fn serve(
+    system: &System,
+    encoding: Encoding,
+) -> Result<Server, Box<dyn Error + Send + Sync>> {
+    let member = openraft_kv::found_with_encoding(system, GROUP, encoding).await?;
     let groups = Groups::new();
-    groups.insert(GROUP, openraft_kv::found(system, GROUP).await?);
+    groups.insert(GROUP, member);
     Ok(Server::new(openraft_kv::services(&groups)))
 }
 
@@ -31,6 +36,7 @@ pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Sen
 #[derive(Clone, Copy)]
 pub(super) enum Puts {
     All,
+    AllInMessagePack,
     Clients,
     Nothing,
 }
@@ -39,6 +45,7 @@ impl Candidate for Puts {
     fn name(&self) -> String {
         let name = match self {
             Self::All => "openraft",
+            Self::AllInMessagePack => "openraft, MessagePack",
             Self::Clients => "openraft, tonic inside",
             Self::Nothing => "openraft, tonic",
         };
@@ -48,6 +55,7 @@ impl Candidate for Puts {
     fn serves(&self) -> Serves {
         match self {
             Self::All => Serves::Openraft,
+            Self::AllInMessagePack => Serves::OpenraftMessagePack,
             Self::Clients | Self::Nothing => Serves::TonicRaft,
         }
     }
@@ -72,7 +80,7 @@ impl Candidate for Puts {
         let leader = leader.unwrap_or_else(|| unreachable!("there is at least one replica"));
         let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
         Box::new(match self {
-            Self::All => {
+            Self::All | Self::AllInMessagePack => {
                 Writer::NodeStreams(StoreNode::new(leader).with_options(options.group(GROUP)))
             }
             Self::Clients => Writer::Inside(WritesNode::new(leader).with_options(options)),
