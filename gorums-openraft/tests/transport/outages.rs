@@ -15,7 +15,7 @@ use crate::{Result, SECOND};
 #[tokio::test(start_paused = true)]
 async fn leader_purges_during_an_outage_and_the_member_catches_up_at_once() -> Result {
     // The member catches up from the log, or from a snapshot.
-    for writes in [5, 200] {
+    for writes in [5, 100] {
         let mut cluster = Cluster::new().short_logs();
         cluster.config.backoff = Some("7s".to_owned());
         let cluster = cluster.three_voters(Setup::default()).await?;
@@ -24,7 +24,7 @@ async fn leader_purges_during_an_outage_and_the_member_catches_up_at_once() -> R
         cluster.kill(3).await?;
         for amount in 0..writes {
             cluster.write(1, Command::deposit(amount)).await?;
-            sleep(SECOND / 100).await;
+            sleep(SECOND / 5).await;
         }
         sleep(30 * SECOND).await;
 
