@@ -1,7 +1,7 @@
 //! The rules by which a group's log changes the system's member list.
 //!
-//! All groups of a process share that list. Their logs can disagree, during a move or after a
-//! typing error, so the list settles on the address at which a member answers.
+//! All groups of a process share that list. They can disagree with it and with each other, during a
+//! move or after a typing error, so the list settles on the address at which a member answers.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -17,86 +17,136 @@ use tokio::time::Instant;
 use crate::types::Address;
 use crate::wire::aborted;
 
-/// How long a member may be unreachable at another group's address before this group tries its own.
-const OTHER_ADDRESS_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a member has to connect at one of two addresses, before the other gets its turn.
+const TRIAL_PERIOD: Duration = Duration::from_secs(2);
+
+/// The possible addresses of one member.
+struct Candidates {
+    /// The log's address.
+    logged: String,
+    /// The list's latest other address, until the member has answered at the log's.
+    fallback: Option<String>,
+    /// The listed address, as last seen.
+    on_trial: String,
+    trial_start: Instant,
+}
+
+impl Candidates {
+    fn new(logged: String, fallback: Option<String>) -> Self {
+        Self {
+            on_trial: logged.clone(),
+            trial_start: Instant::now(),
+            logged,
+            fallback,
+        }
+    }
+
+    /// Observes the member, and returns the other address if the `listed` one has failed its trial.
+    fn next(&mut self, listed: String, is_connected: bool) -> Option<&str> {
+        let is_logged = listed == self.logged;
+        if !is_logged {
+            self.fallback = Some(listed.clone());
+        }
+
+        // Another group, or the user, may have changed the address.
+        if listed != self.on_trial {
+            self.on_trial = listed;
+            self.trial_start = Instant::now();
+        }
+        if self.trial_start.elapsed() < TRIAL_PERIOD {
+            return None;
+        }
+
+        self.trial_start = Instant::now();
+        if is_connected {
+            self.fallback.take_if(|_| is_logged);
+            None
+        } else if is_logged {
+            self.fallback.as_deref()
+        } else {
+            Some(&self.logged)
+        }
+    }
+}
+
+type Members = BTreeMap<NodeId, Candidates>;
 
 /// One group's access to the system's member list.
 pub(crate) struct Addresses {
     system: System,
-    prefers_listed: bool,
-    applied: Mutex<BTreeMap<NodeId, Applied>>,
-}
-
-/// An address that this group has put in the list.
-struct Applied {
-    address: String,
-    /// Set while the member is listed at another address, and is not connected.
-    unreachable_since: Option<Instant>,
+    /// The members whose address this group has put in the list.
+    members: Mutex<Members>,
 }
 
 impl Addresses {
-    pub(crate) fn new(system: System, prefers_listed: bool) -> Self {
+    pub(crate) fn new(system: System) -> Self {
         Self {
             system,
-            prefers_listed,
-            applied: Mutex::default(),
+            members: Mutex::default(),
         }
     }
 
     /// Returns the member `id`, and adds it to the list if it is unknown.
     pub(crate) fn get_or_add(&self, id: NodeId, node: &impl Address) -> Result<Node, Status> {
         let listed = self.system.manager().node(id);
-        listed.or_else(|unknown| match node.address() {
-            Some(address) => self.claim(id, &address).map_err(claim_error),
-            None => Err(aborted(unknown)),
+        listed.or_else(|unknown| {
+            let address = node.address().ok_or_else(|| aborted(unknown))?;
+            let claimed = self.claim(&mut self.members(), id, &address);
+            claimed.map_err(claim_error)
         })
     }
 
-    /// Moves the member `id` to the log's address, if that address is new or the listed one fails.
-    /// If the log's address is invalid or taken, the listed one stays.
+    /// Lists the member `id` at the log's address, if that is new. While the member does not
+    /// connect, later calls alternate between that address and the one that the list had.
     pub(crate) fn follow_log(&self, id: NodeId, node: &impl Address) {
-        let Some(address) = node.address().filter(|_| !self.prefers_listed) else {
+        let Some(logged) = node.address() else {
             return;
         };
+        let listed = self.system.manager().node(id).ok();
+        let listed = listed.map(|node| node.address());
+        let mut members = self.members();
 
-        let mut applied = self.applied();
-        let is_due = match applied.get_mut(&id) {
-            Some(last) if last.address == address => self.has_other_address_failed(id, last),
-            _ => true,
-        };
-        if is_due && self.claim(id, &address).is_ok() {
-            let latest = Applied {
-                address,
-                unreachable_since: None,
-            };
-            applied.insert(id, latest);
+        // A process knows its own address at its start, so only later changes apply.
+        if id == self.system.id() {
+            let initial = || Candidates::new(logged.clone(), None);
+            members.entry(id).or_insert_with(initial);
+        }
+
+        // An invalid or taken address stays new, so the next call tries it again.
+        let is_new = members.get(&id).is_none_or(|known| known.logged != logged);
+        if is_new && self.claim(&mut members, id, &logged).is_ok() {
+            let earlier = members.remove(&id).and_then(|known| known.fallback);
+            members.insert(id, Candidates::new(logged, earlier.or(listed)));
+            return;
+        }
+
+        let is_connected = id == self.system.id() || self.system.connectivity().is_connected(id);
+        if let Some(candidates) = members.get_mut(&id)
+            && let Some(listed) = listed
+            && let Some(next) = candidates.next(listed, is_connected)
+        {
+            // If the address is taken, the listed one gets another trial.
+            let _ = self.system.ensure_member(id, next);
         }
     }
 
     /// Forgets the members that have left the group. They stay in the list, for other groups.
     pub(crate) fn retain(&self, is_member: impl Fn(NodeId) -> bool) {
-        self.applied().retain(|id, _| is_member(*id));
-    }
-
-    fn has_other_address_failed(&self, id: NodeId, applied: &mut Applied) -> bool {
-        let listed = self.system.manager().node(id);
-        if self.system.connectivity().is_connected(id)
-            || listed.is_ok_and(|node| node.address() == applied.address)
-        {
-            applied.unreachable_since = None;
-            return false;
-        }
-
-        let since = applied.unreachable_since.get_or_insert_with(Instant::now);
-        since.elapsed() >= OTHER_ADDRESS_TIMEOUT
+        self.members().retain(|id, _| is_member(*id));
     }
 
     /// Lists the member `id` at `address`, and removes a member that has been replaced there.
-    fn claim(&self, id: NodeId, address: &str) -> Result<Node, ManagerError> {
+    fn claim(
+        &self,
+        members: &mut Members,
+        id: NodeId,
+        address: &str,
+    ) -> Result<Node, ManagerError> {
         match self.system.ensure_member(id, address) {
             Err(ManagerError::DuplicateAddress { first, .. }) if self.is_replaced(first.id) => {
                 // Another group may have removed the member meanwhile.
                 let _ = self.system.remove_member(first.id);
+                members.remove(&first.id);
                 self.system.ensure_member(id, address)
             }
             result => result,
@@ -112,8 +162,8 @@ impl Addresses {
         failure.is_some_and(|failure| is_wrong_identity(&failure))
     }
 
-    fn applied(&self) -> MutexGuard<'_, BTreeMap<NodeId, Applied>> {
-        self.applied.lock().unwrap_or_else(PoisonError::into_inner)
+    fn members(&self) -> MutexGuard<'_, Members> {
+        self.members.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -35,7 +35,8 @@ pub enum Encoding {
     ///
     /// Types use their human-readable form, and must have fewer than 128 levels of nesting. An
     /// entry from before a switch is still sent in postcard if MessagePack would change its value
-    /// or exceed the size limit.
+    /// or exceed the size limit. Before a switch back, purge the entries that postcard does not
+    /// support from all logs.
     MessagePack,
 }
 

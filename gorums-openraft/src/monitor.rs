@@ -70,8 +70,6 @@ fn update_members<C: TypeConfig, D>(
         id.is_ok_and(|id| members.get_node(&id).is_some())
     });
 
-    // After a restart, the list may be newer than the log.
-    let is_log_current = metrics.cluster_committed.is_some();
     // A follower can serve without the other followers, so its leader reports them.
     let leader = metrics.current_leader.as_ref();
     let is_follower = leader.is_some_and(|id| *id != metrics.id);
@@ -81,13 +79,9 @@ fn update_members<C: TypeConfig, D>(
         let Some(node) = members.get_node(&id) else {
             continue;
         };
-        if is_log_current {
-            network.follow_log::<C>(&id, node);
-        }
+        network.follow_log::<C>(&id, node);
 
-        if let Err(status) = network.client::<C>(&id, node)
-            && !is_follower
-        {
+        if !is_follower && let Err(status) = network.client::<C>(&id, node) {
             let description = format!("{}: {}", network.stall_subject(id), status.message());
             problems.push(network.system.report_problem(&description));
         }

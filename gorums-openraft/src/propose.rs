@@ -23,12 +23,10 @@ impl<C: TypeConfig, M: RaftStateMachine<C>> Member<C, M> {
     /// Returns the value to propose for `data`.
     fn admit(&self, data: C::D) -> Result<C::D, Status> {
         let encoding = self.network.encoding;
-        let encoded = encoding.encode(&data);
-        if let Ok(body) = &encoded {
-            self.check_size(body.data.len())?;
-        }
+        let body = encoding.encode(&data)?;
+        self.check_size(body.data.len())?;
 
-        match encoded.and_then(|body| encoding.decode_write(&body.data)) {
+        match encoding.decode_write(&body.data) {
             // The followers will apply the decoded value, so the leader must too.
             Ok(decoded) if encoding == Encoding::MessagePack => Ok(decoded),
             Ok(_) => Ok(data),

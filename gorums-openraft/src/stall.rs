@@ -6,6 +6,9 @@ use gorums_runtime::System;
 use gorums_runtime::status::Problem;
 use gorums_runtime::tonic::{Code, Status};
 
+/// The words in the error of a follower that reports its own stall.
+pub(crate) const CANNOT_FOLLOW: &str = "cannot follow its leader";
+
 /// The reason, if any, why one member's log does not advance.
 ///
 /// Heartbeats succeed while a member refuses an entry, so a successful call does not end a stall.
@@ -35,12 +38,13 @@ impl Stall {
 
     /// Reports the failure of a message that would have brought the log up to `index`.
     pub(crate) fn report(&self, index: Option<u64>, status: &Status) {
-        // The system reports lost connections itself.
-        if status.code() == Code::Unavailable {
+        // The system reports lost connections itself. A second report of a follower's stall would
+        // count against the majority in the cluster's status.
+        let cause = status.message();
+        if status.code() == Code::Unavailable || cause.contains(CANNOT_FOLLOW) {
             return;
         }
 
-        let cause = status.message();
         let mut failure = self.failure();
         let index = failure.as_ref().map_or(index, |last| last.index.min(index));
         match &mut *failure {

@@ -70,26 +70,24 @@ async fn all_members_follow_a_move_in_the_log() -> Result {
     cluster.assert_healthy().await
 }
 
-/// Follows the README's procedure, with new hosts and with exchanged ones.
+/// Follows the README's procedure, with new hosts and with reused ones.
 #[tokio::test(start_paused = true)]
 async fn cluster_recovers_after_all_addresses_have_changed() -> Result {
-    for hosts in [[(1, 7), (2, 8), (3, 9)], [(1, 2), (2, 3), (3, 1)]] {
+    for [first, second, third] in [[7, 8, 9], [2, 3, 1], [2, 3, 9], [9, 1, 2], [3, 9, 1]] {
+        let hosts = [(1, first), (2, second), (3, third)];
         let cluster = Cluster::new().three_voters(Setup::default()).await?;
         for id in 1..=3 {
             cluster.kill(id).await?;
         }
 
-        let mut setup = Setup::listing(hosts);
-        setup.prefers_list = true;
+        let setup = Setup::listing(hosts);
         for id in 1..=3 {
             cluster.start(id, &setup).await?;
         }
         cluster.set_hosts(hosts).await?;
 
-        setup.prefers_list = false;
+        cluster.assert_healthy().await?;
         for id in 1..=3 {
-            cluster.start(id, &setup).await?;
-            cluster.assert_healthy().await?;
             assert_eq!(cluster.get(id).await?, "first");
         }
     }
@@ -185,4 +183,60 @@ async fn groups_that_disagree_settle_on_the_address_that_works() -> Result {
         }
     }
     Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_survive_a_move_to_wrong_addresses_and_status_shows_it() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    sleep(SECOND).await;
+    cluster.set_hosts([(2, 8), (3, 9)]).await?;
+    sleep(5 * SECOND).await;
+    cluster.assert_problem("the member lists differ").await?;
+
+    cluster.put(2, "second").await?;
+    for id in 1..=3 {
+        assert_eq!(cluster.get(id).await?, "second");
+    }
+
+    cluster.set_hosts([(2, 2), (3, 3)]).await?;
+    cluster.assert_healthy().await
+}
+
+#[tokio::test(start_paused = true)]
+async fn address_that_the_operator_sets_outlasts_an_outage() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    sleep(SECOND).await;
+    for id in [1, 2] {
+        cluster.system(id).replace_address(3, &address(9))?;
+    }
+
+    for outage in [3 * SECOND, 5 * SECOND] {
+        cluster.kill(3).await?;
+        sleep(outage).await;
+        cluster
+            .start(3, &Setup::listing([(1, 1), (2, 2), (3, 9)]))
+            .await?;
+        cluster.assert_healthy().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn group_that_a_process_has_left_does_not_undo_a_removal() -> Result {
+    let cluster = Cluster::new().one_voter(Setup::default()).await?;
+    cluster.add_learner(2, 2).await?;
+    cluster.add_learner(3, 3).await?;
+    sleep(SECOND).await;
+
+    for id in [2, 3] {
+        cluster
+            .change(ChangeMembers::RemoveNodes([id].into()))
+            .await?;
+        sleep(SECOND).await;
+    }
+
+    cluster.kill(3).await?;
+    cluster.system(1).remove_member(3)?;
+    cluster.system(2).remove_member(3)?;
+    cluster.assert_healthy().await
 }

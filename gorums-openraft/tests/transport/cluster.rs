@@ -37,7 +37,6 @@ pub(crate) struct Setup {
     pub(crate) list: BTreeMap<u64, Host>,
     pub(crate) encoding: Encoding,
     pub(crate) has_old_types: bool,
-    pub(crate) prefers_list: bool,
 }
 
 impl Setup {
@@ -53,7 +52,6 @@ impl Setup {
             list: list.into(),
             encoding: Encoding::Postcard,
             has_old_types: false,
-            prefers_list: false,
         }
     }
 }
@@ -68,7 +66,7 @@ struct Process {
     host: Host,
     system: System,
     groups: AnyGroups,
-    _running: RunningSystem,
+    running: RunningSystem,
 }
 
 #[derive(Clone)]
@@ -192,12 +190,12 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         };
 
         let router = Router::new().add_replica(service);
-        let _running = system.serve(router.add_replica(system.status_service()))?;
+        let running = system.serve(router.add_replica(system.status_service()))?;
         let process = Process {
             host,
             system,
             groups,
-            _running,
+            running,
         };
         self.processes.borrow_mut().insert(id, process);
         Ok(())
@@ -214,7 +212,6 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
             let disk = self.disks.borrow_mut().entry(key).or_default().clone();
             let member = Member::builder(system, group, self.config.clone())
                 .encoding(setup.encoding)
-                .prefer_listed_addresses(setup.prefers_list)
                 .snapshot_codec(self.codec.clone())
                 .start(disk.clone(), disk);
             groups.insert(group, member.await?);
@@ -236,6 +233,12 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
                 .await?);
         }
         Ok(())
+    }
+
+    /// Stops a process's system gracefully, while openraft still runs.
+    pub(crate) async fn drain(&self, id: u64) -> Result {
+        let process = self.processes.borrow_mut().remove(&id);
+        Ok(process.ok_or("no process")?.running.stop().await?)
     }
 
     pub(crate) fn running(&self) -> Vec<u64> {

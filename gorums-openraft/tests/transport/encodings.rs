@@ -46,10 +46,10 @@ async fn postcard_refuses_a_new_field_and_status_shows_the_stall() -> Result {
 
         // The old version reads the note as the amount, and this amount as an absent commit.
         cluster.write(1, Command::deposit(0)).await?;
-        cluster.assert_problem("replicate to node 3").await?;
         cluster
             .assert_problem("follow its leader: cannot decode")
             .await?;
+        assert!(!cluster.problems().await?.contains("1 cannot serve"));
         assert_eq!(cluster.disk(3).state().records, ["first"]);
 
         // A snapshot takes the member past the entry.
@@ -102,7 +102,9 @@ async fn status_shows_an_unchecked_write_that_blocks_the_log() -> Result {
         let leader = cluster.member(1);
         let written = timeout(SECOND, leader.raft.client_write(command.clone())).await;
         assert!(written.is_err());
-        cluster.assert_problem("cannot replicate to node 2").await?;
+        cluster
+            .assert_problem("select Encoding::MessagePack")
+            .await?;
     }
     Ok(())
 }
@@ -139,11 +141,9 @@ async fn deeply_nested_write_is_replicated_or_refused() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
-async fn group_of_one_takes_any_type_even_before_its_election() -> Result {
-    for command in commands_that_need_names()
-        .into_iter()
-        .chain([Command::Query(1)])
-    {
+async fn group_of_one_takes_undecodable_types_even_before_its_election() -> Result {
+    let [tagged, sparse, json, flat] = commands_that_need_names();
+    for command in [tagged, sparse, json, Command::Query(1)] {
         let cluster = Cluster::new();
         cluster.start(1, &Setup::default()).await?;
         let member = cluster.member(1);
@@ -154,6 +154,7 @@ async fn group_of_one_takes_any_type_even_before_its_election() -> Result {
         early?;
 
         cluster.write(1, command.clone()).await?;
+        assert!(cluster.write(1, flat.clone()).await.is_err());
         assert_eq!(cluster.records(1).await?, vec![command.to_string(); 2]);
     }
     Ok(())

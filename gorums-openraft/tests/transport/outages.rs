@@ -1,8 +1,11 @@
 //! Members that are down, silent, distant or stalled.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::join_all;
+use futures::stream::{FuturesUnordered, TryStreamExt};
 use gorums_runtime::NodeId;
 use gorums_runtime::tonic::Code;
 use tokio::time::{sleep, timeout};
@@ -83,8 +86,8 @@ async fn leaders_are_elected_with_a_round_trip_of_130_ms() -> Result {
         cluster.member(1).raft.initialize(sites(setup.list)).await?;
 
         // The first leaders may be short-lived.
-        sleep(30 * SECOND).await;
-        cluster.put(2, "first").await?;
+        sleep(5 * SECOND).await;
+        timeout(5 * SECOND, cluster.put(2, "first")).await??;
         assert_eq!(cluster.get(3).await?, "first");
     }
     Ok(())
@@ -104,17 +107,63 @@ async fn forwarded_write_fails_soon_after_a_silent_leader_is_replaced() -> Resul
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_forwarded_write_outlasts_a_handover() -> Result {
+async fn unsent_write_goes_to_the_next_leader() -> Result {
+    // The connection for writes has never opened, or has closed before the host vanished.
+    for has_crashed in [false, true] {
+        let cluster = Cluster::new().three_voters(Setup::default()).await?;
+        if has_crashed {
+            cluster.put(2, "second").await?;
+            cluster.kill(1).await?;
+        }
+        cluster.network.set_silent(&[1]);
+        sleep(SECOND / 100).await;
+
+        timeout(4 * SECOND, cluster.put(2, "third")).await??;
+        assert_eq!(cluster.get(3).await?, "third");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn forwarded_write_is_not_woken_by_other_writes() -> Result {
+    let mut cluster = Cluster::new();
+    cluster.network = Network::with_round_trip(Duration::from_millis(20));
+    let cluster = cluster.three_voters(Setup::default()).await?;
+    cluster.put(2, "second").await?;
+
+    let cluster = &cluster;
+    let count_polls = |amount| async move {
+        sleep(Duration::from_millis(amount)).await;
+        let mut write = pin!(cluster.write(2, Command::deposit(amount)));
+        let mut polls = 0;
+        let counted = poll_fn(|cx| {
+            polls += 1;
+            write.as_mut().poll(cx)
+        });
+        counted.await.map(|_| polls)
+    };
+
+    let mut writes = FuturesUnordered::from_iter((0..50).map(count_polls));
+    while let Some(polls) = writes.try_next().await? {
+        assert!(polls <= 5, "{polls} polls");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_forwarded_write_outlasts_a_handover_and_a_drain() -> Result {
     for encoding in ENCODINGS {
         let cluster = Cluster::new()
             .three_voters(Setup::encoding(encoding))
             .await?;
         let handover = async {
             sleep(SECOND).await;
-            cluster.member(1).raft.trigger().transfer_leader(3).await
+            cluster.member(1).raft.trigger().transfer_leader(3).await?;
+            sleep(3 * SECOND).await;
+            cluster.drain(1).await
         };
 
-        let (written, handed_over) = tokio::join!(cluster.write(2, Command::Slow(10)), handover);
+        let (written, handed_over) = tokio::join!(cluster.write(2, Command::Slow(7)), handover);
         handed_over?;
         written?;
         assert!(cluster.member(3).raft.is_leader());
