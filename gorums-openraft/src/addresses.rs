@@ -24,34 +24,42 @@ const TRIAL_PERIOD: Duration = Duration::from_secs(2);
 struct Candidates {
     /// The log's address.
     logged: String,
-    /// The list's latest other address, until the member has answered at the log's.
-    fallback: Option<String>,
+    /// The latest address that has passed a trial, or else the first that the list had.
+    trusted: String,
+    /// The latest other address in the list, which the user or another group may have set.
+    untested: Option<String>,
     /// The listed address, as last seen.
     on_trial: String,
     trial_start: Instant,
 }
 
 impl Candidates {
-    fn new(logged: String, fallback: Option<String>) -> Self {
+    fn new(logged: String, listed: String) -> Self {
         Self {
-            on_trial: logged.clone(),
-            trial_start: Instant::now(),
             logged,
-            fallback,
+            trusted: listed.clone(),
+            untested: None,
+            on_trial: listed,
+            trial_start: Instant::now(),
         }
     }
 
-    /// Observes the member, and returns the other address if the `listed` one has failed its trial.
-    fn next(&mut self, listed: String, is_connected: bool) -> Option<&str> {
-        let is_logged = listed == self.logged;
-        if !is_logged {
-            self.fallback = Some(listed.clone());
-        }
+    /// Returns the address to try instead of the `listed` one.
+    fn alternative(&self, listed: &str) -> Option<String> {
+        let mut addresses = [&self.trusted, &self.logged]
+            .into_iter()
+            .chain(&self.untested);
+        addresses.find(|address| *address != listed).cloned()
+    }
 
-        // Another group, or the user, may have changed the address.
+    /// Observes the member, and returns another address if the `listed` one has failed its trial.
+    fn observe(&mut self, listed: &str, is_connected: bool) -> Option<String> {
         if listed != self.on_trial {
-            self.on_trial = listed;
+            self.on_trial = listed.to_owned();
             self.trial_start = Instant::now();
+        }
+        if listed != self.trusted {
+            self.untested = Some(listed.to_owned());
         }
         if self.trial_start.elapsed() < TRIAL_PERIOD {
             return None;
@@ -59,13 +67,11 @@ impl Candidates {
 
         self.trial_start = Instant::now();
         if is_connected {
-            self.fallback.take_if(|_| is_logged);
-            None
-        } else if is_logged {
-            self.fallback.as_deref()
-        } else {
-            Some(&self.logged)
+            self.trusted = listed.to_owned();
+            self.untested = None;
+            return None;
         }
+        self.alternative(listed)
     }
 }
 
@@ -74,7 +80,6 @@ type Members = BTreeMap<NodeId, Candidates>;
 /// One group's access to the system's member list.
 pub(crate) struct Addresses {
     system: System,
-    /// The members whose address this group has put in the list.
     members: Mutex<Members>,
 }
 
@@ -96,37 +101,43 @@ impl Addresses {
         })
     }
 
-    /// Lists the member `id` at the log's address, if that is new. While the member does not
-    /// connect, later calls alternate between that address and the one that the list had.
+    /// Adds the member `id` to the list, or moves it if the log has changed its address. While the
+    /// member does not connect, later calls alternate between the log's address and the list's.
     pub(crate) fn follow_log(&self, id: NodeId, node: &impl Address) {
         let Some(logged) = node.address() else {
             return;
         };
-        let listed = self.system.manager().node(id).ok();
-        let listed = listed.map(|node| node.address());
         let mut members = self.members();
 
-        // A process knows its own address at its start, so only later changes apply.
-        if id == self.system.id() {
-            let initial = || Candidates::new(logged.clone(), None);
-            members.entry(id).or_insert_with(initial);
-        }
-
-        // An invalid or taken address stays new, so the next call tries it again.
-        let is_new = members.get(&id).is_none_or(|known| known.logged != logged);
-        if is_new && self.claim(&mut members, id, &logged).is_ok() {
-            let earlier = members.remove(&id).and_then(|known| known.fallback);
-            members.insert(id, Candidates::new(logged, earlier.or(listed)));
+        let Ok(listed) = self.system.manager().node(id).map(|node| node.address()) else {
+            // A member that was removed stays out, until the log moves it.
+            if members.get(&id).is_none_or(|known| known.logged != logged) {
+                let _ = self.claim(&mut members, id, &logged);
+            }
             return;
-        }
+        };
 
-        let is_connected = id == self.system.id() || self.system.connectivity().is_connected(id);
-        if let Some(candidates) = members.get_mut(&id)
-            && let Some(listed) = listed
-            && let Some(next) = candidates.next(listed, is_connected)
-        {
-            // If the address is taken, the listed one gets another trial.
-            let _ = self.system.ensure_member(id, next);
+        // After a start, the list may be newer than the log, so it gets the first trial.
+        let initial = || Candidates::new(logged.clone(), listed.clone());
+        let candidates = members.entry(id).or_insert_with(initial);
+
+        let next = if candidates.logged != logged {
+            candidates.logged.clone_from(&logged);
+            // A typing error must not block another member's return to its trusted address.
+            let mut others = members.iter().filter(|(other, _)| **other != id);
+            others
+                .all(|(_, other)| other.trusted != logged)
+                .then_some(logged)
+        } else if id == self.system.id() {
+            // Calls to this process bypass the network, so they test no address.
+            None
+        } else {
+            candidates.observe(&listed, self.system.connectivity().is_connected(id))
+        };
+
+        if let Some(address) = next {
+            // If the address is invalid or taken, the listed one gets another trial.
+            let _ = self.claim(&mut members, id, &address);
         }
     }
 
@@ -135,22 +146,31 @@ impl Addresses {
         self.members().retain(|id, _| is_member(*id));
     }
 
-    /// Lists the member `id` at `address`, and removes a member that has been replaced there.
+    /// Lists the member `id` at `address`. A member that has been replaced there
+    /// moves to its alternative, or else leaves the list.
     fn claim(
         &self,
         members: &mut Members,
         id: NodeId,
         address: &str,
     ) -> Result<Node, ManagerError> {
-        match self.system.ensure_member(id, address) {
+        let holder = match self.system.ensure_member(id, address) {
             Err(ManagerError::DuplicateAddress { first, .. }) if self.is_replaced(first.id) => {
-                // Another group may have removed the member meanwhile.
-                let _ = self.system.remove_member(first.id);
-                members.remove(&first.id);
-                self.system.ensure_member(id, address)
+                first.id
             }
-            result => result,
+            result => return result,
+        };
+
+        let candidates = members.get(&holder);
+        let alternative = candidates.and_then(|candidates| candidates.alternative(address));
+        let has_moved =
+            alternative.is_some_and(|to| self.system.ensure_member(holder, &to).is_ok());
+        if !has_moved {
+            // Another group may have removed the member meanwhile.
+            let _ = self.system.remove_member(holder);
+            members.remove(&holder);
         }
+        self.system.ensure_member(id, address)
     }
 
     /// Returns whether another process answers at the address of the member `id`. A lack of answers

@@ -73,6 +73,7 @@ fn update_members<C: TypeConfig, D>(
     // A follower can serve without the other followers, so its leader reports them.
     let leader = metrics.current_leader.as_ref();
     let is_follower = leader.is_some_and(|id| *id != metrics.id);
+    let has_left = members.get_node(&metrics.id).is_none();
 
     let mut problems = Vec::new();
     for id in members.membership().node_ids() {
@@ -81,7 +82,10 @@ fn update_members<C: TypeConfig, D>(
         };
         network.follow_log::<C>(&id, node);
 
-        if !is_follower && let Err(status) = network.client::<C>(&id, node) {
+        if !is_follower
+            && !has_left
+            && let Err(status) = network.client::<C>(&id, node)
+        {
             let description = format!("{}: {}", network.stall_subject(id), status.message());
             problems.push(network.system.report_problem(&description));
         }

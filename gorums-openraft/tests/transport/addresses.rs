@@ -1,15 +1,25 @@
 //! Members that move or are replaced, and wrong addresses in the log.
 
-use gorums_runtime::NodeId;
+use gorums_runtime::Configuration;
 use gorums_runtime::status::ClusterStatus;
 use openraft::ChangeMembers;
 use tokio::time::{sleep, timeout};
 
 use crate::access::credentials;
-use crate::cluster::{Cluster, Setup, TIMEOUT, site};
+use crate::cluster::{Cluster, Setup, TIMEOUT, site, sites};
 use crate::network::address;
 use crate::types::{Command, Site};
 use crate::{Result, SECOND};
+
+/// Lets the cluster settle, and calls `members`. That fails for good after even a brief removal.
+async fn assert_reachable(members: &Configuration) {
+    sleep(10 * SECOND).await;
+    let status = ClusterStatus::query(members, SECOND).await;
+    assert!(
+        status.answers().values().all(|answer| answer.is_ok()),
+        "{status}"
+    );
+}
 
 /// Follows the README's procedure for a lost disk, and then restarts a member with its old list.
 async fn replace_third_member(cluster: Cluster, removes_first: bool) -> Result {
@@ -70,10 +80,23 @@ async fn all_members_follow_a_move_in_the_log() -> Result {
     cluster.assert_healthy().await
 }
 
+#[tokio::test(start_paused = true)]
+async fn running_member_follows_two_that_exchange_their_addresses() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    let setup = Setup::listing([(1, 1), (2, 3), (3, 2)]);
+    cluster.kill(3).await?;
+    cluster.start(2, &setup).await?;
+    cluster.start(3, &setup).await?;
+    sleep(5 * SECOND).await;
+
+    cluster.set_hosts(setup.list).await?;
+    cluster.assert_healthy().await
+}
+
 /// Follows the README's procedure, with new hosts and with reused ones.
 #[tokio::test(start_paused = true)]
 async fn cluster_recovers_after_all_addresses_have_changed() -> Result {
-    for [first, second, third] in [[7, 8, 9], [2, 3, 1], [2, 3, 9], [9, 1, 2], [3, 9, 1]] {
+    for [first, second, third] in [[7, 8, 9], [2, 3, 1], [2, 3, 9], [9, 1, 2], [2, 8, 7]] {
         let hosts = [(1, first), (2, second), (3, third)];
         let cluster = Cluster::new().three_voters(Setup::default()).await?;
         for id in 1..=3 {
@@ -84,8 +107,10 @@ async fn cluster_recovers_after_all_addresses_have_changed() -> Result {
         for id in 1..=3 {
             cluster.start(id, &setup).await?;
         }
-        cluster.set_hosts(hosts).await?;
+        let members = cluster.system(3).configuration();
+        timeout(2 * SECOND, cluster.set_hosts(hosts)).await??;
 
+        assert_reachable(&members).await;
         cluster.assert_healthy().await?;
         for id in 1..=3 {
             assert_eq!(cluster.get(id).await?, "first");
@@ -142,11 +167,8 @@ async fn member_keeps_its_address_against_a_typing_error_even_while_it_is_down()
     let members = cluster.system(1).configuration();
     sleep(10 * SECOND).await;
 
-    // The handles of a member would fail for good after even a brief removal.
     cluster.start(3, &Setup::default()).await?;
-    sleep(5 * SECOND).await;
-    let status = ClusterStatus::query(&members, SECOND).await;
-    assert!(status.answers()[&NodeId::new(3)].is_ok(), "{status}");
+    assert_reachable(&members).await;
     Ok(())
 }
 
@@ -239,4 +261,43 @@ async fn group_that_a_process_has_left_does_not_undo_a_removal() -> Result {
     cluster.system(1).remove_member(3)?;
     cluster.system(2).remove_member(3)?;
     cluster.assert_healthy().await
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_has_left_does_not_undo_a_removal() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    sleep(SECOND).await;
+    cluster.set_voters([2, 3]).await?;
+    sleep(5 * SECOND).await;
+    cluster.set_voters([2]).await?;
+    sleep(SECOND).await;
+
+    cluster.kill(3).await?;
+    cluster.system(1).remove_member(3)?;
+    cluster.system(2).remove_member(3)?;
+    cluster.assert_healthy().await
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_stay_reachable_whatever_addresses_two_groups_give_them() -> Result {
+    let mut rng = fastrand::Rng::with_seed(1);
+    for _ in 0..8 {
+        let cluster = Cluster::new().three_voters(Setup::default()).await?;
+        cluster.found_other_group(2).await?;
+        sleep(5 * SECOND).await;
+        let configurations = [1, 2, 3].map(|id| cluster.system(id).configuration());
+
+        for leader in [cluster.member(1), cluster.other_member(2)] {
+            let hosts = [1, 2, 3].map(|id| (id, rng.u16(1..=5)));
+            println!("{hosts:?}");
+
+            // The change may cost the leader its majority, and so fail.
+            let change = ChangeMembers::SetNodes(sites(hosts));
+            let _ = timeout(SECOND / 2, leader.raft.change_membership(change, false)).await;
+        }
+
+        sleep(10 * SECOND).await;
+        futures::future::join_all(configurations.iter().map(assert_reachable)).await;
+    }
+    Ok(())
 }

@@ -118,18 +118,18 @@ async fn unsent_write_goes_to_the_next_leader() -> Result {
         cluster.network.set_silent(&[1]);
         sleep(SECOND / 100).await;
 
-        timeout(4 * SECOND, cluster.put(2, "third")).await??;
+        cluster.put(2, "third").await?;
         assert_eq!(cluster.get(3).await?, "third");
     }
     Ok(())
 }
 
 #[tokio::test(start_paused = true)]
-async fn forwarded_write_is_not_woken_by_other_writes() -> Result {
+async fn forwarded_writes_keep_their_order_and_do_not_wake_each_other() -> Result {
     let mut cluster = Cluster::new();
     cluster.network = Network::with_round_trip(Duration::from_millis(20));
     let cluster = cluster.three_voters(Setup::default()).await?;
-    cluster.put(2, "second").await?;
+    sleep(SECOND).await;
 
     let cluster = &cluster;
     let count_polls = |amount| async move {
@@ -143,10 +143,13 @@ async fn forwarded_write_is_not_woken_by_other_writes() -> Result {
         counted.await.map(|_| polls)
     };
 
-    let mut writes = FuturesUnordered::from_iter((0..50).map(count_polls));
+    let mut writes = FuturesUnordered::from_iter((0..100).map(count_polls));
     while let Some(polls) = writes.try_next().await? {
         assert!(polls <= 5, "{polls} polls");
     }
+
+    let sent = (0..100).map(|amount| Command::deposit(amount).to_string());
+    assert_eq!(cluster.records(1).await?[1..], Vec::from_iter(sent));
     Ok(())
 }
 
