@@ -146,8 +146,8 @@ impl Addresses {
         self.members().retain(|id, _| is_member(*id));
     }
 
-    /// Lists the member `id` at `address`. A member that has been replaced there
-    /// moves to its alternative, or else leaves the list.
+    /// Lists the member `id` at `address`. A member that has been replaced there moves to its
+    /// alternative, or else leaves the list.
     fn claim(
         &self,
         members: &mut Members,

@@ -11,26 +11,41 @@ use crate::member::Member;
 use crate::types::TypeConfig;
 use crate::wire::leader_error;
 
+/// A write that may enter the log.
+pub(crate) struct Admitted<D> {
+    pub(crate) proposal: D,
+    /// A copy that the checks have left over, which saves a clone for a retry.
+    pub(crate) spare: Option<D>,
+}
+
 impl<C: TypeConfig, M: RaftStateMachine<C>> Member<C, M> {
-    /// Checks a write, and commits it. Fails with `FailedPrecondition` if this member is not the
-    /// leader, and has appended nothing.
-    pub(crate) async fn propose(&self, data: C::D) -> Result<C::R, Status> {
-        let data = self.admit(data)?;
-        let written = self.raft.client_write(data).await;
+    /// Commits an [admitted](Self::admit) write. Fails with `FailedPrecondition` if this member is
+    /// not the leader, and has appended nothing.
+    pub(crate) async fn propose(&self, proposal: C::D) -> Result<C::R, Status> {
+        let written = self.raft.client_write(proposal).await;
         Ok(written.map_err(leader_error)?.data)
     }
 
-    /// Returns the value to propose for `data`.
-    fn admit(&self, data: C::D) -> Result<C::D, Status> {
+    /// Checks that a message can carry `data`.
+    pub(crate) fn admit(&self, data: C::D) -> Result<Admitted<C::D>, Status> {
         let encoding = self.network.encoding;
         let body = encoding.encode(&data)?;
         self.check_size(body.data.len())?;
 
         match encoding.decode_write(&body.data) {
             // The followers will apply the decoded value, so the leader must too.
-            Ok(decoded) if encoding == Encoding::MessagePack => Ok(decoded),
-            Ok(_) => Ok(data),
-            Err(_) if self.is_alone() => Ok(data),
+            Ok(decoded) if encoding == Encoding::MessagePack => Ok(Admitted {
+                proposal: decoded,
+                spare: Some(data),
+            }),
+            Ok(decoded) => Ok(Admitted {
+                proposal: data,
+                spare: Some(decoded),
+            }),
+            Err(_) if self.is_alone() => Ok(Admitted {
+                proposal: data,
+                spare: None,
+            }),
             Err(status) => Err(Status::invalid_argument(format!(
                 "the write was refused: {}",
                 status.message()
