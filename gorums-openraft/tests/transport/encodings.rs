@@ -6,13 +6,14 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use crate::cluster::{Cluster, ENCODINGS, Setup, TIMEOUT, sites};
-use crate::types::{Command, Flat, Tagged};
+use crate::types::{Command, Flat, Tagged, Untagged};
 use crate::{Result, SECOND};
 
-fn commands_that_need_names() -> [Command; 4] {
+fn commands_that_need_names() -> [Command; 5] {
     let address = ([10, 0, 0, 1], 80).into();
     [
         Command::Tagged(Tagged::Join { address }),
+        Command::Untagged(Untagged::Number(7)),
         Command::Sparse {
             limit: None,
             count: 7,
@@ -142,8 +143,8 @@ async fn deeply_nested_write_is_replicated_or_refused() -> Result {
 
 #[tokio::test(start_paused = true)]
 async fn group_of_one_takes_undecodable_types_even_before_its_election() -> Result {
-    let [tagged, sparse, json, flat] = commands_that_need_names();
-    for command in [tagged, sparse, json, Command::Query(1)] {
+    let [tagged, untagged, sparse, json, flat] = commands_that_need_names();
+    for command in [tagged, untagged, sparse, json, Command::Query(1)] {
         let cluster = Cluster::new();
         cluster.start(1, &Setup::default()).await?;
         let member = cluster.member(1);

@@ -30,6 +30,7 @@ pub(crate) enum Command {
     Bytes(Vec<u8>),
     Patch(Option<Option<u8>>),
     Tagged(Tagged),
+    Untagged(Untagged),
     Sparse {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         limit: Option<u8>,
@@ -63,6 +64,13 @@ pub(crate) struct Account {
 #[serde(tag = "kind")]
 pub(crate) enum Tagged {
     Join { address: SocketAddr },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Untagged {
+    Name(String),
+    Number(u8),
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
