@@ -29,7 +29,7 @@ pub(crate) static FLUSH: MethodDescriptor = MethodDescriptor::new("/stream.Gorum
 pub(crate) const FLUSH_NAME: &[u8] = b"stream.Gorums.Flush";
 
 /// The response header that confirms a stream immediately. Go clients after v0.11.0 wait for it or
-/// for a reply.
+/// for a reply. Go servers that send it expect their clients to drain a stream after a GOAWAY.
 pub(crate) const ACCEPTED: &str = "gorums-accepted";
 
 /// The header that announces support for the protocol extensions.

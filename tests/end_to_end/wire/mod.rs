@@ -9,6 +9,8 @@ mod client;
 mod client_extensions;
 mod client_replies;
 mod documentation;
+mod go_goaway;
+mod go_server;
 mod hostile_node;
 mod interoperability;
 mod legacy_protocol;

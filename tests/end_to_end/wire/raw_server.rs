@@ -25,6 +25,8 @@ use crate::wire::message::Message;
 pub(crate) enum Kind {
     /// Behaves like Go: announces no extensions and sends headers only with its first message.
     Go,
+    /// Behaves like later versions of Go, which send only `gorums-accepted`, immediately.
+    NewerGo,
     /// Announces the extensions immediately.
     Extended,
     /// Also agrees to a keepalive interval of 5 seconds.
@@ -40,8 +42,8 @@ pub(crate) struct RawNode(mpsc::UnboundedReceiver<RawStream>);
 pub(crate) struct RawStream {
     /// The headers that the client sent.
     pub(crate) headers: MetadataMap,
-    requests: Streaming<Bytes>,
-    replies: mpsc::UnboundedSender<Result<Bytes, Status>>,
+    pub(super) requests: Streaming<Bytes>,
+    pub(super) replies: mpsc::UnboundedSender<Result<Bytes, Status>>,
     /// Triggers the response headers. `None` once they are sent.
     begin: Option<oneshot::Sender<()>>,
 }
@@ -49,15 +51,26 @@ pub(crate) struct RawStream {
 impl RawNode {
     /// Starts node `number`, or restarts it.
     pub(crate) fn serve(network: &Network, number: u8, kind: Kind) -> Self {
+        let (node, router) = Self::new(kind);
+        network.serve(number, router);
+        node
+    }
+
+    /// Creates a node, and the router that passes streams to it.
+    pub(crate) fn new(kind: Kind) -> (Self, Router) {
         let (opened, streams) = mpsc::unbounded_channel();
         let service = RawService { kind, opened };
-        network.serve(number, Router::new().add_service(service));
-        Self(streams)
+        (Self(streams), Router::new().add_service(service))
+    }
+
+    /// Waits for the next stream. Returns `None` once the router has been dropped.
+    pub(crate) async fn accept(&mut self) -> Option<RawStream> {
+        self.0.recv().await
     }
 
     /// Accepts the next stream.
     pub(crate) async fn stream(&mut self) -> RawStream {
-        soon("a stream to the node", self.0.recv())
+        soon("a stream to the node", self.accept())
             .await
             .expect("the node serves")
     }
@@ -153,28 +166,29 @@ impl StreamingService<Bytes> for Opening {
             let (replies, sent) = mpsc::unbounded_channel();
             let (begin, begun) = oneshot::channel();
             let mut response = Response::new(UnboundedReceiverStream::new(sent));
-            let extended = kind != Kind::Go;
             let stream = RawStream {
                 headers,
                 requests,
                 replies,
-                begin: (!extended).then_some(begin),
+                begin: (kind == Kind::Go).then_some(begin),
             };
             opened
                 .send(stream)
                 .map_err(|_| Status::unavailable("the test has ended"))?;
-            if extended {
-                let one = MetadataValue::from_static("1");
-                response.metadata_mut().insert("gorums-ext", one);
-                if kind == Kind::KeepsAlive {
-                    let interval = MetadataValue::from_static("5000m");
-                    response
-                        .metadata_mut()
-                        .insert("gorums-keep-alive", interval);
-                }
-            } else {
+
+            if kind == Kind::Go {
                 let ended = |_| Status::unavailable("the test has ended");
                 begun.await.map_err(ended)?;
+            }
+            let announced: &[_] = match kind {
+                Kind::Go => &[],
+                Kind::NewerGo => &[("gorums-accepted", "1")],
+                Kind::Extended => &[("gorums-ext", "1")],
+                Kind::KeepsAlive => &[("gorums-ext", "1"), ("gorums-keep-alive", "5000m")],
+            };
+            for &(name, value) in announced {
+                let value = MetadataValue::from_static(value);
+                response.metadata_mut().insert(name, value);
             }
             Ok(response)
         }

@@ -1,89 +1,42 @@
-//! Confirmation of one-way messages at shutdown.
-//!
-//! The client sends an empty request as a barrier, and a pending receipt travels with its reply.
-//! For a server without receipts, the reply itself is the confirmation, because requests are
-//! dispatched in order. A half-close would wait for calls with streamed replies and for reverse
-//! calls, too.
-//!
-//! The barrier also announces an orderly exit, after which the server lets running one-way handlers
-//! finish.
-//!
-//! Gorums v0.7 to v0.11 cannot answer a barrier. There, the client does half-close the stream, and
-//! its clean end is the confirmation.
+//! Barriers: empty requests whose replies show that the node has dispatched all earlier messages.
 
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use super::driver::Driver;
-use super::reply_channel::{Event, ReplyChannel};
-use super::state::{Origin, Request};
+use super::reply_channel::{Event, EventBatch, ReplyChannel};
+use super::state::Request;
 use crate::client::options::DEFAULT_REPLY_LIMIT;
-use crate::wire::{FLUSH, MessageHeader, MethodName};
+use crate::wire::{CallId, FLUSH, GrpcFrame, MessageHeader, MethodName};
 
-/// The longest wait for a barrier that only announces the shutdown.
-const MAX_FAREWELL_WAIT: Duration = Duration::from_secs(1);
+/// The receiver of a barrier's reply.
+pub(super) struct Barrier {
+    channel: Arc<ReplyChannel>,
+    batch: EventBatch,
+}
 
-impl Driver {
-    /// Waits until the node has confirmed all one-way messages, or cannot do so.
-    pub(super) async fn flush(self: &Arc<Self>) {
-        let has_sent = || self.state.lock().unacked().has_sent_one_way();
-        let is_confirmed = || self.state.lock().unconfirmed() == 0;
-        if self.info.options.is_legacy && (has_sent() || !is_confirmed()) {
-            // A Go server drops its unsent replies at a half-close.
-            self.info.drain.detached.wait().await;
-            self.info.drain.wait_for_calls().await;
-        }
-        if has_sent() && is_confirmed() {
-            let has_later_reply = self.state.lock().unacked().has_later_reply();
-            if has_later_reply {
-                let _ = timeout(MAX_FAREWELL_WAIT, self.barrier()).await;
-            } else {
-                let _ = self.barrier().await;
-            }
-        }
-        // A barrier confirms nothing if GOAWAY moves it to the next stream, or if a message is
-        // still in an interceptor.
-        while !is_confirmed() {
-            let answered = self.barrier().await;
-            let settled = self.settled.notified();
-            if self.state.lock().unacked().has_receipts() && !is_confirmed() {
-                settled.await;
-            } else if answered.is_err() {
-                break;
-            }
-        }
-        loop {
-            let settled = self.settled.notified();
-            if self.state.lock().unconfirmed_on_draining() == 0 {
-                return;
-            }
-            settled.await;
-        }
-    }
-
-    /// Waits until the node has dispatched all earlier messages.
-    pub(super) async fn barrier(self: &Arc<Self>) -> Result<(), Status> {
-        let call_id = self.call_ids.call();
-        let frame = MessageHeader {
+impl Barrier {
+    /// Creates a barrier, and the message and request that the caller must enqueue.
+    pub(super) fn new(call_id: CallId) -> Result<(Self, GrpcFrame, Request), Status> {
+        let header = MessageHeader {
             call_id: call_id.get(),
             method: Some(MethodName::Descriptor(&FLUSH)),
             ..MessageHeader::default()
-        }
-        .encode_empty()?;
-        let (channel, mut batch) = ReplyChannel::new(&FLUSH, 1, DEFAULT_REPLY_LIMIT);
-        let origin = Origin::Call(call_id, Request::new(&channel, 0, Instant::now(), None));
-        let needs_open = self.state.lock().send_barrier(frame, origin);
-        self.open_if(needs_open);
-        if self.info.options.is_legacy {
-            // The adapter omits the barrier, which then waits for the end of the stream.
-            self.state.lock().close();
-        }
-        poll_fn(|cx| channel.poll_take(&mut batch, cx)).await;
-        match batch.next() {
+        };
+        let frame = header.encode_empty()?;
+
+        let (channel, batch) = ReplyChannel::new(&FLUSH, 1, DEFAULT_REPLY_LIMIT);
+        let request = Request::new(&channel, 0, Instant::now(), None);
+        Ok((Self { channel, batch }, frame, request))
+    }
+
+    /// Waits for the reply, or for the end of the barrier's stream.
+    pub(super) async fn wait(mut self) -> Result<(), Status> {
+        poll_fn(|cx| self.channel.poll_take(&mut self.batch, cx)).await;
+
+        match self.batch.next() {
             // Servers that do not know the method reject it in order, which is just as good.
             Some((_, Event::Failed(status, _))) if status.code() != Code::Unimplemented => {
                 Err(status)

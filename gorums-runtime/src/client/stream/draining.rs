@@ -3,13 +3,26 @@
 use std::task::{Context, Poll, Waker};
 
 use super::unacked::Unacked;
-use crate::wire::{Control, QueueState};
+use crate::wire::{CallId, GrpcFrame, QueueState};
+
+/// The way in which requests keep their order from a draining stream to the next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DrainMode {
+    /// The client marks the stream's last request, and the server orders the two streams.
+    Marker,
+    /// The stream's last request is a barrier, and the next stream waits for its reply.
+    ///
+    /// This is for Go servers. They know no control messages, do not order streams, and may drop
+    /// their backlog at a half-close.
+    Barrier,
+}
 
 /// A stream that takes no new requests. It stays open until its calls have ended, so that they can
 /// be cancelled.
 #[derive(Debug)]
 pub(super) struct DrainingStream {
-    /// Holds control messages only.
+    pub(super) mode: DrainMode,
+    /// Holds only control messages and the barrier.
     pub(super) queue: QueueState,
     pub(super) unacked: Unacked,
     /// The number of unanswered requests.
@@ -19,16 +32,27 @@ pub(super) struct DrainingStream {
 }
 
 impl DrainingStream {
-    /// Starts to drain the stream of `queue`, and tells the server that no more requests follow on
-    /// it.
-    pub(super) fn new(mut queue: QueueState, unacked: Unacked, in_flight: usize) -> Self {
-        queue.push_control(&Control::LastRequest.encode());
+    pub(super) fn new(
+        mode: DrainMode,
+        queue: QueueState,
+        unacked: Unacked,
+        in_flight: usize,
+    ) -> Self {
         Self {
+            mode,
             queue,
             unacked,
             in_flight,
             closer: None,
         }
+    }
+
+    /// Enqueues the stream's last request. Its reply confirms all one-way messages.
+    pub(super) fn send_barrier(&mut self, call_id: CallId, frame: &GrpcFrame) {
+        self.unacked.reset_checkpoint();
+        self.unacked.add_request(call_id);
+        self.in_flight += 1;
+        self.queue.push_control(frame);
     }
 
     /// Records that a request on this stream was answered or cancelled.

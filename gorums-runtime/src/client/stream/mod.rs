@@ -7,6 +7,7 @@ mod draining;
 mod driver;
 mod failures;
 mod final_status;
+mod flush;
 mod head_of_line;
 mod keepalive;
 mod lane_fallback;
