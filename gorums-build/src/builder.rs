@@ -9,7 +9,8 @@ use protoc_gen_gorums_rs::Parameters;
 
 use crate::error::Error;
 use crate::merge::{self, Call};
-use crate::source::{Compiler, Descriptors, Input, PROTOC_INCLUDE, below, located};
+use crate::proto_file::{below, located};
+use crate::source::{Compiler, Descriptors, Input, PROTOC_INCLUDE};
 
 /// A builder that configures code generation.
 ///
@@ -80,6 +81,9 @@ impl Builder {
     /// Sets whether the [`descriptor_set_out`](Self::descriptor_set_out) also covers the earlier
     /// calls in this process that wrote the same file. Defaults to `false`: a call overwrites the
     /// set, and warns if that drops a proto.
+    ///
+    /// Calls whose [option numbers](crate#option-numbers) differ cannot share a set. Pass their
+    /// protos in one call.
     pub fn merge_descriptor_sets(mut self, merge: bool) -> Self {
         self.merge_descriptor_sets = merge;
         self

@@ -1,28 +1,13 @@
 //! Detects file encodings that both compilers misread, or reject without naming the cause.
 
-use std::collections::HashSet;
-use std::fs;
-use std::path::{Path, PathBuf};
-
 use crate::error::Error;
-use crate::lexer::{Kind, Token, tokens};
-use crate::source::{below, located};
+use crate::lexer::{Token, tokens};
+use crate::proto_file::ProtoFile;
 
-/// Checks `protos` and their transitive imports. Unreadable files are left to the compiler.
-pub(crate) fn check(protos: &[&Path], includes: &[&Path]) -> Result<(), Error> {
-    let mut pending: Vec<PathBuf> = protos
-        .iter()
-        .map(|proto| located(proto, includes))
-        .collect();
-    let mut seen = HashSet::new();
-    while let Some(path) = pending.pop() {
-        if seen.insert(path.clone())
-            && let Ok(source) = fs::read(&path)
-        {
-            if let Some(problem) = diagnose(&source) {
-                return Err(Error::input(&path, problem));
-            }
-            pending.extend(imports(&source).filter_map(|name| below(includes, name.as_ref())));
+pub(crate) fn check(files: &[ProtoFile]) -> Result<(), Error> {
+    for file in files {
+        if let Some(problem) = diagnose(&file.source) {
+            return Err(Error::input(&file.path, problem));
         }
     }
     Ok(())
@@ -44,17 +29,4 @@ fn hides_code(token: Token<'_>) -> bool {
     let mut lines = token.text.split(|byte| *byte == b'\r');
     token.text.starts_with(b"//")
         && lines.any(|line| tokens(line).any(|token| token.is_significant()))
-}
-
-fn imports(source: &[u8]) -> impl Iterator<Item = &str> {
-    let mut previous: &[u8] = b"";
-    tokens(source)
-        .filter(Token::is_significant)
-        .filter_map(move |token| {
-            let is_import = token.kind == Kind::String
-                && matches!(previous, b"import" | b"public" | b"weak" | b"option");
-            previous = token.text;
-            let literal = str::from_utf8(token.text).ok().filter(|_| is_import)?;
-            Some(literal.trim_matches(['"', '\'']))
-        })
 }

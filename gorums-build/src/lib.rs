@@ -14,6 +14,12 @@
 //! `gorums.proto` and `gorums_limits.proto` are built in, so importing them needs no copy of the
 //! files.
 //!
+//! # Option numbers
+//!
+//! Your own method options may have the numbers of the built-in ones, such as 50000. If that would
+//! break the build, the colliding built-in options get free numbers. Only the descriptor set shows
+//! the difference. Your own copy of `gorums.proto` is never renumbered.
+//!
 //! # Choice of compiler
 //!
 //! The first available source of descriptors is used:
@@ -28,8 +34,9 @@
 //! The `PROTOC_INCLUDE` environment variable adds an include directory.
 //!
 //! protox has further limits. Option values nest at most 95 levels deep, and a custom option cannot
-//! be `nan`. Two options with one number on one element can make it panic. A `/* */` comment after
-//! a field may be missing from the generated documentation.
+//! be `nan`. A `/* */` comment after a field may be missing from the generated documentation.
+//! protox panics on some collisions of option numbers. This crate catches such a panic and keeps it
+//! from the panic hook, unless the program is built with `panic = "abort"`.
 //!
 //! Save files as UTF-8 with LF or CRLF line endings. A byte-order mark and Latin-1 comments are
 //! accepted. CR-only line endings are an error, because a `//` comment would hide the rest of the
@@ -43,9 +50,13 @@
 mod builder;
 mod encoding;
 mod error;
+mod hints;
 mod lexer;
 mod merge;
+mod option_numbers;
 mod output;
+mod proto_file;
+mod protoc;
 #[cfg(feature = "protox")]
 mod pure_rust;
 mod source;

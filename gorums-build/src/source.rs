@@ -1,31 +1,19 @@
 //! Obtains descriptors from protoc, protox or a file.
 
 use std::env;
-use std::ffi::OsString;
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use prost::{DecodeError, Message};
-use protoc_gen_gorums_rs::{GORUMS_LIMITS_PROTO, GORUMS_PROTO};
+use protoc_gen_gorums_rs::have_same_options;
 
-use crate::encoding;
 use crate::error::Error;
+use crate::hints::with_hints;
+use crate::option_numbers::renumbered_built_in;
+use crate::proto_file::{ProtoFile, below, located};
 #[cfg(feature = "protox")]
 use crate::pure_rust::compile as pure_rust;
-
-/// The names and contents of the built-in protos. Protos for Gorums import `gorums.proto` by its Go
-/// path.
-pub(crate) const BUILT_IN: [(&str, &str); 3] = [
-    ("gorums.proto", GORUMS_PROTO),
-    ("github.com/relab/gorums/gorums.proto", GORUMS_PROTO),
-    ("gorums_limits.proto", GORUMS_LIMITS_PROTO),
-];
-
-/// The remedy for a protoc that was installed without the well-known types.
-const NO_INCLUDE_FILES: &str = "protoc cannot find its include files; install them (libprotobuf-dev on Debian), or \
-                                remove protoc from the PATH to use the built-in compiler";
+use crate::{encoding, protoc};
 
 /// The compiled .proto files, including all imports.
 #[derive(Clone, Debug)]
@@ -79,21 +67,6 @@ fn borrowed(paths: &[PathBuf]) -> Vec<&Path> {
     paths.iter().map(PathBuf::as_path).collect()
 }
 
-/// Resolves `proto`, which may be relative to an include directory. Cargo would treat a path that
-/// does not exist as always changed.
-pub(crate) fn located(proto: &Path, includes: &[&Path]) -> PathBuf {
-    match below(includes, proto) {
-        Some(path) if !proto.exists() => path,
-        _ => proto.to_path_buf(),
-    }
-}
-
-/// Finds `name` in the first include directory that contains it.
-pub(crate) fn below(includes: &[&Path], name: &Path) -> Option<PathBuf> {
-    let mut candidates = includes.iter().map(|include| include.join(name));
-    candidates.find(|path| path.exists())
-}
-
 /// Reads a descriptor set from a file.
 fn from_file(path: &Path) -> Result<Descriptors, Error> {
     let set = fs::read(path).map_err(Error::io(path))?;
@@ -125,29 +98,43 @@ pub(crate) fn compile(
 ) -> Result<Descriptors, Error> {
     let more = env::var_os(PROTOC_INCLUDE).map(PathBuf::from);
     let includes: Vec<&Path> = includes.iter().copied().chain(more.as_deref()).collect();
-    encoding::check(protos, &includes)?;
-    run(compiler, protos, &includes).map_err(|error| match error {
+    let files = ProtoFile::read_all(protos, &includes);
+    encoding::check(&files)?;
+
+    let compiled = avoid_collisions(&files, |built_in| {
+        run(compiler, protos, &includes, built_in)
+    });
+    compiled.map_err(|error| match error {
         Error::Compile { compiler, message } => {
             missing_file(protos, &includes).unwrap_or(Error::Compile {
                 compiler,
-                message: with_import_hint(message),
+                message: with_hints(message, &files),
             })
         }
         other => other,
     })
 }
 
-/// Adds the remedy to a compiler's `message` if it reports an undeclared size option.
-fn with_import_hint(mut message: String) -> String {
-    let lacks_import = message.lines().any(|line| {
-        let has_any = |parts: [&str; 2]| parts.iter().any(|it| line.contains(it));
-        has_any(["gorums.max_request_bytes", "gorums.max_reply_bytes"])
-            && has_any(["unknown", "not defined"])
-    });
-    if lacks_import {
-        message += "\nthe size options need `import \"gorums_limits.proto\";`";
+/// Compiles with the published numbers of the built-in options, unless a collision in `files` makes
+/// that fail or changes the meaning of a method's options.
+fn avoid_collisions(
+    files: &[ProtoFile],
+    compile: impl Fn(&[ProtoFile]) -> Result<Descriptors, Error>,
+) -> Result<Descriptors, Error> {
+    let published = compile(&ProtoFile::built_in());
+    let Some(built_in) = renumbered_built_in(files) else {
+        return published;
+    };
+
+    match (published, compile(&built_in)) {
+        (Ok(published), Ok(renumbered))
+            if !have_same_options(&published.files, &renumbered.files) =>
+        {
+            Ok(renumbered)
+        }
+        (Ok(published), _) => Ok(published),
+        (Err(_), renumbered) => renumbered,
     }
-    message
 }
 
 /// Returns an error if one of `protos` does not exist. The compilers blame the include path
@@ -155,7 +142,7 @@ fn with_import_hint(mut message: String) -> String {
 fn missing_file(protos: &[&Path], includes: &[&Path]) -> Option<Error> {
     let is_built_in = |proto: &Path| {
         proto.starts_with("google/protobuf")
-            || BUILT_IN.iter().any(|(name, _)| proto == Path::new(name))
+            || ProtoFile::built_in().iter().any(|file| file.path == proto)
     };
     let missing = protos
         .iter()
@@ -171,21 +158,24 @@ fn run(
     compiler: Option<&Compiler>,
     protos: &[&Path],
     includes: &[&Path],
+    built_in: &[ProtoFile],
 ) -> Result<Descriptors, Error> {
     let named = env::var_os("PROTOC").map(|path| Compiler::Protoc(path.into()));
     let (name, set) = match compiler.or(named.as_ref()) {
         Some(Compiler::Protoc(path)) => {
-            let set = run_protoc(path, protos, includes)?.map_err(|source| Error::Protoc {
-                path: path.clone(),
-                source,
+            let set = protoc::compile(path, protos, includes, built_in)?.map_err(|source| {
+                Error::Protoc {
+                    path: path.clone(),
+                    source,
+                }
             })?;
             (path.display().to_string(), set)
         }
         #[cfg(feature = "protox")]
-        Some(Compiler::Protox) => ("protox".to_string(), pure_rust(protos, includes)?),
-        None => match run_protoc(Path::new("protoc"), protos, includes)? {
+        Some(Compiler::Protox) => ("protox".to_string(), pure_rust(protos, includes, built_in)?),
+        None => match protoc::compile(Path::new("protoc"), protos, includes, built_in)? {
             Ok(set) => ("protoc".to_string(), set),
-            Err(_) => ("protox".to_string(), pure_rust(protos, includes)?),
+            Err(_) => ("protox".to_string(), pure_rust(protos, includes, built_in)?),
         },
     };
     decode(set).map_err(|error| Error::Compile {
@@ -194,54 +184,8 @@ fn run(
     })
 }
 
-/// Runs protoc and returns the encoded descriptor set. The inner error means that protoc could not
-/// be started.
-fn run_protoc(
-    protoc: &Path,
-    protos: &[&Path],
-    includes: &[&Path],
-) -> Result<io::Result<Vec<u8>>, Error> {
-    let directory = tempfile::tempdir().map_err(Error::io(&env::temp_dir()))?;
-    let built_in = directory.path().join("include");
-    for (name, text) in BUILT_IN {
-        let path = built_in.join(name);
-        let parent = path.parent().unwrap_or(&built_in);
-        fs::create_dir_all(parent).map_err(Error::io(parent))?;
-        fs::write(&path, text).map_err(Error::io(&path))?;
-    }
-    let set = directory.path().join("descriptor-set");
-    // The built-in gorums.proto comes last, so that the user's copy takes precedence.
-    let include = |path: &Path| {
-        let mut argument = OsString::from("--proto_path=");
-        argument.push(path);
-        argument
-    };
-    let output = Command::new(protoc)
-        .args(["--include_imports", "--include_source_info"])
-        .arg("-o")
-        .arg(&set)
-        .args(includes.iter().copied().chain([&*built_in]).map(include))
-        .args(protos)
-        .output();
-    let output = match output {
-        Ok(output) => output,
-        Err(error) => return Ok(Err(error)),
-    };
-    if !output.status.success() {
-        let mut message = String::from_utf8_lossy(&output.stderr).into_owned();
-        if message.contains(r#"Import "google/protobuf/descriptor.proto" was not found"#) {
-            message.push_str(NO_INCLUDE_FILES);
-        }
-        return Err(Error::Compile {
-            compiler: protoc.display().to_string(),
-            message: message.trim_end().to_string(),
-        });
-    }
-    fs::read(&set).map(Ok).map_err(Error::io(&set))
-}
-
 #[cfg(not(feature = "protox"))]
-fn pure_rust(_: &[&Path], _: &[&Path]) -> Result<Vec<u8>, Error> {
+fn pure_rust(_: &[&Path], _: &[&Path], _: &[ProtoFile]) -> Result<Vec<u8>, Error> {
     Err(Error::NoCompiler)
 }
 

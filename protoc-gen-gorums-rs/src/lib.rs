@@ -52,6 +52,7 @@ pub use problems::Problems;
 pub use {
     check::Coverage,
     dependencies::Dependency,
+    options::{have_same_options, option_names},
     redeclared::{Item, Redeclared, Reference},
     unit::Unit,
 };

@@ -1,6 +1,7 @@
 //! Compiles .proto files with protox, a pure-Rust compiler.
 
 mod preprocess;
+mod unwind;
 
 use std::collections::HashSet;
 use std::fs;
@@ -11,16 +12,25 @@ use protox::file::{
 };
 
 use crate::error::Error;
-use crate::lexer::{Token, tokens};
-use crate::source::{BUILT_IN, below};
+use crate::hints::INTERNAL_ERROR;
+use crate::proto_file::{ProtoFile, below, declares_edition};
 
 /// Returns the encoded descriptor set of `protos` and their imports.
-pub(crate) fn compile(protos: &[&Path], includes: &[&Path]) -> Result<Vec<u8>, Error> {
+pub(crate) fn compile(
+    protos: &[&Path],
+    includes: &[&Path],
+    built_in: &[ProtoFile],
+) -> Result<Vec<u8>, Error> {
     let mut with_infinity = HashSet::new();
     loop {
-        let error = match run(protos, includes, &with_infinity) {
-            Ok(set) => return Ok(set),
-            Err(error) => error,
+        let error = match unwind::catch(|| run(protos, includes, built_in, &with_infinity)) {
+            Ok(Ok(set)) => return Ok(set),
+            Ok(Err(error)) => error,
+            Err(panic) => {
+                return Err(failure(format!(
+                    "{INTERNAL_ERROR}, which protoc may not have: {panic}"
+                )));
+            }
         };
         let Some(name) = error.file() else {
             return Err(failure(error.to_string()));
@@ -40,6 +50,7 @@ pub(crate) fn compile(protos: &[&Path], includes: &[&Path]) -> Result<Vec<u8>, E
 fn run(
     protos: &[&Path],
     includes: &[&Path],
+    built_in: &[ProtoFile],
     with_infinity: &HashSet<String>,
 ) -> Result<Vec<u8>, protox::Error> {
     let mut resolver = ChainFileResolver::new();
@@ -50,7 +61,7 @@ fn run(
             with_infinity: with_infinity.clone(),
         });
     }
-    resolver.add(BuiltIn);
+    resolver.add(BuiltIn(built_in.to_vec()));
     resolver.add(GoogleFileResolver::new());
 
     let mut compiler = protox::Compiler::with_file_resolver(resolver);
@@ -61,8 +72,7 @@ fn run(
 
 /// Converts an error in the file `name`, and points out any feature that protox lacks.
 fn explain(error: &protox::Error, name: &str, source: &[u8]) -> Error {
-    let first = tokens(source).find(Token::is_significant);
-    if error.is_parse() && first.is_some_and(|token| token.text == b"edition") {
+    if error.is_parse() && declares_edition(source) {
         return Error::EditionNeedsProtoc {
             file: name.to_owned(),
         };
@@ -85,12 +95,12 @@ fn failure(message: String) -> Error {
 }
 
 /// A resolver for the built-in protos.
-struct BuiltIn;
+struct BuiltIn(Vec<ProtoFile>);
 
 impl FileResolver for BuiltIn {
     fn open_file(&self, name: &str) -> Result<File, protox::Error> {
-        match BUILT_IN.iter().find(|(known, _)| *known == name) {
-            Some((_, text)) => File::from_source(name, text),
+        match self.0.iter().find(|file| file.path.as_os_str() == name) {
+            Some(file) => File::from_source(name, &String::from_utf8_lossy(&file.source)),
             None => Err(protox::Error::file_not_found(name)),
         }
     }

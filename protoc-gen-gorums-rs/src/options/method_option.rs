@@ -60,6 +60,14 @@ impl MethodOption {
     }
 }
 
+/// Returns the names of all Gorums options, without the package.
+pub fn option_names() -> Vec<&'static str> {
+    MethodOption::ALL
+        .iter()
+        .map(|option| option.name())
+        .collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -77,7 +85,6 @@ mod tests {
             .filter_map(|line| line.trim().split_once(" = "))
             .map(|(declaration, _)| declaration.rsplit(' ').next().unwrap())
             .collect();
-        let known = MethodOption::ALL.iter().map(|option| option.name());
-        assert_eq!(declared, known.collect::<Vec<_>>());
+        assert_eq!(declared, option_names());
     }
 }

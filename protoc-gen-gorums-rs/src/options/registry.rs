@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use prost_types::field_descriptor_proto::{Label, Type};
 
-use super::MethodOption;
+use super::{MethodOption, option_names};
 use crate::descriptor::{Source, Sources, Value, qualified, read_fields};
 use crate::graph::reachable;
 
@@ -192,14 +192,10 @@ impl Declaration {
 
     fn apply(&self, value: Value<'_>, options: &mut MethodOptions) -> Result<(), String> {
         let Some(option) = MethodOption::from_name(&self.name) else {
-            let known: Vec<_> = MethodOption::ALL
-                .iter()
-                .map(|option| option.name())
-                .collect();
             return Err(format!(
                 "unknown option `gorums.{}`; the options are {}",
                 self.name,
-                known.join(", ")
+                option_names().join(", ")
             ));
         };
         let set = match (option.value_type(), value) {

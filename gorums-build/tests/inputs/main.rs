@@ -1,5 +1,8 @@
 //! Tests for unusual input files.
 
+mod hints;
+mod option_numbers;
+
 use std::fs;
 
 use gorums_build::{Builder, Compiler, Error, Parameters};

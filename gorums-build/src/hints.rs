@@ -1,0 +1,147 @@
+//! Adds remedies to the errors of protoc and protox.
+
+use std::collections::BTreeSet;
+
+use crate::option_numbers::{collisions, extensions};
+use crate::proto_file::{ProtoFile, declares_edition};
+
+/// The start of the error for a panic in protox.
+pub(crate) const INTERNAL_ERROR: &str = "internal error";
+
+/// Returns a compiler's `message` about `files`, followed by a line for each known remedy.
+pub(crate) fn with_hints(mut message: String, files: &[ProtoFile]) -> String {
+    let hints: BTreeSet<String> = message
+        .lines()
+        .flat_map(|line| hints(line, files))
+        .collect();
+
+    for hint in hints {
+        message.push('\n');
+        message.push_str(&hint);
+    }
+    message
+}
+
+fn hints(line: &str, files: &[ProtoFile]) -> Vec<String> {
+    if contains_any(line, &["already set", "already been set", INTERNAL_ERROR]) {
+        return collision_hints(files);
+    }
+
+    let hint = if contains_any(line, &["\" unknown", "not defined", "not an extension"]) {
+        undefined_option_hint(line, files)
+    } else if line.contains("not found") {
+        import_hint(line)
+    } else {
+        edition_hint(line, files)
+    };
+    Vec::from_iter(hint)
+}
+
+fn collision_hints(files: &[ProtoFile]) -> Vec<String> {
+    let mut options = extensions(files);
+    // The built-in options have already moved to free numbers.
+    options.retain(|option| !option.file.is_built_in);
+
+    let hints = collisions(&options).into_iter().map(|[one, other]| {
+        format!(
+            "option number {} is used by both `{}` in {} and `{}` in {}; renumber one of them (your \
+             own copy of gorums.proto can use any numbers)",
+            one.number,
+            one.full_name,
+            one.file.path.display(),
+            other.full_name,
+            other.file.path.display(),
+        )
+    });
+    hints.collect()
+}
+
+fn undefined_option_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
+    let written = first_quoted(line)?.trim_matches(['(', ')', '.']);
+    if written == "gorums" {
+        let example = "`option (gorums.quorumcall) = true;`";
+        return Some(format!(
+            "put the option's whole name in parentheses, as in {example}"
+        ));
+    }
+
+    let (package, name) = written.rsplit_once('.').unwrap_or(("", written));
+    let full_name = format!("gorums.{name}");
+    let built_in = ProtoFile::built_in();
+    let known = extensions(&built_in);
+    let Some(option) = known.iter().find(|option| option.full_name == full_name) else {
+        let names = protoc_gen_gorums_rs::option_names().join(", ");
+        return (package == "gorums").then(|| format!("the Gorums options are {names}"));
+    };
+
+    if package != "gorums" {
+        return Some(format!(
+            "if you mean the Gorums option, write `({full_name})`"
+        ));
+    }
+    if line.contains("resolve") && line.contains(&format!(".{full_name}")) {
+        return Some(format!(
+            "another `gorums` hides the package; write `(.{full_name})`"
+        ));
+    }
+
+    let import = &option.file.path;
+    let is_declared = extensions(files)
+        .iter()
+        .any(|option| option.full_name == full_name);
+    Some(
+        match files.iter().find(|file| file.path.ends_with(import)) {
+            Some(copy) if !is_declared => format!(
+                "{} does not declare `{name}`; update that copy, or remove it to use the built-in one",
+                copy.path.display()
+            ),
+            _ => format!("`{full_name}` needs `import \"{}\";`", import.display()),
+        },
+    )
+}
+
+fn import_hint(line: &str) -> Option<String> {
+    let import = first_quoted(line)?;
+    let hint = if import == "google/protobuf/descriptor.proto" {
+        "protoc cannot find its include files; install them (libprotobuf-dev on Debian), or remove \
+         protoc from the PATH to use the built-in compiler"
+    } else if import.ends_with("/gorums.proto") && !import.starts_with("github.com/relab/") {
+        "to use the built-in file, write `import \"gorums.proto\";`"
+    } else {
+        return None;
+    };
+    Some(hint.to_owned())
+}
+
+/// Explains the errors of a protoc that is too old for an edition. They differ between versions.
+fn edition_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
+    let symptoms = [
+        "Expected top-level statement",
+        "Unknown edition",
+        "--experimental_editions",
+        "maximum supported edition",
+    ];
+    if !contains_any(line, &symptoms) {
+        return None;
+    }
+
+    let file = files.iter().find(|file| {
+        let name = file.path.file_name().unwrap_or_default().to_string_lossy();
+        line.contains(&*name) && declares_edition(&file.source)
+    })?;
+    Some(format!(
+        "{} declares an edition, which needs protoc 27 or later (for edition 2024: 32 or later); \
+         check `protoc --version`",
+        file.path.display()
+    ))
+}
+
+fn contains_any(line: &str, parts: &[&str]) -> bool {
+    parts.iter().any(|part| line.contains(part))
+}
+
+/// Returns the first quoted text after the location in an error `line`.
+fn first_quoted(line: &str) -> Option<&str> {
+    let (_, text) = line.split_once(": ")?;
+    text.split(['"', '\'']).nth(1)
+}
