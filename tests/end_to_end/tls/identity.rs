@@ -347,7 +347,17 @@ async fn certificate_proves_only_an_id_for_which_its_key_is_listed() {
 
         // Each format works, and neither a malformed key nor a copied one does harm.
         let key = keys.key(2);
-        for format in [key.public_key_pem().as_bytes(), key.public_key_raw()] {
+        let pem = key.public_key_pem();
+        let edited = [
+            format!("\u{feff}{pem}"),
+            format!("  {}", pem.replace('\n', "\n  ")),
+            pem.replace('\n', r"\n"),
+            pem.replace('\n', r"\r\n"),
+            pem.replace('\n', " "),
+            key.serialize_pem() + &pem,
+        ];
+        let plain = [pem.as_bytes(), key.public_key_raw()];
+        for format in edited.iter().map(String::as_bytes).chain(plain) {
             let listed = [(1, format), (2, format), (3, b"malformed")];
             let listed =
                 Credentials::builder().node_keys(listed.map(|(id, it)| (NodeId::new(id), it)));

@@ -4,7 +4,7 @@
 //! of rustls quote whole lines and are never passed on.
 
 use rustls::pki_types::pem::{self, PemObject};
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer};
 
 use super::credentials_error::BoxError;
 
@@ -47,6 +47,14 @@ pub(super) fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, BoxError
         }
     }
     Err("it has no section PRIVATE KEY".into())
+}
+
+/// Reads the first public key in `pem`.
+pub(super) fn public_key(pem: &[u8]) -> Option<SubjectPublicKeyInfoDer<'static>> {
+    let text = normalize(pem).ok()?;
+    sections(&text)
+        .flatten()
+        .find_map(|section| section.decode().ok())
 }
 
 /// Removes byte-order marks, and line breaks that are escaped as in JSON.
