@@ -107,6 +107,23 @@ fn include_file_accepts_an_import_that_only_supplies_options() {
 }
 
 #[test]
+fn file_names_use_the_names_of_rust_modules() {
+    for (package, file) in [
+        ("KvStore", "kv_store.rs"),
+        ("acme.type.v1", "acme.r#type.v1.rs"),
+    ] {
+        let proto = format!("syntax = 'proto3'; package {package}; message M {{}}");
+        let project = Project::new()
+            .raw("b.proto", proto.as_bytes())
+            .proto("a.proto", "import 'b.proto'; message M {}");
+
+        project.compile(protox(), "a.proto").unwrap();
+
+        assert!(project.0.path().join(file).exists(), "{file}");
+    }
+}
+
+#[test]
 fn latin_1_bytes_do_not_affect_other_text() {
     let proto = b"// Bj\xf8rn's \xc3\xb8\nmessage M {
         optional string city = 1 [default = 'Troms\xc3\xb8'];
@@ -221,6 +238,30 @@ fn own_option_can_have_the_former_number_of_lane() {
     let code = Project::new().proto("a.proto", proto).code();
     assert!(code.contains(r#"with_lane("bulk")"#), "{code}");
     assert!(!code.contains(r#""ops""#), "{code}");
+}
+
+#[test]
+fn newer_go_options_generate_the_same_code_as_their_older_names() {
+    let newer = "import 'gorums.proto'; message M {} service S {
+        rpc A(M) returns (M) { option (gorums.remotecall) = true; }
+        rpc B(M) returns (M) { option (gorums.quorumcall) = true; option (gorums.scatter) = true; }
+        rpc C(M) returns (stream M) { option (gorums.quorumcall) = true; option (gorums.scatter) = true; }
+        rpc D(M) returns (M) { option (gorums.multicast) = true; option (gorums.scatter) = true; }
+        rpc E(M) returns (M) { option (gorums.multicast) = true; option (gorums.scatter) = false; }
+    }";
+    let older = newer
+        .replace("remotecall", "rpc")
+        .replace("scatter", "per_node_arg");
+    let expected = Project::new().proto("a.proto", older).code();
+
+    let project = Project::new().proto("a.proto", newer);
+    assert_eq!(project.code(), expected);
+
+    let other_numbers = b"syntax = 'proto3'; package gorums; import 'google/protobuf/descriptor.proto';
+        extend google.protobuf.MethodOptions {
+            bool remotecall = 50001; bool multicast = 50003; bool quorumcall = 50004; bool scatter = 50005;
+        }";
+    assert_eq!(project.raw("gorums.proto", other_numbers).code(), expected);
 }
 
 #[test]

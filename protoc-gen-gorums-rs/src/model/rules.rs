@@ -35,16 +35,26 @@ impl Declared<'_> {
     }
 
     fn call_types(&self) -> Vec<CallType> {
-        self.options
-            .set
+        MethodOption::ALL
             .iter()
             .copied()
+            .filter(|option| self.options.has(*option))
             .filter_map(CallType::from_option)
             .collect()
     }
 
+    /// Formats the option with which the method selects `call_type`.
+    fn quoted(&self, call_type: CallType) -> Option<String> {
+        let name = self.options.written_name(call_type.option()?)?;
+        Some(format!("`gorums.{name}`"))
+    }
+
     fn two_call_types(&self) -> String {
-        let names: Vec<_> = self.call_types().into_iter().filter_map(quoted).collect();
+        let names: Vec<_> = self
+            .call_types()
+            .into_iter()
+            .filter_map(|call_type| self.quoted(call_type))
+            .collect();
         format!("{} are conflicting call types; keep only one", list(&names))
     }
 
@@ -68,12 +78,13 @@ impl Declared<'_> {
             );
         }
         let to_many = call_type.is_quorum_call() || call_type == CallType::Multicast;
-        if self.options.has(MethodOption::PerNodeArg) && !to_many {
-            broken.push(
-                "`gorums.per_node_arg` requires a call to multiple nodes; \
+        if let Some(name) = self.options.written_name(MethodOption::PerNodeArg)
+            && !to_many
+        {
+            broken.push(format!(
+                "`gorums.{name}` requires a call to multiple nodes; \
                  add a call type such as `gorums.qc` or `gorums.multicast`, or remove it"
-                    .to_owned(),
-            );
+            ));
         }
         broken
     }
@@ -99,7 +110,7 @@ impl Declared<'_> {
         if !self.shape.client_stream || call_type.takes_client_stream() {
             return None;
         }
-        let option = quoted(call_type)?;
+        let option = self.quoted(call_type)?;
         Some(format!(
             "{option} sends one request, but the method takes a stream; \
              remove `stream` before the request type, or use `gorums.multicast`"
@@ -107,7 +118,7 @@ impl Declared<'_> {
     }
 
     fn wrong_server_stream(&self, call_type: CallType) -> Option<String> {
-        let option = quoted(call_type)?;
+        let option = self.quoted(call_type)?;
         if self.shape.server_stream && !call_type.takes_server_stream() {
             let why = match call_type {
                 CallType::Multicast | CallType::Unicast => "has no replies",
@@ -132,12 +143,6 @@ impl Declared<'_> {
         }
         None
     }
-}
-
-fn quoted(call_type: CallType) -> Option<String> {
-    call_type
-        .option()
-        .map(|option| format!("`gorums.{}`", option.name()))
 }
 
 /// Formats `names` as `a, b and c`.

@@ -40,6 +40,8 @@ options! {
     Ordered = "ordered",
     Concurrent = "concurrent",
     Lane = "lane",
+    RemoteCall = "remotecall",
+    Scatter = "scatter",
     MaxRequestBytes = "max_request_bytes",
     MaxReplyBytes = "max_reply_bytes",
 }
@@ -48,6 +50,15 @@ impl MethodOption {
     pub(crate) fn from_name(name: &str) -> Option<Self> {
         let mut options = Self::ALL.iter().copied();
         options.find(|option| option.name() == name)
+    }
+
+    /// Returns the option of which this one is another name, or else this one.
+    pub(crate) fn canonical(self) -> Self {
+        match self {
+            Self::RemoteCall => Self::Rpc,
+            Self::Scatter => Self::PerNodeArg,
+            _ => self,
+        }
     }
 
     /// Returns the type that the option's declaration must have.

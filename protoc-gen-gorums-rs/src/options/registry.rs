@@ -54,7 +54,13 @@ pub(crate) struct MethodOptions {
 
 impl MethodOptions {
     pub(crate) fn has(&self, option: MethodOption) -> bool {
-        self.set.contains(&option)
+        self.written_name(option).is_some()
+    }
+
+    /// Returns the name under which the method sets `option`.
+    pub(crate) fn written_name(&self, option: MethodOption) -> Option<&'static str> {
+        let written = self.set.iter().find(|set| set.canonical() == option)?;
+        Some(written.name())
     }
 }
 

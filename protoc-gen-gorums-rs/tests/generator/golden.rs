@@ -160,11 +160,13 @@ fn options() -> Vec<(&'static str, bool)> {
 #[test]
 fn golden_protos_cover_every_valid_option_combination() {
     const TOGETHER: [&str; 3] = ["ordered", "concurrent", "lane"];
+    // gorums-build tests that these generate the same code as `rpc` and `per_node_arg`.
+    const ALIASES: [&str; 2] = ["remotecall", "scatter"];
     let options = options();
     assert!(options.len() > 10, "{options:?}");
     let others: Vec<_> = options
         .iter()
-        .filter(|(name, _)| !TOGETHER.contains(name))
+        .filter(|(name, _)| !TOGETHER.contains(name) && !ALIASES.contains(name))
         .collect();
     let mut candidates = Vec::new();
     for set in 0..1_u32 << others.len() {
