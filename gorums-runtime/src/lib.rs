@@ -191,6 +191,9 @@ pub mod errors {
 ///
 /// For `package storage;`, write `mod storage { gorums_runtime::include_proto!("storage"); }`. For
 /// files without a package, the argument is `"_"`.
+///
+/// The argument names the generated file, in which each part of the package is a Rust module name.
+/// Write `"kv_store"` for the package `KvStore`, and `"acme.r#type.v1"` for `acme.type.v1`.
 #[macro_export]
 macro_rules! include_proto {
     ($package:literal) => {

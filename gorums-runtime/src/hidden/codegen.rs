@@ -6,7 +6,7 @@ pub use futures::Stream;
 pub use tonic_prost::ProstCodec;
 
 pub use crate::client::call::{
-    Caller, Correct, CorrectableCall, MulticastCall, NodeCaller, Started,
+    Caller, Correct, CorrectableCall, HasEnding, MulticastCall, NodeCaller, Started, WithoutEnding,
 };
 pub use crate::server::service::{Handlers, Serve};
 

@@ -4,6 +4,8 @@ use std::fmt;
 
 use thiserror::Error;
 
+const ESCAPE_COMMAS: &str = r"a comma ends a parameter, so write `\,` for a comma in a value, as in `#[derive(A\, B)]`, and quote the argument in a shell";
+
 /// An invalid parameter.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 #[non_exhaustive]
@@ -17,7 +19,10 @@ pub enum ParameterError {
         valid: Vec<&'static str>,
     },
     /// The value is not valid.
-    #[error("parameter `{name}`: `{value}` is not valid; expected {expected}")]
+    #[error(
+        "parameter `{name}`: `{value}` is not valid; expected {expected}{}",
+        comma_hint(value)
+    )]
     Value {
         /// The parameter.
         name: &'static str,
@@ -59,9 +64,22 @@ fn remedy(name: &str, valid: &[&str]) -> String {
             "the path of a call always has the package, so declare the service in a proto without \
              `package`"
         }
+        _ if name.contains([')', ']', '>']) => ESCAPE_COMMAS,
         _ => return format!("the parameters are: {}", valid.join(", ")),
     }
     .to_owned()
+}
+
+/// Returns the remedy for a `value` that ends inside brackets, or else an empty string.
+fn comma_hint(value: &str) -> String {
+    let opened = value.matches(['(', '[', '<']).count();
+    let closed = value.matches([')', ']', '>']).count();
+
+    if opened > closed {
+        format!("; for protoc and buf, {ESCAPE_COMMAS}")
+    } else {
+        String::new()
+    }
 }
 
 /// A list of parameter errors, displayed one per line.

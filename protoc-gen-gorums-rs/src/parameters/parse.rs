@@ -126,6 +126,20 @@ mod tests {
     }
 
     #[test]
+    fn unescaped_comma_error_names_the_remedy() {
+        for parameter in [
+            "type_attribute=.=#[derive(A, B)]",
+            "type_attribute=.=#[derive(A,B,C)]",
+            r#"field_attribute=.=#[serde(default, rename = "a")]"#,
+            "extern_path=.a.B=::c::D<u8, u8>",
+        ] {
+            let errors = errors(&format!("client=false,{parameter},bytes=."));
+            assert!(errors.contains(r"`\,`"), "{errors}");
+        }
+        assert!(!errors("mesages=false").contains(r"`\,`"));
+    }
+
+    #[test]
     fn unknown_name_error_lists_valid_names() {
         let errors = errors("mesages=false");
         assert!(

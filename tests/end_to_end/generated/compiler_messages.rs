@@ -3,6 +3,8 @@
 use super::rustc::compile;
 
 const CALLER: &str = "
+    use tests::golden::aggregates::aggregates_gorums::AggregatesConfiguration;
+    use tests::gorums_runtime::calls::EachCall;
     use tests::gorums_runtime::{Configuration, System, Thrifty};
     use tests::register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
     use tests::register::register_gorums::{RegisterReplica, RegisterReplicaServer};
@@ -16,6 +18,8 @@ const CALLER: &str = "
         system: System,
         replica: impl RegisterReplica,
         thrifty: Thrifty,
+        aggregates: AggregatesConfiguration,
+        each: EachCall<u8>,
     ) {
         let _ = LINE;
     }
@@ -88,4 +92,57 @@ fn a_thrifty_call_needs_an_idempotent_method() {
             "add `option idempotency_level = IDEMPOTENT;`",
         ],
     );
+}
+
+#[test]
+fn awaiting_a_call_without_an_ending_suggests_one() {
+    for call in [
+        "aggregates.read_qc(Default::default())",
+        "aggregates.read_async(Default::default())",
+        "each",
+    ] {
+        assert_says(
+            &format!("{call}.await"),
+            &format!("{call}.majority().await"),
+            &[
+                "this call needs an ending",
+                "`.majority()`",
+                "keep the `.await`",
+            ],
+        );
+    }
+}
+
+#[test]
+fn troubleshooting_page_quotes_the_compiler() {
+    let page = include_str!("../../../docs/troubleshooting.md");
+    let replica = "{
+        use tests::golden::relab_import::{Reply, Request, relab_gorums::RelabReplica};
+        use tests::gorums_runtime::{Context, tonic};
+
+        struct Replica;
+
+        #[tonic::async_trait]
+        impl RelabReplica for Replica {
+            async fn get(&self, _: &Context, _: Request) -> Result<Reply, tonic::Status> {
+                Ok(Reply::default())
+            }
+        }
+    }";
+
+    for (wrong, right, quote) in [
+        (
+            replica,
+            &*replica.replace("#[tonic::async_trait]", ""),
+            "error[E0195]: lifetime parameters or bounds on method",
+        ),
+        (
+            "register.read_no_qc(ReadRequest {})",
+            "register.nodes().map(|node| node.read_no_qc(ReadRequest {}))",
+            "error[E0599]: no method named",
+        ),
+    ] {
+        assert_says(wrong, right, &[quote]);
+        assert!(page.contains(quote), "{quote}");
+    }
 }

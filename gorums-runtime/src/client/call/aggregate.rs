@@ -11,6 +11,7 @@ use super::ending::{
     AllReplies, Decision, Ending, FirstReply, MatchingReplies, QuorumOf, Threshold,
 };
 use super::error::QuorumCallError;
+use super::not_a_future::needs_ending;
 use super::quorum::{QuorumCall, QuorumCallHandle};
 use super::replies::Replies;
 use super::responses::Responses;
@@ -43,6 +44,8 @@ use crate::util::debug_fields;
 /// ```
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct AggregateCall<M: Method>(pub(super) CallArgs<M::Request>);
+
+needs_ending!(AggregateCall<M>, M: Method);
 
 impl<M: Method> AggregateCall<M> {
     /// Creates a call to every node of `caller`. Used by generated code.
@@ -292,6 +295,8 @@ impl<M: Method> Correct<Threshold> for Aggregated<M> {
 /// An [`AggregateCall`] that starts as soon as you choose an aggregation.
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct AsyncCall<M: Method>(AggregateCall<M>);
+
+needs_ending!(AsyncCall<M>, M: Method);
 
 impl<M: Method> AsyncCall<M> {
     /// Creates a call to every node of `caller`. Used by generated code.

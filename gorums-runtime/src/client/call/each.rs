@@ -14,7 +14,7 @@ use super::ending::{
     AllReplies, Decision, Ending, FirstReply, MatchingReplies, QuorumOf, Threshold,
 };
 use super::error::QuorumCallError;
-use super::not_a_future::not_a_future;
+use super::not_a_future::{needs_ending, not_a_future};
 use super::plan::{AnyInbox, Inbox, Plan};
 use super::quorum::QuorumCallHandle;
 use super::replies::Replies;
@@ -117,6 +117,8 @@ pub trait Each {
 /// other calls can run in between.
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct EachCall<T>(EachSetup, PhantomData<fn() -> T>);
+
+needs_ending!(EachCall<T>, T);
 
 /// The arguments of an [`EachCall`] of any type.
 struct EachSetup {

@@ -30,7 +30,7 @@ pub use decide::{Decide, Decided, Outstanding, Tally};
 pub use each::{Each, EachCall, EachQuorumCall};
 pub use ending::{AllReplies, Decision, FirstReply, MatchingReplies, QuorumOf, Threshold};
 pub use error::{MulticastError, QuorumCallError, QuorumCallErrorKind};
-pub use not_a_future::Started;
+pub use not_a_future::{HasEnding, Started, WithoutEnding};
 pub use one_way::{Multicast, MulticastCall, Unicast};
 pub use quorum::{QuorumCall, QuorumCallHandle, WithNodeIds};
 pub use quorum_future::{QuorumCallFuture, WithNodeIdsFuture};
