@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::future::join_all;
-use gorums_runtime::Manager;
+use gorums_runtime::{Manager, System};
 use tests::golden::proto::WriteRequest;
 use tests::golden::proto::storage_gorums::{StorageConfiguration, StorageReplicaServer};
 use tests::soon;
@@ -199,7 +199,42 @@ async fn waiting_call_fails_when_the_manager_closes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reverse_calls_are_answered_during_the_stop() {
+async fn member_answers_reverse_calls_without_prolonging_the_stop() {
+    let server = GoServer::new(MILLISECOND, MILLISECOND);
+    let (replica, _events) = Replica::new();
+    let members = [(1, "127.0.0.1:1"), (2, "127.0.0.1:2")];
+    let system = System::builder(2, members)
+        .listen("127.0.0.1:0")
+        .manager(|_| GoServer::connector(slice::from_ref(&server)));
+    let system = system.bind().await.unwrap();
+    let _running = system.serve(StorageReplicaServer::new(replica)).unwrap();
+    sleep(SECOND).await;
+
+    let heartbeats = async {
+        for number in 1.. {
+            server.send(&request(1 << 63 | number, "ReadQC"));
+            sleep(300 * MILLISECOND).await;
+        }
+    };
+    tokio::select! {
+        () = heartbeats => unreachable!("the heartbeats do not end"),
+        stopped = timeout(2 * SECOND, server.stop_gracefully()) => stopped.unwrap(),
+    }
+
+    let state = server.state();
+    assert_eq!(state.reverse_replies.len(), 4);
+    assert!(
+        state
+            .reverse_replies
+            .iter()
+            .all(|reply| reply.status.is_none())
+    );
+    assert_eq!(state.unexpected, []);
+}
+
+/// Go would count a second stream as a second client, and call both.
+#[tokio::test(start_paused = true)]
+async fn serving_client_without_an_id_keeps_its_only_stream() {
     let server = GoServer::new(MILLISECOND, MILLISECOND);
     let (replica, _events) = Replica::new();
     let builder = GoServer::manager(slice::from_ref(&server));
@@ -207,14 +242,12 @@ async fn reverse_calls_are_answered_during_the_stop() {
     let _manager = builder.connect().await.unwrap();
     sleep(SECOND).await;
 
-    let call = async {
+    server.send_goaway();
+    for number in 1..=10 {
+        server.send(&request(1 << 63 | number, "ReadQC"));
         sleep(SECOND / 2).await;
-        server.send(&request(1 << 63 | 1, "ReadQC"));
-    };
-    tokio::join!(soon("the stop", server.stop_gracefully()), call);
+        assert_eq!(server.open_connections(), 1);
+    }
 
-    let state = server.state();
-    assert_eq!(state.reverse_replies.len(), 1);
-    assert_eq!(state.reverse_replies[0].status, None);
-    assert_eq!(state.unexpected, []);
+    assert_eq!(server.state().reverse_replies.len(), 10);
 }

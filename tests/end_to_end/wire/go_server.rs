@@ -62,13 +62,18 @@ impl GoServer {
 
     /// Returns a builder whose nodes are `servers`, with ids from 1.
     pub(super) fn manager(servers: &[Self]) -> ManagerBuilder {
-        let mut builder = Manager::builder();
+        let mut builder = Self::connector(servers);
         for id in 1..=servers.len() as u32 {
             builder = builder.node(NodeId::new(id), format!("127.0.0.1:{id}"));
         }
+        builder
+    }
 
+    /// Returns a builder without nodes, which reaches `servers` at the ports from 1.
+    pub(super) fn connector(servers: &[Self]) -> ManagerBuilder {
         let servers = servers.to_vec();
-        builder.connector(move |address| ready(servers[usize::from(address.port()) - 1].connect()))
+        Manager::builder()
+            .connector(move |address| ready(servers[usize::from(address.port()) - 1].connect()))
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
