@@ -8,6 +8,10 @@ use crate::proto_file::{ProtoFile, declares_edition};
 /// The start of the error for a panic in protox.
 pub(crate) const INTERNAL_ERROR: &str = "internal error";
 
+/// The remedy for a protoc that was installed without the well-known types.
+const NO_INCLUDE_FILES: &str = "protoc cannot find its include files; install them (libprotobuf-dev on Debian), or \
+                                remove protoc from the PATH to use the built-in compiler";
+
 /// Returns a compiler's `message` about `files`, followed by a line for each known remedy.
 pub(crate) fn with_hints(mut message: String, files: &[ProtoFile]) -> String {
     let hints: BTreeSet<String> = message
@@ -29,8 +33,8 @@ fn hints(line: &str, files: &[ProtoFile]) -> Vec<String> {
 
     let hint = if contains_any(line, &["\" unknown", "not defined", "not an extension"]) {
         undefined_option_hint(line, files)
-    } else if line.contains("not found") {
-        import_hint(line)
+    } else if line.contains(r#"Import "google/protobuf/descriptor.proto" was not found"#) {
+        Some(NO_INCLUDE_FILES.to_owned())
     } else {
         edition_hint(line, files)
     };
@@ -98,19 +102,6 @@ fn undefined_option_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
             _ => format!("`{full_name}` needs `import \"{}\";`", import.display()),
         },
     )
-}
-
-fn import_hint(line: &str) -> Option<String> {
-    let import = first_quoted(line)?;
-    let hint = if import == "google/protobuf/descriptor.proto" {
-        "protoc cannot find its include files; install them (libprotobuf-dev on Debian), or remove \
-         protoc from the PATH to use the built-in compiler"
-    } else if import.ends_with("/gorums.proto") && !import.starts_with("github.com/relab/") {
-        "to use the built-in file, write `import \"gorums.proto\";`"
-    } else {
-        return None;
-    };
-    Some(hint.to_owned())
 }
 
 /// Explains the errors of a protoc that is too old for an edition. They differ between versions.

@@ -15,6 +15,9 @@ use crate::error::Error;
 use crate::hints::INTERNAL_ERROR;
 use crate::proto_file::{ProtoFile, below, declares_edition};
 
+/// The length to which the message of a panic is cut. It can contain whole descriptors.
+const MAX_PANIC_CHARS: usize = 120;
+
 /// Returns the encoded descriptor set of `protos` and their imports.
 pub(crate) fn compile(
     protos: &[&Path],
@@ -28,7 +31,7 @@ pub(crate) fn compile(
             Ok(Err(error)) => error,
             Err(panic) => {
                 return Err(failure(format!(
-                    "{INTERNAL_ERROR}, which protoc may not have: {panic}"
+                    "{INTERNAL_ERROR}: {panic:.MAX_PANIC_CHARS$}; try protoc instead"
                 )));
             }
         };

@@ -15,11 +15,6 @@ fn undefined_option_names_the_remedy() {
     for (import, option, remedy) in [
         ("", "(gorums.quorumcall)", r#"`import "gorums.proto";`"#),
         ("", "(.gorums.qc)", r#"`import "gorums.proto";`"#),
-        (
-            "import 'gorums/gorums.proto';",
-            "(gorums.qc)",
-            r#"`import "gorums.proto";`"#,
-        ),
         (import, "(gorums.quorum_call)", "unicast, quorumcall, async"),
         (import, "gorums.quorumcall", "in parentheses"),
         (import, "(gorums).quorumcall", "in parentheses"),

@@ -185,3 +185,21 @@ fn collision_between_other_options_is_an_error() {
     project.assert_error(protox(), "`p.flag`");
     project.assert_error(protox(), "`p.text`");
 }
+
+#[test]
+fn option_in_a_message_is_told_from_an_own_copy_by_its_type() {
+    let body = format!(
+        "import 'gorums.proto'; {DESCRIPTOR}
+         message M {{ extend google.protobuf.MethodOptions {{
+             optional string role = 50000; optional bool unused = 50009;
+         }} }}
+         service S {{ rpc Get(M) returns (M) {{ option (M.role) = 'x'; option (gorums.quorumcall) = true; }} }}"
+    );
+    let project = Project::new().proto("a.proto", body);
+    let expected = project.code();
+
+    let project = project.raw("gorums.proto", GORUMS_PROTO.as_bytes());
+    let [protox, protoc] = compilers();
+    assert_eq!(project.compile(protoc, "a.proto").unwrap(), expected);
+    project.assert_error(protox, "`p.M.role`");
+}

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use prost_types::FieldDescriptorProto;
 use prost_types::field_descriptor_proto::{Label, Type};
 
 use super::{MethodOption, option_names};
@@ -21,6 +22,8 @@ const FIRST_EXTENSION: u32 = 1000;
 #[derive(Debug)]
 pub(crate) struct Registry {
     declared: Vec<Declaration>,
+    /// The options declared inside messages.
+    nested: Vec<Declaration>,
     files: HashMap<String, Imports>,
 }
 
@@ -69,24 +72,18 @@ impl Registry {
     pub(crate) fn new(sources: &Sources) -> Self {
         let mut registry = Self {
             declared: Vec::new(),
+            nested: Vec::new(),
             files: HashMap::new(),
         };
         for source in sources.iter() {
             let file = source.name().to_owned();
             registry.files.insert(file, Imports::of(source));
-            let extensions = source.proto.extension.iter();
-            for extension in extensions.filter(|extension| extension.extendee() == EXTENDEE) {
-                let Ok(number) = u32::try_from(extension.number()) else {
-                    continue;
-                };
-                registry.declared.push(Declaration {
-                    number,
-                    package: source.package().to_owned(),
-                    name: extension.name().to_owned(),
-                    value_type: extension.r#type(),
-                    repeated: extension.label() == Label::Repeated,
-                    file: source.name().to_owned(),
-                });
+
+            let declared = Declaration::among(&source.proto.extension, source);
+            registry.declared.extend(declared);
+            for message in source.element().all_messages() {
+                let nested = Declaration::among(&message.proto.extension, source);
+                registry.nested.extend(nested);
             }
         }
         registry
@@ -128,6 +125,11 @@ impl Registry {
                         Ok(())
                     }
                 }
+                // Only the type can identify a nested option. To refuse an ambiguous one would break
+                // protos that set the Gorums option.
+                (Some(ours), _) if !ours.may_have(value) && self.may_be_nested(number, value) => {
+                    Ok(())
+                }
                 (Some(ours), _) => ours.apply(value, &mut options),
             };
             wrong.extend(result.err());
@@ -137,6 +139,11 @@ impl Registry {
         } else {
             Err(wrong)
         }
+    }
+
+    fn may_be_nested(&self, number: u32, value: Value<'_>) -> bool {
+        let mut nested = self.nested.iter();
+        nested.any(|option| option.number == number && option.may_have(value))
     }
 
     /// Returns the files whose options `source` can use: itself, its imports, and their public
@@ -184,6 +191,23 @@ impl Imports {
 }
 
 impl Declaration {
+    /// Returns the method options among the `extensions` of `source`.
+    fn among(extensions: &[FieldDescriptorProto], source: &Source) -> impl Iterator<Item = Self> {
+        let options = extensions
+            .iter()
+            .filter(|extension| extension.extendee() == EXTENDEE);
+        options.filter_map(|option| {
+            Some(Self {
+                number: u32::try_from(option.number()).ok()?,
+                package: source.package().to_owned(),
+                name: option.name().to_owned(),
+                value_type: option.r#type(),
+                repeated: option.label() == Label::Repeated,
+                file: source.name().to_owned(),
+            })
+        })
+    }
+
     /// Returns whether `value` has this option's wire type.
     fn may_have(&self, value: Value<'_>) -> bool {
         match self.value_type {
@@ -266,7 +290,7 @@ impl Declaration {
 mod tests {
     use super::*;
     use crate::testing::{field, file, sources};
-    use prost_types::{FieldDescriptorProto, FileDescriptorProto};
+    use prost_types::FileDescriptorProto;
 
     fn declare(package: &str, options: &[(&str, i32, Type)]) -> FileDescriptorProto {
         let extension = options

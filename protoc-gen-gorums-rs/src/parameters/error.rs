@@ -64,7 +64,7 @@ fn remedy(name: &str, valid: &[&str]) -> String {
             "the path of a call always has the package, so declare the service in a proto without \
              `package`"
         }
-        _ if name.contains([')', ']', '>']) => ESCAPE_COMMAS,
+        _ if name.contains([')', ']', '>']) => r"if it continues a value, write the comma before it as `\,`",
         _ => return format!("the parameters are: {}", valid.join(", ")),
     }
     .to_owned()
