@@ -199,7 +199,18 @@ async fn waiting_call_fails_when_the_manager_closes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn member_answers_reverse_calls_without_prolonging_the_stop() {
+async fn shutdown_does_not_count_the_barrier_as_a_call() {
+    let (_server, manager, _storage) = draining_server().await;
+
+    let error = manager.shutdown(SECOND).await.unwrap_err();
+
+    assert_eq!(error.calls(), 0);
+    assert_eq!(error.one_way(), 4);
+}
+
+/// Go drops its replies to a member under overload, so a barrier could wait forever.
+#[tokio::test(start_paused = true)]
+async fn member_keeps_its_only_stream() {
     let server = GoServer::new(MILLISECOND, MILLISECOND);
     let (replica, _events) = Replica::new();
     let members = [(1, "127.0.0.1:1"), (2, "127.0.0.1:2")];
@@ -208,28 +219,8 @@ async fn member_answers_reverse_calls_without_prolonging_the_stop() {
         .manager(|_| GoServer::connector(slice::from_ref(&server)));
     let system = system.bind().await.unwrap();
     let _running = system.serve(StorageReplicaServer::new(replica)).unwrap();
-    sleep(SECOND).await;
 
-    let heartbeats = async {
-        for number in 1.. {
-            server.send(&request(1 << 63 | number, "ReadQC"));
-            sleep(300 * MILLISECOND).await;
-        }
-    };
-    tokio::select! {
-        () = heartbeats => unreachable!("the heartbeats do not end"),
-        stopped = timeout(2 * SECOND, server.stop_gracefully()) => stopped.unwrap(),
-    }
-
-    let state = server.state();
-    assert_eq!(state.reverse_replies.len(), 4);
-    assert!(
-        state
-            .reverse_replies
-            .iter()
-            .all(|reply| reply.status.is_none())
-    );
-    assert_eq!(state.unexpected, []);
+    assert_keeps_its_stream(&server).await;
 }
 
 /// Go would count a second stream as a second client, and call both.
@@ -240,6 +231,12 @@ async fn serving_client_without_an_id_keeps_its_only_stream() {
     let builder = GoServer::manager(slice::from_ref(&server));
     let builder = builder.serve(StorageReplicaServer::new(replica));
     let _manager = builder.connect().await.unwrap();
+
+    assert_keeps_its_stream(&server).await;
+}
+
+/// Checks that the client still answers reverse calls on its first stream after a GOAWAY.
+async fn assert_keeps_its_stream(server: &GoServer) {
     sleep(SECOND).await;
 
     server.send_goaway();

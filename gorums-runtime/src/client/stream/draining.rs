@@ -12,8 +12,8 @@ pub(super) enum DrainMode {
     Marker,
     /// The stream's last request is a barrier, and the next stream waits for its reply.
     ///
-    /// This is for Go servers. They know no control messages, do not order streams, and may drop
-    /// their backlog at a half-close.
+    /// This is for Go servers. They lack our control messages, do not order our streams, and may
+    /// drop their backlog at a half-close.
     Barrier,
 }
 

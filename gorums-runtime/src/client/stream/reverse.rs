@@ -10,7 +10,6 @@ use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::draining::DrainMode;
 use crate::client::node_state::NodeInfo;
 use crate::net::io::Window;
 use crate::rpc::NodeId;
@@ -148,14 +147,8 @@ impl ReverseCalls {
 
     /// Waits until the node has stopped calling, and its calls are answered. Later calls are
     /// rejected, but cancellations still get through.
-    pub(super) async fn drain(&self, mode: DrainMode) {
-        let max_periods = match mode {
-            DrainMode::Marker => MAX_QUIET_PERIODS,
-            // A Go server that is stopping calls for as long as the stream is open.
-            DrainMode::Barrier => 1,
-        };
-
-        for _ in 0..max_periods {
+    pub(super) async fn drain(&self) {
+        for _ in 0..MAX_QUIET_PERIODS {
             self.is_active.store(false, Ordering::Relaxed);
             tokio::time::sleep(QUIET_PERIOD).await;
             while self.is_waiting.load(Ordering::Relaxed) {
