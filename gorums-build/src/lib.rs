@@ -19,8 +19,8 @@
 //! Your own method options may have the numbers of the built-in ones, such as 50000. If that would
 //! break the build, the colliding built-in options get free numbers. Only the descriptor set shows
 //! the difference. Your own copy of `gorums.proto` is never renumbered, so change its numbers
-//! yourself. An error asks for that, with one exception: an option that is declared inside a message
-//! is taken for the Gorums option with the same number and wire type.
+//! yourself. An error asks for that, with one exception: an option that is declared inside a
+//! message is taken for the Gorums option with the same number and wire type.
 //!
 //! # Choice of compiler
 //!

@@ -125,8 +125,8 @@ impl Registry {
                         Ok(())
                     }
                 }
-                // Only the type can identify a nested option. To refuse an ambiguous one would break
-                // protos that set the Gorums option.
+                // Only the type can identify a nested option. To refuse an ambiguous one would
+                // break protos that set the Gorums option.
                 (Some(ours), _) if !ours.may_have(value) && self.may_be_nested(number, value) => {
                     Ok(())
                 }
