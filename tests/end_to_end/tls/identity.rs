@@ -348,7 +348,9 @@ async fn certificate_proves_only_an_id_for_which_its_key_is_listed() {
         // Each format works, and neither a malformed key nor a copied one does harm.
         let key = keys.key(2);
         let pem = key.public_key_pem();
+        let retired = keys.key(1).public_key_pem();
         let edited = [
+            format!("# {retired:?}\n{pem}"),
             format!("\u{feff}{pem}"),
             format!("  {}", pem.replace('\n', "\n  ")),
             pem.replace('\n', r"\n"),

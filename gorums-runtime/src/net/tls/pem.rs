@@ -51,6 +51,11 @@ pub(super) fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, BoxError
 
 /// Reads the first public key in `pem`.
 pub(super) fn public_key(pem: &[u8]) -> Option<SubjectPublicKeyInfoDer<'static>> {
+    // A well-formed section takes precedence over a retired key in a comment.
+    if let Ok(key) = SubjectPublicKeyInfoDer::from_pem_slice(pem) {
+        return Some(key);
+    }
+
     let text = normalize(pem).ok()?;
     sections(&text)
         .flatten()
