@@ -33,10 +33,54 @@ const DEFAULT_MEMORY_BYTES: usize = 1 << 30;
 const MIN_MEMORY_BYTES: usize = 1 << 20;
 
 /// The bytes below which an account is never full, so that its owner can always make progress.
-const MIN_SHARE_BYTES: usize = 256 * 1024;
+const MIN_THRESHOLD_BYTES: usize = 256 * 1024;
 
 /// The change in size that [`Reservation::set_coarse`] ignores.
 const COARSE_STEP_BYTES: usize = 64 * 1024;
+
+/// Requests leave this fraction of the budget to replies, because handling a request must not fail
+/// for lack of memory.
+const REPLY_RESERVE_DIVISOR: usize = 8;
+
+/// An account of requests may hold this multiple of the free memory, so that a single client can
+/// use most of the budget.
+const REQUESTS_FACTOR: usize = 2;
+
+/// Any other account may hold this fraction of the free memory, so that it cannot crowd out the
+/// requests that handlers need.
+const OTHERS_DIVISOR: usize = 2;
+
+/// The fractions of the budget for all windows and for all grants. [`Purpose`] has the reasons.
+const LONG_WINDOWS_DIVISOR: usize = 4;
+const SHORT_WINDOWS_DIVISOR: usize = 16;
+const GRANTS_DIVISOR: usize = 8;
+
+/// A window starts at this fraction of the budget, within these bounds. Each connection gets that
+/// much without a charge, so the fraction must be tiny.
+const BASE_WINDOW_DIVISOR: usize = 512;
+const MIN_BASE_WINDOW_BYTES: usize = 128 * 1024;
+const MAX_BASE_WINDOW_BYTES: usize = 1024 * 1024;
+
+/// Charges always succeed, so usage may exceed the limit. Beyond this fraction of the limit, the
+/// excess is no longer tolerated.
+const TOLERATED_EXCESS_DIVISOR: usize = 4;
+
+/// Unexpectedly large replies are dropped once their client holds this multiple of the free memory.
+/// That is far above a full account, because handlers that have started cannot be slowed down.
+const DROP_FACTOR: usize = 2;
+
+/// The floor of that threshold, so that a modest client does not fail when others exhaust the
+/// memory: a fraction of the budget, a smaller one far over the limit, and a size.
+const DROP_FLOOR_DIVISOR: usize = 32;
+const STRICT_DROP_FLOOR_DIVISOR: usize = 64;
+const MIN_DROP_THRESHOLD_BYTES: usize = 1024 * 1024;
+
+/// Memory is plentiful while less than this fraction is in use. Optional buffers stop growing
+/// there, and leave the rest to calls that need it.
+const PLENTY_DIVISOR: usize = 4;
+
+/// All waiters wake when usage falls by this fraction of the limit, and not for each freed message.
+const WAKE_STEP_DIVISOR: usize = 256;
 
 /// The memory that all peers of a server share.
 ///
@@ -50,7 +94,7 @@ pub(crate) struct MemoryBudget {
     /// The parts of `used` that are promised to senders, and not yet received.
     windows: AtomicUsize,
     grants: AtomicUsize,
-    /// Notified whenever usage has fallen by another 256th of the limit.
+    /// Notified whenever usage has fallen by another step; see [`WAKE_STEP_DIVISOR`].
     freed: Notify,
     warnings: Mutex<WarningLimit>,
 }
@@ -58,11 +102,8 @@ pub(crate) struct MemoryBudget {
 /// The kind of data that an account holds.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Purpose {
-    /// Requests leave an eighth of the budget to replies, because handling them must not fail for
-    /// lack of memory.
     Requests,
-    /// Data that arrives before a handler asks for it. It gets less room, so that it cannot crowd
-    /// out the data that handlers need.
+    /// Data that arrives before a handler asks for it.
     Unread,
     Replies,
     /// The growth of a window. Short links gain little from it, so they leave most of the room to
@@ -103,16 +144,16 @@ impl MemoryBudget {
 
     /// Returns the size of a window that has not grown. It is not charged.
     pub(crate) fn base_window(&self) -> usize {
-        (self.limit / 512).clamp(128 * 1024, 1024 * 1024)
+        (self.limit / BASE_WINDOW_DIVISOR).clamp(MIN_BASE_WINDOW_BYTES, MAX_BASE_WINDOW_BYTES)
     }
 
     pub(crate) fn is_exhausted(&self) -> bool {
         self.free() == 0
     }
 
-    /// Returns whether usage is more than a quarter above the limit.
     pub(crate) fn is_overdrawn(&self) -> bool {
-        self.used.load(SeqCst).saturating_sub(self.limit) > self.limit / 4
+        let excess = self.used.load(SeqCst).saturating_sub(self.limit);
+        excess > self.limit / TOLERATED_EXCESS_DIVISOR
     }
 
     fn free(&self) -> usize {
@@ -121,25 +162,43 @@ impl MemoryBudget {
 
     /// Returns the size at which an account is full.
     fn threshold(&self, purpose: Purpose) -> usize {
-        let for_requests = self.free().saturating_sub(self.limit / 8);
-        let promisable = |promised: &AtomicUsize, divisor: usize| {
-            (for_requests / 2).min((self.limit / divisor).saturating_sub(promised.load(Relaxed)))
-        };
+        let free = self.free();
+        let unreserved = free.saturating_sub(self.limit / REPLY_RESERVE_DIVISOR);
+        let for_unread = unreserved / OTHERS_DIVISOR;
+
         match purpose {
-            Purpose::Requests => for_requests.saturating_mul(2).max(MIN_SHARE_BYTES),
-            Purpose::Unread => (for_requests / 2).max(MIN_SHARE_BYTES),
-            Purpose::Replies => (self.free() / 2).max(MIN_SHARE_BYTES),
-            Purpose::Window { is_long: true } => promisable(&self.windows, 4),
-            Purpose::Window { is_long: false } => promisable(&self.windows, 16),
-            Purpose::Grants => promisable(&self.grants, 8),
+            Purpose::Requests => unreserved
+                .saturating_mul(REQUESTS_FACTOR)
+                .max(MIN_THRESHOLD_BYTES),
+            Purpose::Unread => for_unread.max(MIN_THRESHOLD_BYTES),
+            Purpose::Replies => (free / OTHERS_DIVISOR).max(MIN_THRESHOLD_BYTES),
+            Purpose::Window { is_long: true } => {
+                for_unread.min(self.unpromised(&self.windows, LONG_WINDOWS_DIVISOR))
+            }
+            Purpose::Window { is_long: false } => {
+                for_unread.min(self.unpromised(&self.windows, SHORT_WINDOWS_DIVISOR))
+            }
+            Purpose::Grants => for_unread.min(self.unpromised(&self.grants, GRANTS_DIVISOR)),
         }
     }
 
-    /// Returns the size of an account at which unexpectedly large replies are dropped. It is far
-    /// above the threshold, because handlers that have started cannot be slowed down.
-    fn max_overdraft(&self) -> usize {
-        let min = self.limit / if self.is_overdrawn() { 64 } else { 32 };
-        (self.free().saturating_mul(2)).max(min.max(4 * MIN_SHARE_BYTES))
+    /// Returns the bytes that the `promised` ones leave of a fraction of the budget.
+    fn unpromised(&self, promised: &AtomicUsize, divisor: usize) -> usize {
+        (self.limit / divisor).saturating_sub(promised.load(Relaxed))
+    }
+
+    /// Returns the size of an account at which unexpectedly large replies are dropped.
+    fn drop_threshold(&self) -> usize {
+        let floor = if self.is_overdrawn() {
+            self.limit / STRICT_DROP_FLOOR_DIVISOR
+        } else {
+            self.limit / DROP_FLOOR_DIVISOR
+        };
+
+        self.free()
+            .saturating_mul(DROP_FACTOR)
+            .max(floor)
+            .max(MIN_DROP_THRESHOLD_BYTES)
     }
 
     fn promised(&self, purpose: Purpose) -> Option<&AtomicUsize> {
@@ -161,8 +220,9 @@ impl MemoryBudget {
         if let Some(promised) = self.promised(purpose) {
             promised.fetch_sub(bytes, Relaxed);
         }
+
         let before = self.used.fetch_sub(bytes, SeqCst);
-        let step = self.limit / 256;
+        let step = self.limit / WAKE_STEP_DIVISOR;
         if before / step != (before - bytes) / step {
             self.freed.notify_waiters();
         }
@@ -229,7 +289,7 @@ impl ByteBudget {
     #[inline]
     pub(crate) fn is_full(&self) -> bool {
         let bytes = self.bytes();
-        bytes >= self.limit || (bytes >= MIN_SHARE_BYTES && bytes >= self.max_bytes())
+        bytes >= self.limit || (bytes >= MIN_THRESHOLD_BYTES && bytes >= self.max_bytes())
     }
 
     /// Returns the limit of the shared budget, if a warning about it is due.
@@ -245,21 +305,28 @@ impl ByteBudget {
 
     /// Returns whether a holder of `bytes` may add a reply that cannot wait, even if this account
     /// is full.
-    pub(crate) fn may_overdraw(&self, bytes: usize) -> bool {
-        (self.memory.as_ref()).is_none_or(|(memory, _)| bytes < memory.max_overdraft())
+    pub(crate) fn is_below_drop_threshold(&self, bytes: usize) -> bool {
+        match &self.memory {
+            Some((memory, _)) => bytes < memory.drop_threshold(),
+            None => true,
+        }
     }
 
-    /// Returns whether less than a quarter of this account and of the shared budget is in use.
-    /// Returns `false` without a shared budget.
+    /// Returns whether most of this account and of the shared budget is free.
     pub(crate) fn has_plenty(&self) -> bool {
-        (self.memory.as_ref())
-            .is_some_and(|(memory, _)| memory.used.load(SeqCst) < memory.limit / 4)
-            && self.bytes() < self.max_bytes() / 4
+        let Some((memory, _)) = &self.memory else {
+            return false;
+        };
+
+        memory.used.load(SeqCst) < memory.limit / PLENTY_DIVISOR
+            && self.bytes() < self.max_bytes() / PLENTY_DIVISOR
     }
 
     fn add(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, SeqCst);
-        self.parent.iter().for_each(|parent| parent.add(bytes));
+        if let Some(parent) = &self.parent {
+            parent.add(bytes);
+        }
         if let Some((memory, purpose)) = &self.memory {
             memory.add(*purpose, bytes);
         }
@@ -268,16 +335,26 @@ impl ByteBudget {
     fn subtract(&self, bytes: usize) {
         let before = self.bytes.fetch_sub(bytes, SeqCst);
         debug_assert!(bytes <= before, "freed {bytes} of {before} charged bytes");
-        self.parent.iter().for_each(|parent| parent.subtract(bytes));
+
+        if let Some(parent) = &self.parent {
+            parent.subtract(bytes);
+        }
         if let Some((memory, purpose)) = &self.memory {
             memory.subtract(*purpose, bytes);
         }
+
         self.wake_waiters();
     }
 
     /// Makes [`wait_until`](Self::wait_until) check its condition again.
     pub(crate) fn wake_waiters(&self) {
-        if self.is_awaited.load(SeqCst) && self.is_awaited.swap(false, SeqCst) {
+        // An account rarely has waiters, and a load is cheaper than a swap.
+        if !self.is_awaited.load(SeqCst) {
+            return;
+        }
+
+        let was_awaited = self.is_awaited.swap(false, SeqCst);
+        if was_awaited {
             self.freed.notify_waiters();
         }
     }
@@ -295,11 +372,15 @@ impl ByteBudget {
         loop {
             // Register before the check, so that no notification is missed.
             let own = self.freed.notified();
-            let shared = self.memory.as_ref().map(|(all, _)| all.freed.notified());
+            let shared = self
+                .memory
+                .as_ref()
+                .map(|(memory, _)| memory.freed.notified());
             self.is_awaited.store(true, SeqCst);
             if condition() {
                 return;
             }
+
             match shared {
                 Some(shared) => tokio::select! {
                     biased;
@@ -333,6 +414,7 @@ impl CapacityWait {
             });
             ready!(wait.poll(cx));
         }
+
         self.0 = None;
         Poll::Ready(())
     }
@@ -407,7 +489,7 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     #[test]
-    fn greedy_accounts_stay_within_the_budget_and_each_gets_its_share() {
+    fn greedy_accounts_stay_within_the_budget_and_none_is_locked_out() {
         let purposes = [
             Purpose::Requests,
             Purpose::Unread,
@@ -424,7 +506,8 @@ mod tests {
                     Reservation::new(&memory.account(purposes[rng.usize(..purposes.len())]), 0)
                 })
                 .collect();
-            let max_used = 128 * MIB + accounts.len() * 2 * MIN_SHARE_BYTES;
+            let max_used = 128 * MIB + accounts.len() * 2 * MIN_THRESHOLD_BYTES;
+
             for _ in 0..200 {
                 let index = rng.usize(..accounts.len());
                 let account = &mut accounts[index];
@@ -433,10 +516,11 @@ mod tests {
                     assert!(!account.is_full(), "seed {seed}");
                 }
                 while account.bytes() < account.budget().max_bytes() {
-                    account.set(account.bytes() + rng.usize(1..=MIN_SHARE_BYTES));
+                    account.set(account.bytes() + rng.usize(1..=MIN_THRESHOLD_BYTES));
                 }
                 assert!(memory.used.load(SeqCst) <= max_used, "seed {seed}");
             }
+
             drop(accounts);
             assert_eq!(memory.free(), 128 * MIB);
             assert_eq!(memory.windows.load(SeqCst), 0);
@@ -459,10 +543,14 @@ mod tests {
             let memory = Arc::new(MemoryBudget::new(128 * MIB));
             let mut accounts = [10 * MIB, 102 * MIB]
                 .map(|bytes| Reservation::new(&memory.account(Purpose::Requests), bytes));
-            let (budget, task) = (Arc::clone(accounts[0].budget()), Arc::<Task>::default());
+            let budget = Arc::clone(accounts[0].budget());
+
+            let task = Arc::<Task>::default();
             let waker = Waker::from(Arc::clone(&task));
-            let (mut wait, mut cx) = (CapacityWait::default(), Context::from_waker(&waker));
+            let mut cx = Context::from_waker(&waker);
+            let mut wait = CapacityWait::default();
             assert!(wait.poll(&budget, &mut cx).is_pending());
+
             accounts[freed].set(0);
             assert!(task.0.load(SeqCst));
             assert!(wait.poll(&budget, &mut cx).is_ready());
@@ -471,8 +559,10 @@ mod tests {
 
     #[test]
     fn cancelled_waiter_is_deregistered() {
-        let (budget, task) = (ByteBudget::new(100), Arc::<Task>::default());
+        let budget = ByteBudget::new(100);
         budget.add(100);
+
+        let task = Arc::<Task>::default();
         let waker = Waker::from(Arc::clone(&task));
         let mut wait = Box::pin(budget.wait_for_capacity());
         assert!(
@@ -509,10 +599,10 @@ mod tests {
     }
 
     #[test]
-    fn overdraft_shrinks_as_the_budget_is_exhausted_and_overdrawn() {
+    fn drop_threshold_shrinks_as_the_budget_is_exhausted_and_exceeded() {
         let memory = Arc::<MemoryBudget>::default();
         let account = memory.account(Purpose::Replies);
-        for (used, is_exhausted, is_overdrawn, overdraft) in [
+        for (used, is_exhausted, is_overdrawn, threshold) in [
             (924, false, false, 200),
             (1024, true, false, 32),
             (1280, true, false, 32),
@@ -521,8 +611,11 @@ mod tests {
             let _held = Reservation::new(&account, used * MIB);
             assert_eq!(memory.is_exhausted(), is_exhausted, "{used}");
             assert_eq!(memory.is_overdrawn(), is_overdrawn, "{used}");
-            assert!(account.may_overdraw(overdraft * MIB - 1), "{used}");
-            assert!(!account.may_overdraw(overdraft * MIB), "{used}");
+            assert!(
+                account.is_below_drop_threshold(threshold * MIB - 1),
+                "{used}"
+            );
+            assert!(!account.is_below_drop_threshold(threshold * MIB), "{used}");
         }
     }
 
@@ -543,12 +636,12 @@ mod tests {
     }
 
     #[test]
-    fn base_window_and_overdraft_have_bounds() {
+    fn base_window_and_drop_threshold_have_bounds() {
         for (limit, window) in [(MIB, MIB / 8), (128 * MIB, MIB / 4), (1024 * MIB, MIB)] {
             let memory = Arc::new(MemoryBudget::new(limit));
             assert_eq!(memory.base_window(), window);
             let all = Reservation::new(&memory.account(Purpose::Replies), limit);
-            assert!(all.budget().may_overdraw(MIB - 1));
+            assert!(all.budget().is_below_drop_threshold(MIB - 1));
         }
     }
 

@@ -11,9 +11,9 @@ use futures::FutureExt;
 use http_body::Frame;
 use tokio::sync::oneshot;
 
+use super::batch::Batch;
 use super::compression::Compressor;
 use super::ids::StreamNumber;
-use super::send_buffer::Batch;
 use super::send_queue::BatchSource;
 
 /// One or more complete, length-prefixed messages.

@@ -1,9 +1,9 @@
 //! Backpressure for replies, on both transports.
 //!
 //! While a client has no room for more unread replies, its handlers wait to start and its sinks
-//! wait to send, and they take turns. A handler that has started cannot wait, so it reserves room
-//! for the reply that its method is expected to make: at its start with plain gRPC, and at its
-//! release on a node stream.
+//! wait to send, in one line. A handler that has started cannot wait, so it reserves room for the
+//! reply that its method is expected to make: at its start with plain gRPC, and at its release on a
+//! node stream.
 //!
 //! | Method of [`ReplyBudget`] | Used by | Without room |
 //! |---|---|---|
@@ -11,6 +11,10 @@
 //! | `reserve`, `reserve_for` | a sink, or any sender that knows its size | waits in line, then charges |
 //! | `charge`, `charge_expected` | a queue, or a handler that has started | charges anyway |
 //! | `admit` | a handler that has returned | fails an unexpectedly large reply if memory is short |
+//!
+//! A *share* is the configured limit on the replies to one IP address. The server's free memory can
+//! lower that limit; see `util/budget.rs`. `sink_policy.rs` divides a node stream's room among its
+//! sinks.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -35,8 +39,21 @@ pub(crate) const SINK_BUFFER_BYTES: usize = 1024 * 1024;
 const MIN_HOLD_UP: Duration = Duration::from_millis(100);
 const MAX_HOLD_UP: Duration = Duration::from_secs(1);
 
-/// The multiple of its peer's limit up to which a call without unread replies passes the others.
+/// A plain gRPC call without unread replies skips the line until its address holds this many
+/// shares. Without that bound, a client could open many calls and read none of them.
 const MAX_SHARES: usize = 3;
+
+/// A plain gRPC call buffers up to this fraction of its address's limit without waiting in line.
+/// The fraction is small, because a paused download keeps its buffer.
+const SPARE_DIVISOR: usize = 32;
+
+/// Replies vary, so they count as expected up to this multiple of their method's recent size and
+/// time.
+const TOLERANCE_FACTOR: u32 = 2;
+
+/// Each smaller reply lowers the expected size by this fraction, so that a method with mixed sizes
+/// keeps reserving room for its large replies.
+const DECAY_DIVISOR: usize = 8;
 
 /// The limits of a queue.
 #[derive(Clone, Copy, Debug)]
@@ -55,10 +72,11 @@ pub(crate) struct AddressReplies {
 
 impl AddressReplies {
     pub(crate) fn new(limit: usize, memory: &Arc<MemoryBudget>) -> Self {
-        let account = || Arc::new(ByteBudget::new(limit).within(memory, Purpose::Replies));
+        let unread = ByteBudget::new(limit).within(memory, Purpose::Replies);
+        let set_aside = ByteBudget::new(limit).within(memory, Purpose::Replies);
         Self {
-            unread: account(),
-            set_aside: account(),
+            unread: Arc::new(unread),
+            set_aside: Arc::new(set_aside),
         }
     }
 
@@ -107,21 +125,23 @@ impl ReplyBudget {
     /// separately. While memory lasts, a call without unread replies need not wait for the others.
     pub(crate) async fn wait_for_call_room(&self, call: &ByteBudget) {
         call.wait_for_capacity().await;
-        let may_pass = async {
+
+        let skip_line = async {
             // Every reply that is read wakes the waiters of the address, so keep those few.
             call.wait_until(|| call.bytes() == 0).await;
-            let has_memory = || {
-                self.address.is_within(MAX_SHARES)
-                    && self.address.may_overdraw(self.address.bytes())
-            };
-            let may_pass = || call.bytes() == 0 && has_memory();
-            self.address.wait_until(may_pass).await;
+            self.address.wait_until(|| self.may_skip_line(call)).await;
         };
         tokio::select! {
             biased;
             () = self.wait_for_room() => {}
-            () = may_pass => {}
+            () = skip_line => {}
         }
+    }
+
+    fn may_skip_line(&self, call: &ByteBudget) -> bool {
+        call.bytes() == 0
+            && self.address.is_within(MAX_SHARES)
+            && self.address.is_below_drop_threshold(self.address.bytes())
     }
 
     /// Charges `bytes` without waiting.
@@ -132,16 +152,16 @@ impl ReplyBudget {
     /// Charges the expected reply of a handler that starts, unless its method's replies are small.
     ///
     /// A slow handler keeps its reservation for long, and may be a long poll that waits for a later
-    /// request. Its reply is therefore set aside, up to a second limit of the address. With more,
-    /// slow reads would take the memory of other clients.
+    /// request. Its reply is therefore set aside, in a second share of the address. With more, slow
+    /// reads would take the memory of other clients.
     pub(crate) fn charge_expected(&self, size: &ReplySize) -> Option<Reservation> {
         let bytes = size.get()?;
+
         let is_slow = size.usual_time() > MIN_HOLD_UP;
-        Some(if is_slow && !self.set_aside.is_full() {
-            Reservation::new(&self.set_aside, bytes)
-        } else {
-            self.charge(bytes)
-        })
+        if is_slow && !self.set_aside.is_full() {
+            return Some(Reservation::new(&self.set_aside, bytes));
+        }
+        Some(self.charge(bytes))
     }
 
     /// Returns the current limit of the address.
@@ -159,11 +179,10 @@ impl ReplyBudget {
         self.address.has_plenty()
     }
 
-    /// Returns the size up to which a plain gRPC call may buffer without waiting in line. It is a
-    /// small part of the address's limit, because a paused download keeps it.
+    /// Returns the size up to which a plain gRPC call may buffer without waiting in line.
     pub(crate) fn spare_bytes(&self) -> usize {
         if self.has_plenty() {
-            self.max_bytes() / 32
+            self.max_bytes() / SPARE_DIVISOR
         } else {
             0
         }
@@ -196,12 +215,15 @@ impl ReplyBudget {
             self.address.wait_until(|| self.has_room()).await;
             self.charge(bytes)
         });
+
+        // The first waiter may no longer be polled, so check for room after each timeout.
         while !self.has_room() {
             tracing::trace!(unread = self.own.bytes(), "waiting for reply room");
             if let Ok(reservation) = timeout(MAX_HOLD_UP, &mut in_line).await {
                 return reservation;
             }
         }
+
         self.charge(bytes)
     }
 
@@ -211,17 +233,26 @@ impl ReplyBudget {
     ///
     /// If the reply is unexpectedly large, and the server's memory is nearly used up.
     pub(crate) fn admit(&self, bytes: usize, reserved: Option<Reservation>) -> Result<(), Status> {
-        let reserved = reserved.map_or(0, |reserved| reserved.bytes());
-        let is_expected = bytes <= MAX_SMALL_REPLY_BYTES.max(2 * reserved);
-        // Within the limit of their address, clients do not fail for each other's replies.
-        let holder = if self.address.is_within(1) {
-            &self.own
-        } else {
-            &self.address
-        };
-        if is_expected || self.own.bytes() == 0 || self.address.may_overdraw(holder.bytes()) {
+        // The reply replaces its reservation, which must not count as unread below.
+        let reserved_bytes = reserved.as_ref().map_or(0, Reservation::bytes);
+        drop(reserved);
+
+        let max_expected_bytes = TOLERANCE_FACTOR as usize * reserved_bytes;
+        let is_expected = bytes <= max_expected_bytes.max(MAX_SMALL_REPLY_BYTES);
+        if is_expected || self.own.bytes() == 0 {
             return Ok(());
         }
+
+        // Within the share of their address, clients do not fail for each other's replies.
+        let unread_bytes = if self.address.is_within(1) {
+            self.own.bytes()
+        } else {
+            self.address.bytes()
+        };
+        if self.address.is_below_drop_threshold(unread_bytes) {
+            return Ok(());
+        }
+
         Err(Status::resource_exhausted(
             "the client has too many unread replies; read them sooner, make fewer calls at once, \
              or raise Server::memory_budget",
@@ -242,7 +273,8 @@ impl ReplySize {
     /// Returns `None` if the replies have been small.
     #[inline]
     pub(crate) fn get(&self) -> Option<usize> {
-        Some(self.bytes.load(Relaxed)).filter(|bytes| *bytes > MAX_SMALL_REPLY_BYTES)
+        let bytes = self.bytes.load(Relaxed);
+        (bytes > MAX_SMALL_REPLY_BYTES).then_some(bytes)
     }
 
     #[inline]
@@ -250,8 +282,8 @@ impl ReplySize {
         // Small replies need not write to the shared value.
         let expected = self.get().unwrap_or(0);
         if bytes.max(expected) > MAX_SMALL_REPLY_BYTES {
-            self.bytes
-                .store(bytes.max(expected - expected / 8), Relaxed);
+            let decayed = expected - expected / DECAY_DIVISOR;
+            self.bytes.store(bytes.max(decayed), Relaxed);
         }
     }
 
@@ -269,11 +301,13 @@ impl ReplySize {
     ) -> (F::Output, usize) {
         let start = Instant::now();
         let mut handler = pin!(handler);
-        let hold_up = (2 * self.usual_time()).clamp(MIN_HOLD_UP, MAX_HOLD_UP);
+
+        let hold_up = (TOLERANCE_FACTOR * self.usual_time()).clamp(MIN_HOLD_UP, MAX_HOLD_UP);
         let in_time = match reservation {
             Some(_) => timeout(hold_up, &mut handler).await,
             None => Ok(handler.as_mut().await),
         };
+
         let reply = match in_time {
             Ok(reply) => reply,
             Err(_) => {
@@ -282,12 +316,14 @@ impl ReplySize {
                 handler.await
             }
         };
+
         let bytes = len(&reply);
         self.record(bytes);
         if bytes > MAX_SMALL_REPLY_BYTES && start.elapsed() <= MAX_HOLD_UP {
-            self.millis
-                .store(start.elapsed().as_millis() as u64, Relaxed);
+            let millis = start.elapsed().as_millis() as u64;
+            self.millis.store(millis, Relaxed);
         }
+
         (reply, bytes)
     }
 }
@@ -335,6 +371,7 @@ mod tests {
             let (_, [budget, _]) = clients();
             let mut unread = vec![budget.charge(LIMIT)];
             let (sender, mut admitted) = mpsc::unbounded_channel();
+
             let mut waiters = Vec::new();
             for number in 0..30 {
                 let budget = Arc::clone(&budget);
@@ -344,6 +381,7 @@ mod tests {
                 waiters.push((number, tokio::spawn(task)));
                 sleep(MS).await;
             }
+
             while !waiters.is_empty() {
                 assert!(!budget.has_room(), "seed {seed}: room is unused");
                 if rng.u8(..4) == 0 {
@@ -360,6 +398,7 @@ mod tests {
                     unread.push(reservation);
                 }
             }
+
             drop(unread);
             assert_eq!(budget.free_bytes(), LIMIT, "seed {seed}");
         }

@@ -13,9 +13,9 @@ use prost::encoding::{self, DecodeContext, WireType};
 use tonic::Status;
 use tonic::codec::CompressionEncoding;
 
+use super::batch::padded;
 use super::fields::{field, key};
 use super::headers::ACCEPT_ENCODING;
-use super::send_buffer::padded;
 use crate::rpc::{PREFIX_BYTES, decode_prefix, encode_prefix};
 
 /// Smaller payloads are not worth compressing.

@@ -1,0 +1,119 @@
+//! Encodes replies and errors for a node stream.
+
+use tonic::Status;
+
+use crate::rpc::status::shortened;
+use crate::rpc::{Deadline, Encode, MessageSize, MethodDescriptor};
+use crate::wire::{CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus};
+
+/// Encoder for the replies and errors of one node stream call.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReplyEncoder {
+    pub(crate) call_id: u64,
+    /// The caller's deadline, without the handler timeout.
+    pub(crate) deadline: Deadline,
+    pub(crate) method: &'static MethodDescriptor,
+    pub(crate) max_message_size: MessageSize,
+    /// Whether the client supports the protocol extensions.
+    pub(crate) extended: bool,
+}
+
+impl ReplyEncoder {
+    /// Returns the details that the queue needs to drop this call's replies.
+    #[inline]
+    pub(crate) fn reply_to(&self) -> ReplyTo {
+        // The client reports the failure of a one-way call whenever it arrives.
+        let deadline = self
+            .deadline
+            .instant()
+            .filter(|_| !CallId::is_one_way(self.call_id));
+
+        ReplyTo {
+            call_id: CallId::received(self.call_id),
+            deadline,
+            is_streamed: self.method.streams_replies(),
+        }
+    }
+
+    /// Encodes `reply` into `frame` and checks its size.
+    #[inline(always)]
+    pub(crate) fn reply(&self, reply: &dyn Encode, frame: &mut GrpcFrame) -> Result<(), Status> {
+        self.header().write(reply, frame)?;
+        if frame.as_slice().len() > self.max_message_size.max_bytes() {
+            self.max_message_size.check("reply", reply.encoded_len())?;
+        }
+        Ok(())
+    }
+
+    /// Encodes an error reply. Returns `None` if it is too large to send.
+    pub(crate) fn failure(self, status: &Status) -> Option<GrpcFrame> {
+        let shorter = shortened(status);
+        let status = shorter.as_ref().unwrap_or(status);
+
+        let encoded = RpcStatus::from_status(status);
+        let header = MessageHeader {
+            status: Some(&encoded),
+            metadata: self.extended.then(|| status.metadata()),
+            ..self.final_header()
+        };
+
+        let frame = header.encode_empty().or_else(|_| {
+            // The status metadata cannot be encoded. Send the code and message without it.
+            let bare = MessageHeader {
+                metadata: None,
+                ..header
+            };
+            bare.encode_empty()
+        });
+        frame.ok()
+    }
+
+    /// Enqueues an error reply.
+    #[cold]
+    pub(crate) fn refuse(self, status: &Status, queue: &Queue) {
+        if let Some(frame) = self.failure(status) {
+            queue.push_reply(&frame, self.reply_to());
+        }
+    }
+
+    /// Encodes the end-of-stream marker. Returns `None` if the client does not support it.
+    pub(crate) fn end(self) -> Option<GrpcFrame> {
+        if !self.extended {
+            return None;
+        }
+        self.final_header().encode_empty().ok()
+    }
+
+    /// Returns the header of the call's final message.
+    fn final_header(self) -> MessageHeader<'static> {
+        let ends = self.extended && self.method.streams_replies();
+        MessageHeader {
+            entry: ends.then_some((END, b"")),
+            ..self.header()
+        }
+    }
+
+    fn header(self) -> MessageHeader<'static> {
+        MessageHeader {
+            call_id: self.call_id,
+            method: Some(MethodName::Descriptor(self.method)),
+            ..MessageHeader::default()
+        }
+    }
+}
+
+/// Encodes an error reply for a request that has no handler.
+pub(crate) fn failure(
+    call_id: u64,
+    method: MethodName<'_>,
+    status: &Status,
+) -> Result<GrpcFrame, Status> {
+    let status = RpcStatus::from_status(status);
+    let header = MessageHeader {
+        call_id,
+        method: Some(method),
+        status: Some(&status),
+        ..MessageHeader::default()
+    };
+    header.encode_empty()
+}

@@ -1,0 +1,109 @@
+//! The sink that a streaming handler sees, on either transport.
+
+use prost::Message;
+use tonic::Status;
+
+use super::response_sink::{ResponseSink, SLOTS};
+use super::stream_sink::StreamSink;
+use crate::rpc::AnyMessage;
+use crate::server::handler::buffer_limit::BufferLimit;
+use crate::util::debug_fields;
+
+/// The sender for the replies of a method that `returns (stream ...)`.
+///
+/// The stream ends once the handler has returned and the sink is dropped.
+///
+/// # Backpressure
+///
+/// A sink buffers about 1 MiB, and less near the client's
+/// [limits](crate::server::StreamLimits#memory). It buffers more while less than a quarter of the
+/// server's memory and of its peer's share is in use:
+///
+/// * The sinks of a node stream together buffer a quarter of the stream's
+///   [limit](crate::server::StreamLimits::replies), which is 16 MiB by default. A lone sink
+///   uses that room only if its client takes over 5 ms per MiB.
+/// * A plain gRPC call buffers 1 MiB, plus [`CAPACITY`](Self::CAPACITY) replies of any size, up to
+///   a 32nd of the peer's share.
+///
+/// This suits a watch, whose writer must not wait. A handler that sends as fast as its sink accepts
+/// should [lower the buffer](Self::with_buffer_limit).
+///
+/// # Order
+///
+/// The replies of one call arrive in order, followed by its end or error. A node stream also keeps
+/// the order between calls until about 1 MiB of streamed replies is unsent. Beyond that, reply
+/// streams send in round robin, and single replies overtake them. Streams that are buffered to
+/// their end pool their bandwidth, and so end one after the other instead of all last. Give
+/// downloads a lane of their own if they would leave too little bandwidth to a watch.
+pub struct ReplySink<T> {
+    sink: AnySink,
+    erase: fn(T) -> AnyMessage,
+    limit: Option<BufferLimit>,
+}
+
+/// A [`ReplySink`] of any type.
+pub(crate) enum AnySink {
+    Response(ResponseSink),
+    Stream(StreamSink),
+}
+
+impl<T: Message + 'static> From<AnySink> for ReplySink<T> {
+    fn from(sink: AnySink) -> Self {
+        Self {
+            sink,
+            erase: AnyMessage::new,
+            limit: None,
+        }
+    }
+}
+
+impl<T> ReplySink<T> {
+    /// The number of small replies that a plain gRPC call buffers even if memory is short: 16.
+    pub const CAPACITY: usize = SLOTS;
+
+    /// Lowers the buffer, so that [`send`](Self::send) waits unless the unsent replies fit in
+    /// `bytes`. A larger reply waits until the buffer is empty.
+    ///
+    /// Use this for a feed of the latest state, whose replies would grow old in a deep buffer, and
+    /// for downloads, so that frozen clients hold little memory. Do not use it if `send` must not
+    /// wait, as when the handler of a write feeds a watch.
+    ///
+    /// The limit covers the encoded size of the replies that are sent from now on. It is at least
+    /// 2 KiB, and never raises the [default](Self#backpressure). HTTP/2 holds about 100 KiB more,
+    /// and the network and the client have buffers of their own.
+    ///
+    /// Busy sinks share a node stream in proportion to their limits, up to about 1 MiB. Beside a
+    /// download without a limit, a feed sends about `bytes` for each MiB, unless it has its own
+    /// lane. Streams that exceed their limits also [end together](Self#order) if they start
+    /// together.
+    #[must_use]
+    pub fn with_buffer_limit(mut self, bytes: usize) -> Self {
+        self.limit = Some(BufferLimit::new(bytes));
+        self
+    }
+}
+
+impl<T: Message> ReplySink<T> {
+    /// Waits for capacity, then enqueues the reply.
+    ///
+    /// # Errors
+    ///
+    /// `Cancelled` if the call was cancelled; the handler can return it with `?`.
+    ///
+    /// `OutOfRange` if the reply is larger than
+    /// [`max_message_size`](crate::Server::max_message_size). The call ends with this error,
+    /// whatever the handler returns.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped before it completes, nothing is sent.
+    pub async fn send(&self, reply: T) -> Result<(), Status> {
+        let limit = self.limit.as_ref();
+        match &self.sink {
+            AnySink::Response(sink) => sink.send((self.erase)(reply), limit).await,
+            AnySink::Stream(sink) => sink.send(&reply, limit).await,
+        }
+    }
+}
+
+debug_fields!([T] ReplySink<T>, |_| {});
