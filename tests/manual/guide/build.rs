@@ -49,7 +49,7 @@ fn chapter_tests(chapter: &str, markdown: &str) -> String {
         let mut code = format!("{before}\n{}{after}", code.replace("// ...", &omitted));
         let has = |words: &[&str]| words.iter().any(|word| code.contains(word));
         if has(&["storage.", "manager."])
-            && !has(&["bind(", "Servers::", "builder()", "\"storage."])
+            && !has(&["bind(", "Servers::", "builder()", "\"storage.", "fn main("])
         {
             let may_fail = parts[index - 1].contains("<!-- may-fail -->");
             code = format!(

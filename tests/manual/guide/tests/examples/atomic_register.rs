@@ -1,0 +1,66 @@
+// The test of the chapter on the atomic register, which includes this file.
+
+/// A replica whose entries the test can reach without a call.
+#[derive(Default)]
+struct Replica {
+    entries: Entries,
+}
+
+impl StorageReplica for Replica {
+    handlers! {
+        get read read_agreed collect collect_async read_correctable
+        hint spread write write_shards write_future history follow
+    }
+}
+
+/// Leaves a partial write on each set of five replicas, and reads it through each pair of them.
+/// Whichever pair a later read reaches, that read must not return an older version.
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn test() -> crate::Result {
+    let ids = [1, 2, 3, 4, 5].map(NodeId::new);
+    let quorums = ReadWrite::new(Quorums::at_least(2, ids)?, Quorums::at_least(4, ids)?)?;
+
+    let links = ids.map(|_| testing::Link::new());
+    let replicas = ids.map(|_| std::sync::Arc::new(Replica::default()));
+    let services = replicas.clone().map(StorageReplicaServer::shared);
+    let servers = testing::Servers::start(services.into_iter().zip(links.clone()));
+    let manager = servers.client().connect().await?;
+    let nodes = manager.configuration();
+    let storage = majority_of(&nodes);
+
+    // Bit `i` of a set stands for `ids[i]`.
+    let sets = 0..1_u32 << ids.len();
+    let mut version = 0;
+    for written in sets.clone() {
+        for nearest in sets.clone().filter(|set| set.count_ones() == 2) {
+            version += 1;
+            for (index, replica) in replicas.iter().enumerate() {
+                if written & (1 << index) != 0 {
+                    replica.entries.put(entry("new", version));
+                }
+
+                // Each far replica gets a request only after the nearer ones have replied.
+                let is_near = nearest & (1 << index) != 0;
+                let millis = if is_near {
+                    1
+                } else {
+                    10 * 3_u64.pow(index as u32)
+                };
+                links[index].set_delay(Duration::from_millis(millis));
+            }
+
+            let returned = read(&nodes, &quorums, key()).await?;
+            let outdated = replicas
+                .iter()
+                .filter(|replica| replica.entries.get(&key()).version < returned.version);
+            assert!(
+                outdated.count() < 2,
+                "a read quorum is outdated: written to {written:05b}, read from {nearest:05b}"
+            );
+
+            // Let the stragglers finish before the delays change.
+            storage.collect(key()).all().await?;
+        }
+    }
+    Ok(())
+}
