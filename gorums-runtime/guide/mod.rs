@@ -28,5 +28,6 @@ chapters! {
     interceptors: "interceptors.md"
     peers: "peers.md"
     testing: "testing.md"
+    guarantees: "guarantees.md"
     glossary: "glossary.md"
 }

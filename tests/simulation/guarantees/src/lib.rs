@@ -1,4 +1,4 @@
-//! Checks the guarantees in `docs/guarantees.md` under random combinations of features and faults.
+//! Checks the guide's guarantees under random combinations of features and faults.
 //!
 //! A seed selects a `scenario`. The `world` runs it with real managers, servers and systems:
 //! `caller` makes the calls, `replica` handles them, and `faults` disrupts them. All three write to

@@ -7,7 +7,7 @@ use gorums_runtime::NodeId;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::Code;
 
-use super::Guarantee::{Ends, Graceful, NoSilentLoss, Order};
+use super::Guarantee::{Delivery, LossReporting, Order, Termination};
 use super::overload::is_skip;
 use super::{Checker, Exception, TIMER_SLACK};
 use crate::caller::REJECTED;
@@ -24,7 +24,10 @@ impl Checker<'_> {
         let run = self.run(id, node);
         let has_ended = |end| self.runs(id, node).iter().any(|run| run.has(end));
         let is_limited = |applies| {
-            Exception::Limits.waives(Ends, applies && self.scenario.has(Feature::SmallLimits))
+            Exception::Limits.waives(
+                Termination,
+                applies && self.scenario.has(Feature::SmallLimits),
+            )
         };
         let never_ends =
             self.scenario.has(Feature::LegacyProtocol) && call.plan.kind.streams_replies();
@@ -43,11 +46,11 @@ impl Checker<'_> {
                     && error.status().message().contains("too many unread replies");
                 is_limited(true)
                     || self.is_shed(id, call)
-                    || Exception::Limits.waives(Ends, is_reply_dropped)
+                    || Exception::Limits.waives(Termination, is_reply_dropped)
             }
             Code::Unavailable => {
                 self.may_miss_handover(call, run.is_some())
-                    || Exception::Legacy.waives(Ends, outlasts_connection)
+                    || Exception::Legacy.waives(Termination, outlasts_connection)
             }
             Code::DeadlineExceeded => self.has_expired(call, call.ended()) || self.may_lag(call),
             Code::Cancelled => self.has_expired(call, call.ended()) || self.is_abandoned(call),
@@ -55,8 +58,8 @@ impl Checker<'_> {
         };
         // A server that shuts down may refuse a request, but has to answer one that it has started
         // in time.
-        let is_owed_reply = !Exception::ReverseCall.waives(Graceful, call.is_reverse)
-            && !Exception::Legacy.waives(Ends, never_ends)
+        let is_owed_reply = !Exception::ReverseCall.waives(Delivery, call.is_reverse)
+            && !Exception::Legacy.waives(Termination, never_ends)
             // The error may be that of a later attempt.
             && !call.plan.may_retry()
             && run.is_some_and(|run| self.ends_within_grace(run) && !self.has_expired(call, run.ended()));
@@ -74,7 +77,7 @@ impl Checker<'_> {
         self.has_expired(call, call.ended())
             || self.is_abandoned(call)
             || call.nodes.iter().any(is_cut_off)
-            || Exception::NodeRemoved.waives(Graceful, self.is_closed_during_removal(call))
+            || Exception::NodeRemoved.waives(Delivery, self.is_closed_during_removal(call))
     }
 
     /// Returns whether the caller's shutdown may have ended `call` before the removal of a node
@@ -136,19 +139,19 @@ impl Checker<'_> {
             || self.is_duplicate(call, node)
             || self.may_miss_handover(call, false)
             || self.is_skipped_straggler(id, call, node, overtaken_at)
-            || Exception::Thrifty.waives(Graceful, plan.is_thrifty)
+            || Exception::Thrifty.waives(Delivery, plan.is_thrifty)
             || Exception::CancelledStraggler.waives(
-                Graceful,
+                Delivery,
                 (is_straggler && plan.cancel_rest)
                     || self.is_abandoned(call)
                     || expires(self.deadline(call)),
             )
             || Exception::StragglerLimits.waives(
-                Graceful,
+                Delivery,
                 is_straggler && (expires(lag_expiry) || has_many_stragglers()),
             )
             || Exception::Limits.waives(
-                Graceful,
+                Delivery,
                 self.scenario.has(Feature::SmallLimits) && is_rejected(),
             )
     }
@@ -160,7 +163,7 @@ impl Checker<'_> {
             || self.is_duplicate(call, node)
             || self.may_miss_handover(call, false)
             // The node of an aged connection closes, which ends its retries.
-            || Exception::ReverseCall.waives(Graceful, call.is_reverse && self.scenario.has(Feature::ConnectionAgeing))
+            || Exception::ReverseCall.waives(Delivery, call.is_reverse && self.scenario.has(Feature::ConnectionAgeing))
     }
 
     /// Returns whether the request to `node` may have been waiting at its `expiry`, and the caller
@@ -184,7 +187,7 @@ impl Checker<'_> {
                 || self.is_reported(call, node, Code::DeadlineExceeded, expiry))
     }
 
-    /// Returns when `node` first started a request that guarantee 2 orders after `call`.
+    /// Returns when `node` first started a request that the runtime must order after `call`.
     fn overtaken_at(&self, id: usize, call: &Call, node: NodeId) -> Option<Duration> {
         let later_runs = self.history.runs.iter().filter(|run| {
             let later = &self.history.calls[run.call];
@@ -227,13 +230,13 @@ impl Checker<'_> {
             matches!(process.host, Host::Server(_)) || process.unfinished.contains(&node);
         let is_removed = || {
             let mut causes = self.causes(call, node, until);
-            Exception::NodeRemoved.waives(Graceful, causes.any(|it| it == Cause::NodeRemoval))
+            Exception::NodeRemoved.waives(Delivery, causes.any(|it| it == Cause::NodeRemoval))
         };
         (is_reported && (has_timed_out || is_removed()))
-            || Exception::SenderGone.waives(Graceful, !exit.is_graceful)
-            || Exception::ReverseCall.waives(Graceful, call.is_reverse)
+            || Exception::SenderGone.waives(Delivery, !exit.is_graceful)
+            || Exception::ReverseCall.waives(Delivery, call.is_reverse)
             || Exception::NotAwaited
-                .waives(Graceful, call.is_late || call.plan.kind.streams_replies())
+                .waives(Delivery, call.is_late || call.plan.kind.streams_replies())
     }
 
     /// Returns the earliest time at which `call` may expire.
@@ -269,7 +272,7 @@ impl Checker<'_> {
         let max_lag = self.history.processes[call.process].limits.max_lag;
         let has_passed = |lag| call.started + lag <= call.ended() + TIMER_SLACK;
         Exception::StragglerLimits.waives(
-            Graceful,
+            Delivery,
             call.plan.reads_rest && max_lag.is_some_and(has_passed),
         )
     }
@@ -287,7 +290,7 @@ impl Checker<'_> {
         let has_ended = |exit: Exit| {
             exit.started <= run.ended()
                 && (!self.is_orderly(exit)
-                    || Exception::ReverseCall.waives(Graceful, call.is_reverse))
+                    || Exception::ReverseCall.waives(Delivery, call.is_reverse))
         };
         self.has_expired(call, run.ended())
             || self.exit(run.process).is_some_and(has_ended)
@@ -297,7 +300,7 @@ impl Checker<'_> {
             || self.may_miss_handover(call, true)
     }
 
-    /// Returns whether guarantee 2 orders `call` among the other calls of its lane.
+    /// Returns whether the runtime must order `call` among the other calls of its lane.
     pub(super) fn is_ordered(&self, call: &Call) -> bool {
         let plan = call.plan;
         // On several threads, the history does not tell the order of calls from different tasks.
@@ -326,7 +329,7 @@ impl Checker<'_> {
     pub(super) fn can_report_losses(&self, process: usize) -> bool {
         let is_client = matches!(self.history.processes[process].host, Host::Client(_));
         self.exit(process).is_some_and(|exit| {
-            !Exception::SenderGone.waives(NoSilentLoss, !exit.is_graceful)
+            !Exception::SenderGone.waives(LossReporting, !exit.is_graceful)
                 && (is_client || self.is_orderly(exit))
         })
     }
@@ -338,7 +341,7 @@ impl Checker<'_> {
         let is_raced = self.scenario.mode == Mode::Real
             && call.plan.detach
             && causes.any(|it| it == Cause::NodeRemoval);
-        Exception::NodeRemoved.waives(Graceful, is_raced)
+        Exception::NodeRemoved.waives(Delivery, is_raced)
     }
 
     /// Returns whether the caller was still connected when the handler of its one-way message
@@ -444,7 +447,7 @@ impl Checker<'_> {
                 false => is_confirmed(id),
             };
             let is_misrouted = !(1..=self.scenario.servers).all(|id| is_found(id.into()));
-            !Exception::SharedServer.waives(Ends, is_misrouted)
+            !Exception::SharedServer.waives(Termination, is_misrouted)
         } else if self.scenario.mode == Mode::Real {
             // Real time has no upper bounds, so only a reply proves the recovery.
             is_confirmed(node)
@@ -485,7 +488,7 @@ impl Checker<'_> {
         let mut calls = self.history.calls.iter();
         is_oversized(call)
             || Exception::MessageStream.waives(
-                Graceful,
+                Delivery,
                 shares_stream
                     && calls.any(|other| stream(other) == stream(call) && is_oversized(other)),
             )
@@ -508,9 +511,9 @@ impl Checker<'_> {
         let follows_handover =
             call.is_reverse && has(Feature::ConnectionAgeing) && has(Feature::TaskDelays);
         Exception::AgedConnection.waives(
-            Graceful,
+            Delivery,
             (server_closes || is_refused_twice || follows_handover) && !has_started,
-        ) || Exception::ReverseCall.waives(Graceful, server_closes && call.is_reverse)
+        ) || Exception::ReverseCall.waives(Delivery, server_closes && call.is_reverse)
     }
 
     fn exit(&self, process: usize) -> Option<Exit> {
@@ -528,6 +531,9 @@ impl Checker<'_> {
     /// refuses one of them.
     fn is_duplicate(&self, call: &Call, node: NodeId) -> bool {
         let is_shared = node == ALIAS || node.get() == 1 || call.is_reverse;
-        Exception::SharedServer.waives(Ends, self.scenario.has(Feature::Aliases) && is_shared)
+        Exception::SharedServer.waives(
+            Termination,
+            self.scenario.has(Feature::Aliases) && is_shared,
+        )
     }
 }

@@ -5,15 +5,36 @@ use std::sync::LazyLock;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Guarantee {
-    Order = 2,
-    CountsOnce = 3,
-    NoSilentLoss = 5,
-    Graceful = 6,
-    Ends = 7,
+    Order,
+    SingleCounting,
+    LossReporting,
+    Delivery,
+    Termination,
+}
+
+impl Guarantee {
+    const ALL: [Self; 5] = [
+        Self::Order,
+        Self::SingleCounting,
+        Self::LossReporting,
+        Self::Delivery,
+        Self::Termination,
+    ];
+
+    /// Returns the name that the manual uses.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Order => "order",
+            Self::SingleCounting => "single counting",
+            Self::LossReporting => "loss reporting",
+            Self::Delivery => "delivery",
+            Self::Termination => "termination",
+        }
+    }
 }
 
 /// Declares [`Exception`], each with the file that states it, and the text that precedes the
-/// numbers of its guarantees there.
+/// names of its guarantees there.
 macro_rules! exceptions {
     ($($name:ident: $file:literal $case:literal,)*) => {
         #[derive(Clone, Copy, Debug)]
@@ -25,13 +46,13 @@ macro_rules! exceptions {
 }
 
 exceptions! {
-    SenderGone: "docs/guarantees.md" "A client stops without `Manager::shutdown`",
-    CancelledStraggler: "docs/guarantees.md" "`cancel_rest`, a deadline, or a cancelled parent call",
-    Limits: "docs/guarantees.md" "A [limit](limits.md) is reached",
-    Skipping: "docs/guarantees.md" "wide_area.md#overload)",
-    NodeRemoved: "docs/guarantees.md" "A node is removed",
-    NotAwaited: "docs/guarantees.md" "streamed replies, or starts during `Manager::shutdown`",
-    SharedServer: "docs/guarantees.md" "as with stale DNS",
+    SenderGone: "gorums-runtime/guide/guarantees.md" "A client stops without `Manager::shutdown`",
+    CancelledStraggler: "gorums-runtime/guide/guarantees.md" "`cancel_rest`, a deadline, or a cancelled parent call",
+    Limits: "gorums-runtime/guide/guarantees.md" "A [limit][docs/limits.md] is reached",
+    Skipping: "gorums-runtime/guide/guarantees.md" "[overloaded][wide_area#overload]",
+    NodeRemoved: "gorums-runtime/guide/guarantees.md" "A node is removed",
+    NotAwaited: "gorums-runtime/guide/guarantees.md" "streamed replies, or starts during `Manager::shutdown`",
+    SharedServer: "gorums-runtime/guide/guarantees.md" "as with stale DNS",
     Retry: "gorums-runtime/guide/calls.md" "Retries can repeat and reorder writes**",
     RetryBudget: "gorums-runtime/src/client/manager/builder.rs" "the node's failure is final",
     Thrifty: "gorums-runtime/guide/quorum_systems.md" "skip nodes and can reorder writes**",
@@ -47,17 +68,28 @@ exceptions! {
 }
 
 /// The guarantees that the statement of each exception lists.
-static LISTED: LazyLock<[[bool; 8]; CASES.len()]> = LazyLock::new(|| {
-    std::array::from_fn(|index| {
-        let words = PAGES[index].split_whitespace().filter(|it| *it != "///");
-        let (page, case) = (Vec::from_iter(words).join(" "), CASES[index]);
-        let stated = |marker| page.split_once(&format!("{case}{marker}"));
-        let stated = stated(" | ").or_else(|| stated(", as an exception to guarantee"));
-        let (_, rest) = stated.unwrap_or_else(|| panic!("{case:?} is not a stated exception"));
-        let numbers = rest.split(['.', '|']).next().unwrap_or_default();
-        std::array::from_fn(|number| numbers.contains(&number.to_string()))
-    })
-});
+static LISTED: LazyLock<[Vec<Guarantee>; CASES.len()]> =
+    LazyLock::new(|| std::array::from_fn(|index| listed(PAGES[index], CASES[index])));
+
+/// Returns the guarantees that follow `case`, in the next cell of a table or in the same sentence.
+fn listed(page: &str, case: &str) -> Vec<Guarantee> {
+    let words = page.split_whitespace().filter(|word| *word != "///");
+    let page = Vec::from_iter(words).join(" ");
+
+    let in_table = page.split_once(&format!("{case} | "));
+    let in_sentence = page
+        .split_once(&format!("{case}, as an exception to the [guarantee"))
+        .and_then(|(_, link)| link.split_once(" of "));
+    let Some((_, rest)) = in_table.or(in_sentence) else {
+        panic!("{case:?} is not a stated exception");
+    };
+
+    let names = rest.split(['.', '|']).next().unwrap_or_default();
+    Guarantee::ALL
+        .into_iter()
+        .filter(|guarantee| names.contains(guarantee.name()))
+        .collect()
+}
 
 impl Exception {
     /// Returns `applies`.
@@ -67,9 +99,10 @@ impl Exception {
     /// If the manual does not list this exception for `guarantee`.
     pub(crate) fn waives(self, guarantee: Guarantee, applies: bool) -> bool {
         assert!(
-            LISTED[self as usize][guarantee as usize],
-            "the manual does not list {:?} as an exception to guarantee {}",
-            CASES[self as usize], guarantee as usize
+            LISTED[self as usize].contains(&guarantee),
+            "the manual does not list {:?} as an exception to {}",
+            CASES[self as usize],
+            guarantee.name()
         );
         applies
     }
@@ -77,13 +110,13 @@ impl Exception {
 
 #[test]
 fn each_exception_is_stated_in_the_manual() {
-    for (case, listed) in CASES.iter().zip(*LISTED) {
-        assert!(listed.contains(&true), "{case} lists no guarantee");
+    for (case, listed) in CASES.iter().zip(&*LISTED) {
+        assert!(!listed.is_empty(), "{case} lists no guarantee");
     }
 }
 
 #[test]
-#[should_panic(expected = "as an exception to guarantee 5")]
+#[should_panic(expected = "as an exception to loss reporting")]
 fn exception_cannot_waive_an_unlisted_guarantee() {
-    Exception::Retry.waives(Guarantee::NoSilentLoss, true);
+    Exception::Retry.waives(Guarantee::LossReporting, true);
 }

@@ -79,7 +79,7 @@ impl Checker<'_> {
         self.runs(call, node).last().copied()
     }
 
-    /// Guarantee 1: a call succeeds only with a quorum, and a reply stream is not cut short without
+    /// Integrity: a call succeeds only with a quorum, and a reply stream is not cut short without
     /// an error.
     fn replies_are_complete(&self, id: usize, call: &Call) {
         let has_replied = |node| call.replies_from(node) == call.plan.replies;
@@ -98,7 +98,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 2.
+    /// Order.
     fn at_most_once(&self) {
         for (&(call, node), runs) in &self.runs {
             let (count, plan) = (runs.len(), self.history.calls[call].plan);
@@ -111,7 +111,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 2.
+    /// Order.
     fn in_order(&self) {
         let mut latest = BTreeMap::new();
         for run in &self.history.runs {
@@ -129,14 +129,14 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 3.
+    /// Single counting.
     fn servers_count_once(&self, id: usize, call: &Call) {
         let mut nodes = BTreeMap::new();
         for &(node, run) in &call.replies {
             let process = self.history.runs[run].process;
             let first = *nodes.entry(process).or_insert(node);
             if first != node
-                && !Exception::ReverseCall.waives(Guarantee::CountsOnce, call.is_reverse)
+                && !Exception::ReverseCall.waives(Guarantee::SingleCounting, call.is_reverse)
             {
                 self.fail(format!(
                     "counts once: call {id} counted process {process} as nodes {first} and {node}"
@@ -145,7 +145,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 4.
+    /// Safe resending.
     fn unhandled_is_true(&self, id: usize, call: &Call) {
         for error in &call.errors {
             if !error.may_be_handled() && self.run(id, error.node_id()).is_some() {
@@ -166,13 +166,13 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 5. A message whose handler panicked counts as lost.
+    /// Loss reporting. A message whose handler panicked counts as lost.
     fn no_silent_loss(&self) {
         let mut lost = BTreeMap::<_, Vec<usize>>::new();
         for (id, call) in self.history.calls.iter().enumerate() {
             if !call.plan.kind.is_one_way()
                 || !call.is_completed()
-                || Exception::SenderGone.waives(Guarantee::NoSilentLoss, call.is_late)
+                || Exception::SenderGone.waives(Guarantee::LossReporting, call.is_late)
             {
                 continue;
             }
@@ -219,7 +219,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 5, from the other side: a handled message counts as lost only if it could not be
+    /// Loss reporting, from the other side: a handled message counts as lost only if it could not be
     /// confirmed.
     fn no_invented_loss(&self) {
         if !self.scenario.has(Feature::Credit) || self.scenario.has(Feature::LegacyProtocol) {
@@ -247,7 +247,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 6.
+    /// Delivery.
     fn shutdown_waits_for_handlers(&self) {
         for (id, run) in self.history.runs.iter().enumerate() {
             let process = &self.history.processes[run.process];
@@ -263,7 +263,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantees 6 and 7: a call fails only for a reason, and connection ageing is not one.
+    /// Delivery and termination: a call fails only for a reason, and connection ageing is not one.
     fn failures_have_causes(&self, id: usize, call: &Call) {
         for error in &call.errors {
             if !self.explains_error(id, call, error) {
@@ -285,7 +285,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 6: a call gives up on a node only after its last attempt, even if the caller is
+    /// Delivery: a call gives up on a node only after its last attempt, even if the caller is
     /// shutting down.
     fn retries_are_made(&self, id: usize, call: &Call) {
         // An attempt that would miss the deadline is not made, and a thrifty call may replace the
@@ -294,7 +294,7 @@ impl Checker<'_> {
             || call.plan.is_thrifty
             || self.has_expired(call, call.ended().saturating_add(Backoff::default().max()))
             || Exception::RetryBudget
-                .waives(Guarantee::Graceful, self.scenario.has(Feature::RetryBudget))
+                .waives(Guarantee::Delivery, self.scenario.has(Feature::RetryBudget))
         {
             return;
         }
@@ -309,7 +309,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 6.
+    /// Delivery.
     fn one_way_handlers_are_not_cancelled(&self) {
         for (id, run) in self.history.runs.iter().enumerate() {
             let call = &self.history.calls[run.call];
@@ -326,7 +326,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 6: a completed call reaches its remaining nodes, even if the caller then shuts
+    /// Delivery: a completed call reaches its remaining nodes, even if the caller then shuts
     /// down.
     fn stragglers_arrive(&self, id: usize, call: &Call) {
         for &node in &call.nodes {
@@ -340,7 +340,7 @@ impl Checker<'_> {
         }
     }
 
-    /// Guarantee 7. The phases of the run check the rest of it.
+    /// Termination. The phases of the run check the rest of it.
     fn time_limits_hold(&self) {
         for (id, call) in self.history.calls.iter().enumerate() {
             if call.plan.timeout.is_some_and(|timeout| {

@@ -6,7 +6,7 @@ use gorums_runtime::NodeId;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::Code;
 
-use super::Guarantee::{Ends, Graceful};
+use super::Guarantee::{Delivery, Termination};
 use super::{Checker, Exception, TIMER_SLACK};
 use crate::history::{Call, History, RunEnd};
 use crate::plan::Kind;
@@ -67,7 +67,7 @@ impl Checker<'_> {
                 .run(id, node)
                 .is_none_or(|run| run.has(RunEnd::Skipped));
         Exception::Skipping.waives(
-            Ends,
+            Termination,
             is_undone && self.may_skip(id, call, node, call.ended()),
         )
     }
@@ -100,7 +100,7 @@ impl Checker<'_> {
             )
         };
         Exception::Skipping.waives(
-            Graceful,
+            Delivery,
             self.may_skip(id, call, node, until) && (is_reported() || is_expired()),
         )
     }
@@ -163,7 +163,7 @@ impl Checker<'_> {
             similar().filter(is_slower).count()
         };
         Exception::Shedding.waives(
-            Ends,
+            Termination,
             may_be_shed
                 && similar().any(|other| other.ended() >= call.started)
                 && count_slower(1.0) >= MIN_TIMED_OUT_CALLS
