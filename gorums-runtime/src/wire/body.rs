@@ -160,12 +160,10 @@ impl<Q> InterleavedBody<Q> {
 impl<Q: BatchSource> MessageSource for InterleavedBody<Q> {
     fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
         let messages = ready!(self.poll_sources(cx));
-        Poll::Ready(match self.compressor.get() {
-            Some(compressor) => {
-                messages.map(|batch| WholeMessages(compressor.compress_batch(batch.0)))
-            }
-            None => messages,
-        })
+        let Some(compressor) = self.compressor.get() else {
+            return Poll::Ready(messages);
+        };
+        Poll::Ready(messages.map(|batch| WholeMessages(compressor.compress_batch(batch.0))))
     }
 }
 
@@ -175,16 +173,19 @@ impl<Q: BatchSource> InterleavedBody<Q> {
         let Some(reverse) = &mut self.reverse else {
             return self.own.poll_messages(cx);
         };
+
         if self.is_reverse_first
             && let Poll::Ready(messages) = reverse.poll_messages(cx)
         {
             self.is_reverse_first = false;
             return Poll::Ready(Some(messages));
         }
+
         if let Poll::Ready(messages) = self.own.poll_messages(cx) {
             self.is_reverse_first = true;
             return Poll::Ready(messages);
         }
+
         let messages = ready!(reverse.poll_messages(cx));
         self.is_reverse_first = false;
         Poll::Ready(Some(messages))
@@ -225,11 +226,11 @@ mod tests {
     }
 
     fn push(queue: &Queue, call_id: u64) {
-        let head = MessageHeader {
+        let header = MessageHeader {
             call_id,
             ..MessageHeader::default()
         };
-        let frame = head.encode_empty().expect("it is small");
+        let frame = header.encode_empty().expect("it is small");
         assert!(queue.push(&frame));
     }
 
@@ -259,9 +260,11 @@ mod tests {
         let (reverse, reverse_queue_body) = queue();
         let (sender, reverse_body) = ReverseBody::new();
         let mut body = InterleavedBody::new(own_body, Some(reverse_body));
+
         push(&own, 1);
         assert_eq!(next(&mut body), Poll::Ready(Some(vec![1])));
         assert_eq!(next(&mut body), Poll::Pending);
+
         sender.send(Box::new(reverse_queue_body)).expect("it waits");
         push(&own, 2);
         push(&reverse, 5);
@@ -278,10 +281,12 @@ mod tests {
         let (sender, reverse_body) = ReverseBody::new();
         let mut body = InterleavedBody::new(own_body, Some(reverse_body));
         sender.send(Box::new(reverse_queue_body)).expect("it waits");
+
         push(&reverse, 5);
         reverse.close();
         assert_eq!(next(&mut body), Poll::Ready(Some(vec![5])));
         assert_eq!(next(&mut body), Poll::Pending);
+
         push(&own, 1);
         assert_eq!(next(&mut body), Poll::Ready(Some(vec![1])));
         own.close();

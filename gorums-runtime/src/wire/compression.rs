@@ -51,7 +51,7 @@ static ALGORITHMS: &[Algorithm] = &[
     Algorithm {
         encoding: CompressionEncoding::Zstd,
         name: "zstd",
-        key: 14 << 3 | 2,
+        key: key::ZSTD_PAYLOAD,
         compress: |data| zstd::bulk::compress(data, zstd::DEFAULT_COMPRESSION_LEVEL),
         decoder: |data| {
             let mut decoder = zstd::stream::read::Decoder::with_buffer(data)?;
@@ -63,7 +63,7 @@ static ALGORITHMS: &[Algorithm] = &[
     Algorithm {
         encoding: CompressionEncoding::Gzip,
         name: "gzip",
-        key: 13 << 3 | 2,
+        key: key::GZIP_PAYLOAD,
         compress: |data| {
             let mut encoder =
                 flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
@@ -116,7 +116,11 @@ impl Compressor {
 
     /// Compresses the payloads in a batch of length-prefixed messages.
     pub(super) fn compress_batch(&self, batch: Bytes) -> Bytes {
-        let (mut output, mut copied, mut start) = (Vec::new(), 0, 0);
+        let mut output = Vec::new();
+        // The position in `batch` up to which `output` is complete. Unchanged messages are copied
+        // late, so that a batch without a compressed message is not copied at all.
+        let mut copied = 0;
+        let mut start = 0;
         while let Some((_, len)) = decode_prefix(&batch[start..]) {
             let end = start + PREFIX_BYTES + len;
             if len >= MIN_PAYLOAD_BYTES
@@ -129,9 +133,11 @@ impl Compressor {
             }
             start = end;
         }
+
         if output.is_empty() {
             return batch;
         }
+
         output.extend_from_slice(&batch[copied..]);
         if output.len() < MIN_BATCH_BYTES {
             padded(&output, MIN_BATCH_BYTES)
@@ -147,19 +153,22 @@ impl Compressor {
         let (_, algorithm) = self
             .rules
             .iter()
-            .find(|(only, _)| only.is_none_or(|only| only == service))?;
+            .find(|(scope, _)| scope.is_none_or(|scope| scope == service))?;
+
         let (before, payload, after) = split_at_field(message, key::PAYLOAD)?;
         if payload.len() < MIN_PAYLOAD_BYTES {
             return None;
         }
-        let data = (algorithm.compress)(payload).ok()?;
+        let compressed = (algorithm.compress)(payload).ok()?;
+
         let mut output = vec![key::UNCOMPRESSED_SIZE];
         encoding::encode_varint(payload.len() as u64, &mut output);
         output.extend_from_slice(before);
         output.extend_from_slice(after);
         output.push(algorithm.key);
-        encoding::encode_varint(data.len() as u64, &mut output);
-        output.extend_from_slice(&data);
+        encoding::encode_varint(compressed.len() as u64, &mut output);
+        output.extend_from_slice(&compressed);
+
         (output.len() < message.len()).then_some(output)
     }
 }
@@ -193,25 +202,29 @@ impl Decompressor {
     /// Restores a message from the result of [`split_compressed`]. The caller must check `size`
     /// against its limit.
     pub(super) fn decompress(&self, message: &[u8], size: usize) -> Result<Bytes, Status> {
-        let invalid =
-            |reason: &str| Status::internal(format!("cannot decompress a message: {reason}"));
-        let found = self
+        let (algorithm, (before, compressed, after)) = self
             .0
             .iter()
-            .find_map(|algorithm| Some((algorithm, split_at_field(message, algorithm.key)?)));
-        let (algorithm, (before, data, after)) =
-            found.ok_or_else(|| invalid("its encoding was not negotiated"))?;
+            .find_map(|algorithm| Some((algorithm, split_at_field(message, algorithm.key)?)))
+            .ok_or_else(|| decompression_error("its encoding was not negotiated"))?;
+
         let mut output = [before, after, &[key::PAYLOAD]].concat();
         encoding::encode_varint(size as u64, &mut output);
-        let read = (algorithm.decoder)(data).and_then(|it| read_growing(it, size, &mut output));
+
+        let read = (algorithm.decoder)(compressed)
+            .and_then(|decoder| read_growing(decoder, size, &mut output));
         match read {
             Ok(()) => Ok(output.into()),
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                Err(invalid("its payload is shorter than announced"))
+                Err(decompression_error("its payload is shorter than announced"))
             }
-            Err(error) => Err(invalid(&error.to_string())),
+            Err(error) => Err(decompression_error(&error.to_string())),
         }
     }
+}
+
+fn decompression_error(reason: &str) -> Status {
+    Status::internal(format!("cannot decompress a message: {reason}"))
 }
 
 /// Appends all bytes of `decoder` to `output`, and fails unless there are `size` of them. The size
@@ -226,6 +239,7 @@ fn read_growing(mut decoder: impl Read, size: usize, output: &mut Vec<u8>) -> io
         decoder.read_exact(&mut output[start..])?;
         decoded += step;
     }
+
     // Reading the end also verifies the checksum.
     match decoder.read(&mut [0])? {
         0 => Ok(()),
@@ -248,8 +262,9 @@ fn split_at_field(message: &[u8], key: u8) -> Option<(&[u8], &[u8], &[u8])> {
     loop {
         let before = &message[..message.len() - rest.len()];
         let (tag, wire_type) = encoding::decode_key(&mut rest).ok()?;
-        if tag == u32::from(key >> 3) && wire_type == WireType::LengthDelimited {
-            return Some((before, field(&mut rest).ok()?, rest));
+        if tag == key::tag_of(key) && wire_type == WireType::LengthDelimited {
+            let value = field(&mut rest).ok()?;
+            return Some((before, value, rest));
         }
         encoding::skip_field(wire_type, tag, &mut rest, DecodeContext::default()).ok()?;
     }
@@ -309,6 +324,7 @@ mod tests {
                 decompressor.decompress(fields, size).expect("intact"),
                 original
             );
+
             for wrong in [0, size - 1, size + 1] {
                 decompressor
                     .decompress(fields, wrong)
@@ -317,6 +333,7 @@ mod tests {
             Decompressor::default()
                 .decompress(fields, size)
                 .expect_err("not negotiated");
+
             for _ in 0..500 {
                 let mut corrupt = fields.to_vec();
                 corrupt[random.usize(..fields.len())] = random.u8(..);
@@ -353,7 +370,8 @@ mod tests {
 
     #[test]
     fn zstd_window_is_limited() {
-        let (zstd, (_, decompressor)) = (&ALGORITHMS[0], pair(&ALGORITHMS[0]));
+        let zstd = &ALGORITHMS[0];
+        let (_, decompressor) = pair(zstd);
         for (window_log, is_accepted) in [(21, true), (22, false), (27, false)] {
             // A frame without a content size, whose only block is the byte 7.
             let frame = [
@@ -380,6 +398,7 @@ mod tests {
         let compressed = compressor
             .compress(&message("p.S.M", &vec![1; 300_000]))
             .expect("it shrinks");
+
         let queue = Arc::new(Queue::new(Capacity {
             messages: 3,
             bytes: 1000,
@@ -387,12 +406,13 @@ mod tests {
         while queue.push(&GrpcFrame::received(&compressed)) {}
         let body = Body::new(QueueBody::new(Arc::clone(&queue), queue.stream()));
         let mut reader = MessageReader::new(body, 1 << 20).with_decompressor(decompressor);
+
         let mut cx = Context::from_waker(Waker::noop());
         for _ in 0..3 {
             assert!(reader.poll_more(&mut cx).is_ready());
             let next = reader.next().expect("it decompresses");
             assert!(matches!(
-                next.map(|it| it.decode()),
+                next.map(|message| message.decode()),
                 Some(Received::Message(_))
             ));
             assert!(matches!(reader.next(), Ok(None)));

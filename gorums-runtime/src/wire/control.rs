@@ -12,11 +12,9 @@
 //!
 //! Those conditions come first, so the entries of ordinary requests and replies are not searched.
 
-use prost::encoding::encoded_len_varint;
-
 use super::buffer::GrpcFrame;
 use super::decode::StreamMessage;
-use super::fields::{entry_len, key, message_len, write_entry, write_varint};
+use super::fields::{call_id_len, entry_len, key, message_len, write_entry, write_varint};
 use super::headers::{CREDIT, FOLLOWS, KEEP_ALIVE, RECEIPTS};
 use super::ids::FROM_SERVER;
 use crate::rpc::{PREFIX_BYTES, encode_prefix};
@@ -106,26 +104,25 @@ impl Receipt {
 impl<'a> Control<'a> {
     /// Encodes a message about one call, or about the whole stream.
     pub(crate) fn encode(self) -> GrpcFrame {
-        self.encode_for(match self {
+        let call_id = match self {
             Self::Cancel(call_id) => call_id,
             Self::Blocked(blocked) => blocked.call_id & FROM_SERVER,
             _ => 0,
-        })
+        };
+        self.encode_for(call_id)
     }
 
     /// Encodes the message with this `call_id`. For credit and receipts, that is the direction of
     /// the calls: 0 or [`FROM_SERVER`].
     pub(crate) fn encode_for(self, call_id: u64) -> GrpcFrame {
         let (name, value) = self.entry();
-        let mut len = message_len(entry_len(name, value.as_bytes()));
-        if call_id != 0 {
-            len += 1 + encoded_len_varint(call_id);
-        }
+        let len = call_id_len(call_id) + message_len(entry_len(name, value.as_bytes()));
+
         let mut frame = GrpcFrame::spare();
         frame.write(PREFIX_BYTES + len, |frame| {
             frame.extend_from_slice(&encode_prefix(false, len));
             if call_id != 0 {
-                write_varint(key::NUMBER, call_id, frame);
+                write_varint(key::CALL_ID, call_id, frame);
             }
             write_entry(name, value.as_bytes(), frame);
         });
@@ -145,9 +142,13 @@ impl<'a> Control<'a> {
             Self::Grant(Grant(limit)) => (CREDIT, limit.to_string()),
             Self::GoAway => (GOAWAY, String::new()),
             Self::ServerKeepalive => (KEEP_ALIVE, String::new()),
-            Self::Blocked(by) => match by.limit {
-                Some(limit) => (BLOCKED, format!("{} {} {limit}", by.call_id, by.method)),
-                None => (BLOCKED, format!("{} {}", by.call_id, by.method)),
+            Self::Blocked(Blocked {
+                call_id,
+                method,
+                limit,
+            }) => match limit {
+                Some(limit) => (BLOCKED, format!("{call_id} {method} {limit}")),
+                None => (BLOCKED, format!("{call_id} {method}")),
             },
             Self::Receipt(Receipt { settled, lost }) => (RECEIPTS, format!("{settled} {lost}")),
         }
@@ -159,6 +160,7 @@ impl<'a> Control<'a> {
         if !message.method().is_empty() {
             return None;
         }
+
         let control = if message.has(CANCEL) {
             Some(Self::Cancel(message.call_id()))
         } else if message.has(FOLLOWS) {
@@ -184,6 +186,7 @@ impl<'a> Control<'a> {
         if !message.method().is_empty() {
             return None;
         }
+
         let limit = parse_decimal(message.entries().value_of(CREDIT)?)?;
         Some(Self::Grant(Grant(limit)))
     }
@@ -196,6 +199,7 @@ impl<'a> Control<'a> {
         if let Some(notice) = message.entries().value_of(BLOCKED) {
             return Some(parse_blocked(notice).map(Self::Blocked).ok_or(Malformed));
         }
+
         // The refusal of a one-way message may have this entry too, without the numbers.
         let (settled, lost) = message.entries().value_of(RECEIPTS)?.split_once(' ')?;
         let receipt = Receipt::new(parse_decimal(settled)?, parse_decimal(lost)?);
@@ -212,13 +216,21 @@ fn parse_usage(value: &str) -> Option<Usage> {
     parse_decimal(used).map(|used| Usage { used, waiting })
 }
 
+/// Parses `CALL_ID METHOD` or `CALL_ID METHOD LIMIT`.
 fn parse_blocked(value: &str) -> Option<Blocked<'_>> {
     let (call_id, rest) = value.split_once(' ')?;
-    let (method, limit) = rest.rsplit_once(' ').unwrap_or((rest, ""));
-    let limit = limit.parse().ok();
+    let call_id = call_id.parse().ok()?;
+
+    let (method, limit) = if let Some((method, limit)) = rest.rsplit_once(' ')
+        && let Ok(limit) = limit.parse()
+    {
+        (method, Some(limit))
+    } else {
+        (rest, None)
+    };
     Some(Blocked {
-        call_id: call_id.parse().ok()?,
-        method: if limit.is_some() { method } else { rest },
+        call_id,
+        method,
         limit,
     })
 }
@@ -281,6 +293,7 @@ mod tests {
             assert_eq!(control.encode().as_slice(), pinned(b"", key, value));
             let reverse = control.encode_for(FROM_SERVER);
             assert_eq!(reverse.as_slice(), pinned(REVERSE, key, value));
+
             with_message(&control.encode(), |message| {
                 let parsed = match control {
                     Control::Grant(_) | Control::GoAway => Control::from_callee(message).map(Ok),

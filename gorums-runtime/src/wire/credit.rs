@@ -25,6 +25,10 @@ pub(crate) const INITIAL_CREDIT_BYTES: u64 = 1024 * 1024;
 /// The cost after which a caller reports its usage.
 pub(crate) const REPORT_STEP_BYTES: u64 = 256 * 1024;
 
+/// The same step while no request is queued. It is larger, because the report then needs a write of
+/// its own.
+const IDLE_REPORT_STEP_BYTES: u64 = 2 * REPORT_STEP_BYTES;
+
 /// The credit of one stream, at the caller.
 #[derive(Debug, Default)]
 pub(crate) struct SendCredit {
@@ -56,7 +60,9 @@ impl SendCredit {
 
     /// Replaces the limit. It falls when the other end takes back unused credit.
     pub(crate) fn grant(&mut self, Grant(limit): Grant) {
-        self.limit = self.limit.and(Some(limit));
+        if self.limit.is_some() {
+            self.limit = Some(limit);
+        }
     }
 
     /// Returns whether another batch may be sent. That batch may exceed the limit, so that any
@@ -89,29 +95,43 @@ impl SendCredit {
     /// Returns the usage if a report is due.
     #[inline]
     pub(crate) fn take_usage(&mut self, unsent: usize) -> Option<Usage> {
+        // An end that grants no credit gets no reports.
         self.limit?;
+
         let is_blocked = !self.allows();
-        // A wait lasts until the queue is empty, so that it does not end and start again with each
-        // grant.
-        let waiting = match unsent > 0 && (is_blocked || self.reported.waiting != Waiting::Nothing)
-        {
-            true if self.until_nested > 0 => Waiting::Nested,
-            true => Waiting::Requests,
-            false => Waiting::Nothing,
-        };
         let usage = Usage {
             used: self.used,
-            waiting,
+            waiting: self.waiting(unsent, is_blocked),
         };
-        // A report that precedes a request needs no write of its own.
-        let step = REPORT_STEP_BYTES * if unsent > 0 { 1 } else { 2 };
+
+        let step = if unsent > 0 {
+            REPORT_STEP_BYTES
+        } else {
+            IDLE_REPORT_STEP_BYTES
+        };
         let is_due = usage.used - self.reported.used >= step
             || usage.waiting != self.reported.waiting
             || (is_blocked && usage != self.reported);
-        is_due.then(|| {
-            self.reported = usage;
-            usage
-        })
+        if !is_due {
+            return None;
+        }
+
+        self.reported = usage;
+        Some(usage)
+    }
+
+    /// Returns which kind of messages wait for credit. A wait lasts until the queue is empty, so
+    /// that it does not end and start again with each grant.
+    #[inline]
+    fn waiting(&self, unsent: usize, is_blocked: bool) -> Waiting {
+        let is_waiting = unsent > 0 && (is_blocked || self.reported.waiting != Waiting::Nothing);
+        if !is_waiting {
+            Waiting::Nothing
+        } else if self.until_nested > 0 {
+            Waiting::Nested
+        } else {
+            Waiting::Requests
+        }
     }
 }
 
@@ -138,10 +158,12 @@ mod tests {
         credit.spend(1024 * KIB - 1, 1, 0);
         credit.grant(Grant(0));
         assert!(credit.allows() && credit.report(1).is_none());
+
         credit.enable(0);
         assert!(credit.allows());
         credit.spend(1, 1, 0);
         assert!(!credit.allows());
+
         credit.reset();
         assert!(credit.allows());
     }
@@ -152,6 +174,7 @@ mod tests {
         for (unsent, step, used) in [(1, 256 * KIB, 256 << 10), (0, 512 * KIB, 768 << 10)] {
             credit.spend(step - 1, 1, unsent);
             assert!(credit.report(unsent).is_none());
+
             credit.spend(1, 1, unsent);
             let waiting = Waiting::Nothing;
             let expected = Control::Usage(Usage { used, waiting }).encode_for(FROM_SERVER);
@@ -170,8 +193,10 @@ mod tests {
         assert_eq!(waiting(&mut credit, 0), Some(Waiting::Nothing));
         assert_eq!(waiting(&mut credit, 1), Some(Waiting::Requests));
         assert_eq!(waiting(&mut credit, 1), None);
+
         credit.add_nested(2);
         assert_eq!(waiting(&mut credit, 3), Some(Waiting::Nested));
+
         credit.grant(Grant(100));
         for (unsent, reported) in [
             (2, None),

@@ -11,7 +11,7 @@ use super::buffer::Payload;
 use super::encode::END;
 use super::fields::{
     EntryIter, MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata, field, key, split_field,
-    split_varint,
+    split_varint, tag,
 };
 use crate::rpc::MethodDescriptor;
 use crate::rpc::status::{bounded, shortened};
@@ -70,7 +70,10 @@ impl<'a> StreamMessage<'a> {
     /// Decodes `bytes`, which must be a subslice of `source`.
     #[cfg(any(test, feature = "_bench", feature = "_fuzz"))]
     pub(crate) fn decode(bytes: &'a [u8], source: &'a Bytes) -> Result<Self, DecodeError> {
-        Self::decode_fast(bytes, source).map_or_else(|| Self::decode_slow(bytes, source), Ok)
+        match Self::decode_fast(bytes, source) {
+            Some(message) => Ok(message),
+            None => Self::decode_slow(bytes, source),
+        }
     }
 
     /// Decodes a message of any layout.
@@ -83,7 +86,7 @@ impl<'a> StreamMessage<'a> {
     /// Decodes the common layout: call id, method name, metadata and payload, in that order.
     #[inline(always)]
     pub(super) fn decode_fast(bytes: &'a [u8], source: &'a Bytes) -> Option<Self> {
-        let [key::NUMBER, rest @ ..] = bytes else {
+        let [key::CALL_ID, rest @ ..] = bytes else {
             return None;
         };
         let (call_id, rest) = split_varint(rest)?;
@@ -92,6 +95,7 @@ impl<'a> StreamMessage<'a> {
         let (payload, []) = split_field(key::PAYLOAD, rest)? else {
             return None;
         };
+
         Some(Self {
             call_id,
             method,
@@ -138,9 +142,12 @@ impl<'a> StreamMessage<'a> {
     /// Returns whether the message names `method`.
     #[inline]
     pub(crate) fn is_of(&self, method: &MethodDescriptor) -> bool {
-        let (service, name) = (method.service().as_bytes(), method.name().as_bytes());
-        let rest = self.method.strip_prefix(service);
-        rest.and_then(<[u8]>::split_first) == Some((&b'.', name))
+        let service = method.service().as_bytes();
+        let name = method.name().as_bytes();
+        match self.method.strip_prefix(service) {
+            Some([b'.', rest @ ..]) => rest == name,
+            _ => false,
+        }
     }
 
     pub(crate) fn payload(&self) -> Payload<'a> {
@@ -179,24 +186,26 @@ impl<'a> StreamMessage<'a> {
     fn read(&mut self, mut rest: &'a [u8]) -> Result<(), DecodeError> {
         while !rest.is_empty() {
             let (tag, wire_type) = encoding::decode_key(&mut rest)?;
-            if tag == 1 {
+            if tag == tag::CALL_ID {
                 encoding::check_wire_type(WireType::Varint, wire_type)?;
                 self.call_id = encoding::decode_varint(&mut rest)?;
                 continue;
             }
-            if tag > 5 {
+            if tag > tag::PAYLOAD {
                 encoding::skip_field(wire_type, tag, &mut rest, DecodeContext::default())?;
                 continue;
             }
+
             encoding::check_wire_type(WireType::LengthDelimited, wire_type)?;
             let field = field(&mut rest)?;
             match tag {
-                2 => self.method = field,
-                3 => {
+                tag::METHOD => self.method = field,
+                tag::STATUS => {
                     let status = &mut self.extras().status;
                     status.get_or_insert_default().read(field)?;
                 }
-                4 => self.extras().add_entry(field)?,
+                tag::ENTRY => self.extras().add_entry(field)?,
+                // Only `tag::PAYLOAD` remains, because `decode_key` rejects the tag 0.
                 _ => self.payload = self.payload.with_bytes(field),
             }
         }
@@ -222,19 +231,23 @@ impl Extras {
         if self.has_excess {
             return Some(too_much_metadata());
         }
+
         let status = self.status.as_ref()?;
         let code = Code::from_i32(status.code);
-        (code != Code::Ok).then(|| {
-            let details = if status.details.is_empty() {
-                Bytes::new()
-            } else {
-                status.encode_to_vec().into()
-            };
-            let mut failure = Status::with_details(code, status.message.clone(), details);
-            let entries = entries.filter(|(key, _)| *key != END);
-            replace_entries(failure.metadata_mut(), entries);
-            bounded(failure)
-        })
+        if code == Code::Ok {
+            return None;
+        }
+
+        let details = if status.details.is_empty() {
+            Bytes::new()
+        } else {
+            status.encode_to_vec().into()
+        };
+        let mut failure = Status::with_details(code, status.message.clone(), details);
+
+        let entries = entries.filter(|(key, _)| *key != END);
+        replace_entries(failure.metadata_mut(), entries);
+        Some(bounded(failure))
     }
 
     /// Adds an entry unless the limits are exceeded. The count is limited because even an empty
@@ -243,6 +256,7 @@ impl Extras {
         self.entry_bytes += entry.len();
         self.has_excess |=
             self.entry_count >= MAX_METADATA_ENTRIES || self.entry_bytes > MAX_METADATA_BYTES;
+
         if !self.has_excess {
             let MetadataEntry { key, value } = MetadataEntry::decode(entry)?;
             self.entries.push(&key, &value);
@@ -253,14 +267,17 @@ impl Extras {
 }
 
 impl RpcStatus {
+    const MESSAGE_TAG: u32 = 2;
+    const DETAILS_TAG: u32 = 3;
+
     /// Merges the fields in `rest`. Skips excess details, because even an empty one costs memory.
     fn read(&mut self, mut rest: &[u8]) -> Result<(), DecodeError> {
         while !rest.is_empty() {
             let (tag, wire_type) = encoding::decode_key(&mut rest)?;
             let context = DecodeContext::default();
-            if tag == 3 && self.details.len() >= MAX_STATUS_DETAILS {
+            if tag == Self::DETAILS_TAG && self.details.len() >= MAX_STATUS_DETAILS {
                 encoding::skip_field(wire_type, tag, &mut rest, context)?;
-            } else if tag == 2 && wire_type == WireType::LengthDelimited {
+            } else if tag == Self::MESSAGE_TAG && wire_type == WireType::LengthDelimited {
                 // Invalid UTF-8 in the message must not hide the code.
                 self.message = String::from_utf8_lossy(field(&mut rest)?).into_owned();
             } else {
@@ -274,16 +291,16 @@ impl RpcStatus {
     pub(crate) fn decode_status(bytes: &[u8]) -> Result<Status, DecodeError> {
         let mut status = Self::default();
         status.read(bytes)?;
-        Ok(bounded(Status::new(
-            Code::from_i32(status.code),
-            status.message,
-        )))
+
+        let code = Code::from_i32(status.code);
+        Ok(bounded(Status::new(code, status.message)))
     }
 
     /// Converts `status` for sending, truncated in the same way as over plain gRPC.
     pub(crate) fn from_status(status: &Status) -> Self {
         let shorter = shortened(status);
         let status = shorter.as_ref().unwrap_or(status);
+
         // By gRPC's convention a status' details are a `google.rpc.Status` with the same code.
         let details = Self::decode(status.details()).map(|status| status.details);
         Self {
@@ -305,6 +322,8 @@ pub(crate) fn replace_entries<'a>(
         let key = key.parse::<HeaderName>().ok()?;
         Some((key, value.parse::<HeaderValue>().ok()?))
     });
+
+    // A key can repeat in `entries`, so remove all old values before adding any.
     for (key, _) in entries.clone() {
         headers.remove(key);
     }
@@ -329,6 +348,7 @@ mod tests {
         let bytes = Bytes::from_static(b"\x2a\x01a\x0a0skipped");
         let message = decode(&bytes).expect_err("a number is no string");
         assert!(message.to_string().contains("wire type"), "{message}");
+
         let bytes = Bytes::from_static(
             b"\x2a\x01a\x12\x03p.S\x08\x07\x2a\x02bc\x30\x01\x3a\x01x\x08\x85\x01",
         );
@@ -364,17 +384,20 @@ mod tests {
         for end in [1, 3, 5, 8, 12] {
             decode(&whole.slice(..end)).expect_err("its end is missing");
         }
+
         let beginning = whole.slice(..10);
         let beginning = StreamMessage::decode_truncated(&beginning);
         assert_eq!((beginning.call_id(), beginning.method()), (7, &b"p.S"[..]));
         assert!(beginning.payload().bytes().is_empty());
+
         let endless = Bytes::from_static(b"\x2a\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01");
         decode(&endless).expect_err("nothing is as long");
     }
 
     /// Encodes a metadata entry as a message field.
     fn entry(key: &str, value: &str) -> Vec<u8> {
-        let (key, value) = (key.to_string(), value.to_string());
+        let key = key.to_string();
+        let value = value.to_string();
         let mut field = vec![key::ENTRY];
         let encoded = MetadataEntry { key, value }.encode_length_delimited_to_vec();
         field.extend(encoded);
@@ -395,6 +418,7 @@ mod tests {
             }
             bytes.extend([entry(&text(), &text()), entry("grpc-timeout", "5S")].concat());
             encoding::string::encode(5, &text(), &mut bytes);
+
             match rng.u8(..3) {
                 0 => bytes.truncate(rng.usize(..bytes.len())),
                 1 => {
@@ -403,14 +427,21 @@ mod tests {
                 }
                 _ => {}
             }
+
             let bytes = Bytes::from(bytes);
             let Some(fast) = StreamMessage::decode_fast(&bytes, &bytes) else {
                 continue;
             };
             accepted += 1;
+
             let slow = StreamMessage::decode_slow(&bytes, &bytes).expect("the fast path took it");
-            let fields =
-                |it: &StreamMessage<'_>| (it.call_id, it.method.to_vec(), it.payload.share());
+            let fields = |message: &StreamMessage<'_>| {
+                (
+                    message.call_id,
+                    message.method.to_vec(),
+                    message.payload.share(),
+                )
+            };
             assert_eq!(fields(&fast), fields(&slow));
             assert!(fast.entries().eq(slow.entries()) && slow.failure().is_none());
             assert_eq!(fast.entries().timeout(), slow.entries().timeout());
@@ -443,6 +474,7 @@ mod tests {
                 .excess()
                 .is_none()
         );
+
         let message = Bytes::from(entry("k", &(fits + "v")));
         assert!(
             decode(&message)
@@ -459,6 +491,7 @@ mod tests {
         status.extend(b"\x12\x02no");
         let mut field = vec![key::STATUS];
         prost::encoding::encode_varint(status.len() as u64, &mut field);
+
         let message = Bytes::from([field, status].concat());
         let message = decode(&message).expect("it is well-formed");
         let failure = message.failure().expect("it failed");
@@ -491,6 +524,7 @@ mod tests {
             ("a", "more"),
             ("no key", "x"),
         ];
+
         replace_entries(&mut metadata, entries);
         let of_a: Vec<_> = metadata.get_all("a").iter().collect();
         assert_eq!(of_a, ["call", "more"]);

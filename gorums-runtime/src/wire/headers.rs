@@ -73,9 +73,12 @@ pub(crate) const MIN_CLIENT_KEEP_ALIVE: Duration = Duration::from_millis(100);
 /// The longest interval in a [`KEEP_ALIVE`] or [`PROXIED`] response header.
 pub(crate) const MAX_KEEP_ALIVE: Duration = Duration::from_secs(60 * 60);
 
-/// Formats a keepalive interval as a gRPC timeout, which has at most eight digits.
+/// The largest number in a gRPC timeout, which has at most eight digits.
+const MAX_TIMEOUT_VALUE: u128 = 99_999_999;
+
+/// Formats a keepalive interval as a gRPC timeout.
 pub(crate) fn keep_alive_header(interval: Duration) -> HeaderValue {
-    let millis = interval.as_millis().clamp(1, 99_999_999);
+    let millis = interval.as_millis().clamp(1, MAX_TIMEOUT_VALUE);
     HeaderValue::try_from(format!("{millis}m")).expect("digits and a letter are valid")
 }
 
@@ -106,9 +109,11 @@ impl Support {
     ];
 
     pub(crate) fn of(headers: &HeaderMap) -> Self {
-        let announced = Self::HEADERS.into_iter();
-        let announced = announced.take_while(|(name, _)| headers.contains_key(*name));
-        announced.last().map_or(Self::Base, |(_, level)| level)
+        Self::HEADERS
+            .into_iter()
+            .take_while(|(name, _)| headers.contains_key(*name))
+            .last()
+            .map_or(Self::Base, |(_, level)| level)
     }
 
     pub(crate) fn announce(self, headers: &mut HeaderMap) {

@@ -69,6 +69,9 @@ impl CallId {
 /// peer's ids.
 pub(crate) type HashCallId = BuildHasherDefault<CallIdHasher>;
 
+/// The number of high bits of a hash that hashbrown uses as a tag.
+const HASH_TAG_BITS: u32 = 7;
+
 /// A hasher that maps consecutive ids to adjacent buckets. Calls that are sent together are
 /// answered together, so fewer cache lines move between threads.
 #[derive(Debug, Default)]
@@ -86,8 +89,8 @@ impl Hasher for CallIdHasher {
     }
 
     fn finish(&self) -> u64 {
-        // hashbrown picks the bucket from the low bits, and uses the top seven bits as a tag.
-        self.0 ^ self.0 << 57
+        // hashbrown picks the bucket from the low bits. Copy them, so that the tag varies too.
+        self.0 ^ (self.0 << (u64::BITS - HASH_TAG_BITS))
     }
 }
 

@@ -22,7 +22,7 @@ use prost::encoding::{DecodeContext, decode_key, encode_varint, encoded_len_vari
 use tonic::body::Body;
 use tonic::{Code, Status};
 
-use super::fields::{field, key};
+use super::fields::{CONTINUATION_BIT, field, key};
 use super::headers::{ACCEPT_ENCODING, CREDIT, EXTENSIONS, FLUSH_NAME, KEEP_ALIVE, PROXIED};
 use crate::rpc::{PREFIX_BYTES, decode_prefix, encode_prefix, refuse_calls, status};
 
@@ -71,7 +71,7 @@ pub(crate) fn adapt_headers(headers: &mut HeaderMap) {
 /// half-closed stream.
 fn adapt_status(trailers: &mut HeaderMap) {
     if status::failure(trailers)
-        .is_some_and(|it| it.code() == Code::Unknown && it.message() == "EOF")
+        .is_some_and(|status| status.code() == Code::Unknown && status.message() == "EOF")
     {
         trailers.insert(Status::GRPC_STATUS, HeaderValue::from_static("0"));
     }
@@ -82,6 +82,7 @@ fn adapt_status(trailers: &mut HeaderMap) {
 pub(crate) fn encode(mut messages: &[u8]) -> Result<Bytes, Status> {
     let mut output = Vec::with_capacity(messages.len() + MAX_VARINT_BYTES);
     let mut metadata = Vec::new();
+
     while let Some((_, len)) = decode_prefix(messages) {
         let message = messages
             .split_off(..PREFIX_BYTES + len)
@@ -91,9 +92,10 @@ pub(crate) fn encode(mut messages: &[u8]) -> Result<Bytes, Status> {
         if method.is_empty() || method == FLUSH_NAME {
             continue;
         }
+
         let parts = [&metadata, payload];
-        let lens = parts.map(|part| encoded_len_varint(part.len() as u64) + part.len());
-        output.extend_from_slice(&encode_prefix(false, lens.iter().sum()));
+        let lengths = parts.map(|part| encoded_len_varint(part.len() as u64) + part.len());
+        output.extend_from_slice(&encode_prefix(false, lengths.iter().sum()));
         for part in parts {
             encode_varint(part.len() as u64, &mut output);
             output.extend_from_slice(part);
@@ -108,8 +110,10 @@ fn split_payload<'a>(
     mut message: &'a [u8],
     metadata: &mut Vec<u8>,
 ) -> Result<(&'a [u8], &'a [u8]), DecodeError> {
-    let (mut method, mut payload) = (&[][..], &[][..]);
+    let mut method: &[u8] = &[];
+    let mut payload: &[u8] = &[];
     metadata.clear();
+
     while let start @ [first, ..] = message {
         let (tag, wire_type) = decode_key(&mut message)?;
         match *first {
@@ -172,22 +176,33 @@ impl Decoder {
                 "compression is not supported with Gorums v0.7 to v0.11; turn it off in the Go program",
             ));
         }
-        let mut length = &self.header[PREFIX_BYTES..];
-        if length.len() >= len || length.len() > MAX_VARINT_BYTES {
+
+        // The prefix is followed by the length of the metadata, which arrives byte by byte.
+        let mut varint = &self.header[PREFIX_BYTES..];
+        if varint.len() >= len || varint.len() > MAX_VARINT_BYTES {
             return Err(malformed());
         }
-        if length.last().is_none_or(|byte| byte & 0x80 != 0) {
+        let is_complete = varint
+            .last()
+            .is_some_and(|byte| byte & CONTINUATION_BIT == 0);
+        if !is_complete {
             return Ok(());
         }
-        let rest = len - length.len();
-        let metadata = prost::encoding::decode_varint(&mut length)
-            .ok()
-            .filter(|&it| it < rest as u64);
-        let metadata = metadata.ok_or_else(malformed)? as usize;
-        (self.metadata_left, self.payload_left) = (Some(metadata), rest - metadata);
+
+        // The metadata must leave at least one byte for the length of the payload.
+        let rest_len = len - varint.len();
+        let metadata_len = match prost::encoding::decode_varint(&mut varint) {
+            Ok(announced) if announced < rest_len as u64 => announced as usize,
+            _ => return Err(malformed()),
+        };
+
+        self.metadata_left = Some(metadata_len);
+        self.payload_left = rest_len - metadata_len;
         self.header.clear();
+
         // The payload's key adds one byte.
-        output.extend_from_slice(&encode_prefix(false, rest + 1));
+        output.extend_from_slice(&encode_prefix(false, rest_len + 1));
+
         Ok(())
     }
 }
@@ -244,10 +259,12 @@ impl http_body::Body for DecodingBody {
         if let Some(error) = self.error.take() {
             return Poll::Ready(Some(Err(error)));
         }
+
         let Some(mut frame) = ready!(Pin::new(&mut self.body).poll_frame(cx)?) else {
             let is_truncated = !self.decoder.header.is_empty();
             return Poll::Ready(is_truncated.then(|| Err(malformed())));
         };
+
         if let Some(data) = frame.data_mut() {
             let mut output = Vec::with_capacity(data.len() + PREFIX_BYTES);
             self.error = self.decoder.decode(data, &mut output).err();
@@ -268,7 +285,8 @@ mod tests {
     fn calls_survive_a_round_trip_in_any_chunks_and_control_messages_are_omitted() {
         for seed in 0..200 {
             let mut rng = fastrand::Rng::with_seed(seed);
-            let (mut sent, mut expected) = (Vec::new(), Vec::new());
+            let mut sent = Vec::new();
+            let mut expected = Vec::new();
             for _ in 0..8 {
                 let method = [&b"a.B.C"[..], b"", FLUSH_NAME][rng.usize(..3)];
                 let value = "v".repeat(rng.usize(..200));
@@ -286,7 +304,9 @@ mod tests {
                     expected.extend_from_slice(frame.as_slice());
                 }
             }
-            let (mut decoder, mut received) = (Decoder::default(), Vec::new());
+
+            let mut decoder = Decoder::default();
+            let mut received = Vec::new();
             for chunk in encode(&sent).expect("valid").chunks(1 << rng.u8(..10)) {
                 decoder.decode(chunk, &mut received).expect("valid");
             }
@@ -300,7 +320,9 @@ mod tests {
         for _ in 0..5000 {
             let mut input = encode_prefix(false, rng.usize(..40)).to_vec();
             input.extend((0..40).filter_map(|_| rng.choice([0, 2, 0x80, 0x80, 0xff])));
-            let (mut decoder, mut output) = (Decoder::default(), Vec::new());
+
+            let mut decoder = Decoder::default();
+            let mut output = Vec::new();
             let _ = decoder.decode(&input, &mut output);
             assert!(decoder.header.len() <= PREFIX_BYTES + MAX_VARINT_BYTES + 1);
             assert!(output.len() <= input.len());

@@ -7,6 +7,7 @@ use tokio::time::Instant;
 /// The number of consecutive batches of one message after which there is probably only one caller.
 const SINGLE_BATCHES: u8 = 4;
 
+/// The limit on yields before one batch, even if the queue keeps growing.
 const MAX_YIELDS: u8 = 2;
 
 /// The time after which the writer does not yield again. A yield takes long if other tasks keep the
@@ -52,13 +53,12 @@ impl Linger {
     /// messages.
     #[inline]
     pub(super) fn should_yield(&mut self, queued: usize) -> bool {
-        let yielding = |since, yields| State::Yielding {
-            since,
-            yields,
-            messages: queued,
-        };
         self.state = match self.state {
-            State::Idle if self.batches > 0 => yielding(Instant::now(), 1),
+            State::Idle if self.batches > 0 => State::Yielding {
+                since: Instant::now(),
+                yields: 1,
+                messages: queued,
+            },
             State::Yielding { since, .. } if since.elapsed() >= MAX_DURATION => {
                 // On a busy thread, a single caller pays for only one yield.
                 self.batches = 0;
@@ -68,9 +68,14 @@ impl Linger {
                 since,
                 yields,
                 messages,
-            } if queued > messages && yields < MAX_YIELDS => yielding(since, yields + 1),
+            } if queued > messages && yields < MAX_YIELDS => State::Yielding {
+                since,
+                yields: yields + 1,
+                messages: queued,
+            },
             _ => State::Writing,
         };
+
         matches!(self.state, State::Yielding { .. })
     }
 
@@ -92,7 +97,7 @@ mod tests {
     /// its batch.
     fn yields(linger: &mut Linger, lengths: &[usize]) -> usize {
         linger.reset();
-        let yields = lengths.iter().position(|it| !linger.should_yield(*it));
+        let yields = lengths.iter().position(|len| !linger.should_yield(*len));
         let yields = yields.expect("the writer takes a batch");
         linger.record_batch(lengths[yields]);
         yields
@@ -105,6 +110,7 @@ mod tests {
         assert_eq!(yields(&mut linger, &[5, 5]), 1);
         assert_eq!(yields(&mut linger, &[1, 2, 3, 4]), 2);
         assert!(!linger.should_yield(9), "the queue has not been empty");
+
         let alone = [(); 6].map(|()| yields(&mut linger, &[1, 1]));
         assert_eq!(alone, [1, 1, 1, 1, 0, 0]);
     }
@@ -116,6 +122,7 @@ mod tests {
         assert!(linger.should_yield(1));
         tokio::time::advance(MAX_DURATION).await;
         assert!(!linger.should_yield(2));
+
         linger.record_batch(2);
         linger.reset();
         assert!(linger.should_yield(1));

@@ -51,6 +51,7 @@ impl Receipts {
         state.totals.lost += lost;
         let was_scheduled = std::mem::replace(&mut state.is_scheduled, true);
         drop(state);
+
         if !was_scheduled && let Some(replies) = self.replies.upgrade() {
             replies.schedule_receipt(Box::new(PendingReceipt {
                 receipts: Arc::clone(self),
@@ -111,6 +112,7 @@ mod tests {
                 receipts.add(fate);
                 sleep(RECEIPT_DELAY / 10).await;
             }
+
             let mut batch = Batch::default();
             let taken = poll_fn(|cx| queue.poll_take(queue.stream(), &mut batch, cx));
             timeout(2 * RECEIPT_DELAY, taken).await.expect("a receipt");
