@@ -38,8 +38,8 @@ mod hook {
     /// Marks a task that the simulation may delay.
     pub fn delayable<F: Future>(task: F) -> impl Future<Output = F::Output> {
         // The thread-local may already be destroyed during thread exit.
-        let gate = NEW_GATE.try_with(|it| {
-            it.borrow()
+        let gate = NEW_GATE.try_with(|cell| {
+            cell.borrow()
                 .as_ref()
                 .map(|new_gate| new_gate(type_name::<F>()))
         });

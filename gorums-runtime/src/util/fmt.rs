@@ -36,15 +36,23 @@ pub(crate) fn truncate(text: String, max_bytes: usize) -> String {
     if text.len() <= max_bytes {
         return text;
     }
+
     // Reserve space for the longest possible marker.
-    let kept = max_bytes.saturating_sub(marker(text.len()).len());
-    let is_boundary = |at: &usize| text.is_char_boundary(*at);
-    let max_head = (kept as f64 * HEAD_FRACTION) as usize;
-    let head = (0..=max_head).rfind(is_boundary).unwrap_or(0);
-    let rest = text.len() - (kept - head);
-    let end = (rest..text.len()).find(is_boundary).unwrap_or(text.len());
-    let (first, last) = (&text[..head], &text[end..]);
-    format!("{first}{}{last}", marker(end - head))
+    let kept_bytes = max_bytes.saturating_sub(marker(text.len()).len());
+
+    let max_head_end = (kept_bytes as f64 * HEAD_FRACTION) as usize;
+    let head_end = (0..=max_head_end)
+        .rfind(|&index| text.is_char_boundary(index))
+        .unwrap_or(0);
+
+    let min_tail_start = text.len() - (kept_bytes - head_end);
+    let tail_start = (min_tail_start..text.len())
+        .find(|&index| text.is_char_boundary(index))
+        .unwrap_or(text.len());
+
+    let head = &text[..head_end];
+    let tail = &text[tail_start..];
+    format!("{head}{}{tail}", marker(tail_start - head_end))
 }
 
 fn marker(bytes: usize) -> String {
@@ -58,6 +66,7 @@ pub(crate) fn escape(text: &str) -> Cow<'_, str> {
     if !text.contains(needs_escape) {
         return Cow::Borrowed(text);
     }
+
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {
         if needs_escape(character) {
@@ -78,10 +87,10 @@ fn needs_escape(character: char) -> bool {
 /// Implements `Debug` from a list of expressions: `{ name: value }` for a struct, or `(value)` for
 /// a tuple.
 macro_rules! debug_fields {
-    ($([$($parameter:tt)*])? $name:ident$(<$($argument:tt),+>)?, |$it:pat_param| $fields:tt) => {
+    ($([$($parameter:tt)*])? $name:ident$(<$($argument:tt),+>)?, |$this:pat_param| $fields:tt) => {
         impl$(<$($parameter)*>)? std::fmt::Debug for $name$(<$($argument),+>)? {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                let $it = self;
+                let $this = self;
                 crate::util::debug_fields!(@f, stringify!($name), $fields)
             }
         }
@@ -106,8 +115,10 @@ pub(crate) fn metadata_keys(metadata: &http::HeaderMap) -> Vec<&http::HeaderName
 /// Parses an integer that consists only of decimal digits. `str::parse` would also accept a leading
 /// `+`.
 pub(crate) fn parse_decimal<T: std::str::FromStr>(text: &str) -> Option<T> {
-    let is_decimal = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| is_decimal)
+    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    text.parse().ok()
 }
 
 /// Formats items as `1, 2, 3`.

@@ -30,13 +30,14 @@ pub(crate) async fn catch_panic_async<T>(future: impl Future<Output = T>) -> Res
 impl Panicked {
     /// Extracts the message from a panic payload.
     pub(crate) fn from_payload(payload: &(dyn Any + Send)) -> Self {
-        let message = payload
-            .downcast_ref::<&str>()
-            .map(ToString::to_string)
-            .or_else(|| payload.downcast_ref::<String>().cloned());
-        message.map_or_else(Self::without_message, |message| {
-            Self(truncate(message, MAX_PANIC_MESSAGE_BYTES))
-        })
+        let message = if let Some(message) = payload.downcast_ref::<&str>() {
+            message.to_string()
+        } else if let Some(message) = payload.downcast_ref::<String>() {
+            message.clone()
+        } else {
+            return Self::without_message();
+        };
+        Self(truncate(message, MAX_PANIC_MESSAGE_BYTES))
     }
 
     /// Returns the placeholder for a payload that is not a string.

@@ -40,11 +40,15 @@ impl<F: Future> Future for PollOnWake<F> {
     #[inline]
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
         let this = self.project();
-        let woken = this.woken.as_ref();
-        let woken = woken.filter(|woken| woken.task.will_wake(cx.waker()));
-        if woken.is_some_and(|woken| !woken.is_set.load(Ordering::Acquire)) {
+
+        // If the task's waker has changed, the inner future needs a poll to register the new one.
+        if let Some(woken) = this.woken
+            && woken.task.will_wake(cx.waker())
+            && !woken.is_set.load(Ordering::Acquire)
+        {
             return Poll::Pending;
         }
+
         let woken = Arc::new(WakeFlag {
             is_set: AtomicBool::new(false),
             task: cx.waker().clone(),
@@ -78,15 +82,18 @@ mod tests {
 
     #[tokio::test]
     async fn inner_future_is_polled_once_per_wake() {
-        let (ready, polled) = (Notify::new(), Cell::new(0));
+        let ready = Notify::new();
+        let polled = Cell::new(0);
         let mut notified = pin!(ready.notified());
         let mut future = pin!(PollOnWake::new(poll_fn(|cx| {
             polled.set(polled.get() + 1);
             notified.as_mut().poll(cx)
         })));
+
         for _ in 0..3 {
             assert!(futures::poll!(&mut future).is_pending());
         }
+
         ready.notify_waiters();
         future.await;
         assert_eq!(polled.get(), 2);

@@ -13,9 +13,11 @@ thread_local! {
 pub(crate) fn random_id() -> Option<HeaderValue> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).ok()?;
+
     #[cfg(feature = "_simulation")]
     if HAS_SEEDED_IDS.get() {
         bytes = fastrand::u128(..).to_le_bytes();
     }
+
     HeaderValue::try_from(format!("{:032x}", u128::from_le_bytes(bytes))).ok()
 }

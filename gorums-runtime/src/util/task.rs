@@ -85,13 +85,21 @@ impl Tasks {
     /// Like [`spawn`](Self::spawn), but polls `task` once before it returns.
     pub(crate) fn start(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         let mut task = task.boxed();
+
         // Polling here keeps tasks in start order. Skip it if the group is closed, because timers
         // panic after their runtime has shut down.
-        let ended = !self.is_closed() && {
-            let _runtime = self.runtime.enter();
-            task.as_mut().now_or_never().is_some()
-        };
-        self.spawn_boxed(if ended { ready(()).boxed() } else { task })
+        if !self.is_closed() {
+            let runtime = self.runtime.enter();
+            let has_ended = task.as_mut().now_or_never().is_some();
+            drop(runtime);
+
+            if has_ended {
+                // The caller still needs a handle.
+                return self.spawn_boxed(ready(()).boxed());
+            }
+        }
+
+        self.spawn_boxed(task)
     }
 
     /// Returns the runtime on which the group was created.
@@ -110,6 +118,7 @@ impl Tasks {
         if self.is_closed() {
             return;
         }
+
         let tasks = self.clone();
         self.runtime.spawn(async move {
             let closed = tasks.closed.cancelled();
@@ -177,16 +186,19 @@ pub(crate) struct RuntimeWatch(
 impl RuntimeWatch {
     pub(crate) fn new(tasks: &Tasks) -> Self {
         let (held, dropped) = oneshot::channel();
-        let on_end = CloseOnDrop(Some(tasks.clone()));
+        let close_on_drop = CloseOnDrop(Some(tasks.clone()));
         let closed = tasks.closed().clone();
+
+        // A runtime that shuts down drops this task before the task can disarm its guard.
         tasks.runtime().spawn(async move {
             tokio::select! {
                 biased;
                 _ = dropped => {}
                 () = closed.cancelled() => {}
             }
-            on_end.disarm();
+            close_on_drop.disarm();
         });
+
         Self(Arc::new(held))
     }
 }

@@ -20,6 +20,7 @@ pub(crate) struct TokenBucket {
     lent_at: Mutex<Option<Instant>>,
 }
 
+/// One whole token, in thousandths.
 const TOKEN: i64 = 1000;
 
 impl TokenBucket {
@@ -34,6 +35,7 @@ impl TokenBucket {
             per_call >= 0.0 && per_call.is_finite(),
             "the tokens per call must be finite and not negative, got {per_call}"
         );
+
         let max_tokens = i64::from(max_tokens) * TOKEN;
         Self {
             tokens: AtomicI64::new(max_tokens),
@@ -54,8 +56,8 @@ impl TokenBucket {
 
     /// Takes up to `wanted` tokens and returns the number taken.
     pub(crate) fn take(&self, wanted: usize) -> usize {
-        let taken = |tokens: i64| usize::try_from(tokens / TOKEN).map_or(0, |it| it.min(wanted));
-        taken(self.update(|tokens| tokens - amount(taken(tokens))))
+        let before = self.update(|tokens| tokens - amount(whole_tokens(tokens).min(wanted)));
+        whole_tokens(before).min(wanted)
     }
 
     /// Takes `wanted` tokens even if the bucket has fewer. Returns `false`, and takes none, while
@@ -65,8 +67,15 @@ impl TokenBucket {
         if lent_at.is_some_and(|at| at.elapsed() >= term) {
             self.forgive();
         }
-        let debt = |tokens| if tokens < 0 { 0 } else { amount(wanted) };
-        let is_granted = self.update(|tokens| tokens - debt(tokens)) >= 0;
+
+        let before = self.update(|tokens| {
+            if tokens < 0 {
+                tokens
+            } else {
+                tokens - amount(wanted)
+            }
+        });
+        let is_granted = before >= 0;
         if is_granted {
             *lent_at = Some(Instant::now());
         }
@@ -86,17 +95,22 @@ impl TokenBucket {
 
     /// Updates the token count and returns its previous value.
     fn update(&self, change: impl Fn(i64) -> i64) -> i64 {
-        let changed = |tokens| Some(change(tokens));
-        let before = self
-            .tokens
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, changed);
-        before.unwrap_or_else(|unchanged| unchanged)
+        self.tokens
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |tokens| {
+                Some(change(tokens))
+            })
+            .unwrap_or_else(|unchanged| unchanged)
     }
 }
 
 /// Converts whole tokens to thousandths.
 fn amount(tokens: usize) -> i64 {
     i64::try_from(tokens).map_or(i64::MAX, |tokens| tokens.saturating_mul(TOKEN))
+}
+
+/// Converts thousandths to whole tokens. A debt counts as none.
+fn whole_tokens(amount: i64) -> usize {
+    usize::try_from(amount / TOKEN).unwrap_or(0)
 }
 
 /// A clone is a separate bucket with the same settings, and starts full.

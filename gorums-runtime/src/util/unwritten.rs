@@ -29,8 +29,12 @@ impl Unwritten {
         if chunk.len() < MIN_COUNTED_BYTES {
             return chunk;
         }
+
         self.bytes.fetch_add(chunk.len(), SeqCst);
-        Bytes::from_owner(Counted(chunk, Arc::clone(self)))
+        Bytes::from_owner(Counted {
+            chunk,
+            unwritten: Arc::clone(self),
+        })
     }
 
     #[inline]
@@ -48,6 +52,7 @@ impl Unwritten {
     pub(crate) fn poll_at_most(&self, bytes: usize, cx: &Context<'_>) -> Poll<()> {
         if self.bytes() > bytes {
             self.body.register(cx.waker());
+            // HTTP/2 may have dropped a chunk before the waker was registered.
             if self.bytes() > bytes {
                 return Poll::Pending;
             }
@@ -56,17 +61,21 @@ impl Unwritten {
     }
 }
 
-struct Counted(Bytes, Arc<Unwritten>);
+/// A chunk that counts as unwritten until it is dropped.
+struct Counted {
+    chunk: Bytes,
+    unwritten: Arc<Unwritten>,
+}
 
 impl AsRef<[u8]> for Counted {
     fn as_ref(&self) -> &[u8] {
-        &self.0
+        &self.chunk
     }
 }
 
 impl Drop for Counted {
     fn drop(&mut self) {
-        self.1.bytes.fetch_sub(self.0.len(), SeqCst);
-        self.1.body.wake();
+        self.unwritten.bytes.fetch_sub(self.chunk.len(), SeqCst);
+        self.unwritten.body.wake();
     }
 }

@@ -9,6 +9,9 @@ use super::sync::Mutex;
 
 const MAX_CAUSES: usize = 16;
 
+/// The key of the limit that the causes beyond [`MAX_CAUSES`] share.
+const OTHER_CAUSES: &str = "";
+
 const INTERVAL: Duration = Duration::from_secs(60);
 
 /// A rate limit for a warning that peers can trigger at will.
@@ -26,6 +29,7 @@ impl WarningLimit {
         if self.is_silenced() {
             return None;
         }
+
         self.last_warning = Some(Instant::now());
         Some(std::mem::take(&mut self.unreported))
     }
@@ -46,8 +50,9 @@ impl WarningLimits {
         if limits.len() >= MAX_CAUSES {
             limits.retain(|_, limit| limit.is_silenced());
         }
-        let has_own = limits.len() < MAX_CAUSES || limits.contains_key(cause);
-        let key = if has_own { cause } else { "" };
+
+        let has_own_limit = limits.len() < MAX_CAUSES || limits.contains_key(cause);
+        let key = if has_own_limit { cause } else { OTHER_CAUSES };
         limits.entry(key.to_owned()).or_default().record()
     }
 }
