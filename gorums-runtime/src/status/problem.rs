@@ -21,15 +21,24 @@ pub(crate) struct Problems(Mutex<Vec<Weak<str>>>);
 
 impl Problems {
     pub(crate) fn add(&self, description: &str) -> Problem {
-        let (_description, mut problems) = (printable(description).into(), self.0.lock());
-        problems.retain(|it| it.strong_count() > 0);
-        problems.push(Arc::downgrade(&_description));
-        Problem { _description }
+        let description: Arc<str> = printable(description).into();
+
+        let mut problems = self.0.lock();
+        problems.retain(|problem| problem.strong_count() > 0);
+        problems.push(Arc::downgrade(&description));
+
+        Problem {
+            _description: description,
+        }
     }
 
     pub(super) fn descriptions(&self) -> Vec<String> {
-        let description = |it: &Weak<str>| Some(it.upgrade()?.to_string());
-        self.0.lock().iter().filter_map(description).collect()
+        self.0
+            .lock()
+            .iter()
+            .filter_map(Weak::upgrade)
+            .map(|description| description.to_string())
+            .collect()
     }
 }
 

@@ -133,6 +133,7 @@ pub(super) async fn ask(node: &Node, timeout: Duration) -> Result<Snapshot, Node
         nodes,
         problems,
     } = call.with_timeout(timeout).await?;
+
     if nodes.len() > MAX_NODES {
         let text = format!(
             "the status lists {} members; the limit is {MAX_NODES}",
@@ -140,6 +141,7 @@ pub(super) async fn ask(node: &Node, timeout: Duration) -> Result<Snapshot, Node
         );
         return Err(node.info().error(Status::out_of_range(text)));
     }
+
     Ok(Snapshot {
         member: Some(NodeId::new(member)),
         nodes: nodes.into_iter().map(NodeStatus::from).collect(),
@@ -155,7 +157,8 @@ impl From<NodeStatus> for NodeMessage {
             address: printable(&node.address),
             connected: node.state == NodeState::Up,
             age_us: micros(age(at)),
-            latency_us: node.latency.map_or(0, |it| micros(it).max(1)),
+            // Zero means that the latency is unknown.
+            latency_us: node.latency.map_or(0, |latency| micros(latency).max(1)),
             queued: node.queued as u64,
             lost_messages: node.lost_messages,
             failure: node.failure.map(|status| LastError { status, at }.into()),
@@ -176,7 +179,7 @@ impl From<NodeMessage> for NodeStatus {
                 NodeState::Down
             },
             since: ago(node.age_us),
-            failure: node.failure.map(|it| LastError::from(it).status),
+            failure: node.failure.map(|error| LastError::from(error).status),
             latency: (node.latency_us > 0).then(|| Duration::from_micros(node.latency_us)),
             queued: node.queued.try_into().unwrap_or(usize::MAX),
             lost_messages: node.lost_messages,
@@ -206,6 +209,7 @@ impl From<ErrorMessage> for LastError {
 }
 
 fn ago(age_us: u64) -> SystemTime {
-    let at = SystemTime::now().checked_sub(Duration::from_micros(age_us));
-    at.unwrap_or(SystemTime::UNIX_EPOCH)
+    SystemTime::now()
+        .checked_sub(Duration::from_micros(age_us))
+        .unwrap_or(SystemTime::UNIX_EPOCH)
 }

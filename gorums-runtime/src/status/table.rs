@@ -11,6 +11,7 @@ pub(super) fn write(f: &mut fmt::Formatter<'_>, rows: &[Vec<String>]) -> fmt::Re
             *width = cell.chars().count().max(*width);
         }
     }
+
     for (last, cells) in rows.iter().filter_map(|row| row.split_last()) {
         for (cell, width) in cells.iter().zip(&widths) {
             write!(f, "{cell:width$}  ")?;

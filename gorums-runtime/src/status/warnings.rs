@@ -67,6 +67,7 @@ impl MemberWarnings {
     }
 
     fn check(&mut self, check: impl Fn(&mut Member, &NodeStatus)) {
+        // Rebuilding the map drops the members that have been removed.
         let mut known = std::mem::take(&mut self.members);
         for node in self.manager.status().nodes {
             let mut member = known.remove(&node.node_id).unwrap_or_default();
@@ -79,12 +80,16 @@ impl MemberWarnings {
 impl Member {
     fn check(&mut self, node: &NodeStatus) {
         if node.state == NodeState::Down {
-            return self.record_down(node);
+            self.record_down(node);
+            return;
         }
+
         let had_problem = self.has_problem();
         self.up_checks = self.up_checks.saturating_add(1);
-        self.outage.take_if(|it| self.up_checks >= it.ends_after);
+        self.outage
+            .take_if(|outage| self.up_checks >= outage.ends_after);
         self.check_delivery(node);
+
         if had_problem && !self.has_problem() {
             self.has_recovered = true;
             telemetry::peer_recovered(node.node_id, &node.address);
@@ -92,7 +97,7 @@ impl Member {
     }
 
     fn has_problem(&self) -> bool {
-        self.is_failing || (self.outage.as_ref()).is_some_and(Outage::is_reported)
+        self.is_failing || self.outage.as_ref().is_some_and(Outage::is_reported)
     }
 
     fn record_down(&mut self, node: &NodeStatus) {
@@ -106,9 +111,15 @@ impl Member {
             },
             warnings: WarningLimit::default(),
         });
-        (self.up_checks, self.has_recovered) = (0, false);
+
+        self.up_checks = 0;
+        self.has_recovered = false;
         outage.down_checks = outage.down_checks.saturating_add(1);
-        if outage.is_reported() && outage.warnings.record().is_some() {
+        if !outage.is_reported() {
+            return;
+        }
+
+        if outage.warnings.record().is_some() {
             telemetry::peer_unreachable(node.node_id, &node.address, &node.cause());
         }
     }
@@ -118,6 +129,7 @@ impl Member {
             self.is_failing = false;
             return;
         };
+
         if self.failure_warnings.record().is_some() {
             self.is_failing = true;
             telemetry::delivery_failed(node.node_id, &node.address, &describe(&failure.status));
