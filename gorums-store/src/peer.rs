@@ -4,6 +4,8 @@ use std::str::FromStr;
 
 const EXAMPLE: &str = "1=127.0.0.1:4001,2=127.0.0.1:4002";
 
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
 /// A member's id and address. Parses from text such as `1=127.0.0.1:4001`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
@@ -18,25 +20,29 @@ impl FromStr for Peer {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = trim(text);
-        let malformed = || format!("{text:?} is not ID=HOST:PORT; write peers as in {EXAMPLE}");
-        let (id, address) = text.split_once('=').ok_or_else(malformed)?;
-        let (id, address) = (trim(id), trim(address));
+        let (id, address) = text.split_once('=').ok_or_else(|| malformed(text))?;
+
+        let address = trim(address);
         if address.is_empty() {
-            return Err(malformed());
+            return Err(malformed(text));
         }
         if has_separator(address) {
             return Err(format!(
                 "{text:?} is not a single peer; separate peers with commas, as in {EXAMPLE}"
             ));
         }
-        let Ok(id @ 1..) = id.parse() else {
+
+        let Ok(id @ 1..) = trim(id).parse() else {
             return Err(format!(
                 "the id in {text:?} must be a number from 1 to {}",
                 u32::MAX
             ));
         };
-        let address = address.to_owned();
-        Ok(Self { id, address })
+
+        Ok(Self {
+            id,
+            address: address.to_owned(),
+        })
     }
 }
 
@@ -76,8 +82,12 @@ impl IntoIterator for PeerList {
     }
 }
 
+fn malformed(text: &str) -> String {
+    format!("{text:?} is not ID=HOST:PORT; write peers as in {EXAMPLE}")
+}
+
 fn trim(text: &str) -> &str {
-    text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}')
+    text.trim_matches(|c: char| c.is_whitespace() || c == BYTE_ORDER_MARK)
 }
 
 /// Returns whether `address` runs on into another list entry.

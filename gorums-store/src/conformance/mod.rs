@@ -21,15 +21,24 @@ use crate::{Batch, Disk, Pair};
 /// The number of commits that are in flight together.
 const BURST_SIZE: u8 = 32;
 
+/// The request that a check awaits after a burst of commits.
+#[derive(Clone, Copy)]
+enum BurstEnd {
+    Commit,
+    Ready,
+}
+
 /// A rule that a backend has broken.
 #[derive(Debug, thiserror::Error)]
 #[error("the backend breaks its contract: {0}")]
 pub struct Violation(String);
 
 fn require(holds: bool, otherwise: &str) -> Result<(), Violation> {
-    holds
-        .then_some(())
-        .ok_or_else(|| Violation(otherwise.to_owned()))
+    if holds {
+        Ok(())
+    } else {
+        Err(Violation(otherwise.to_owned()))
+    }
 }
 
 /// Checks a healthy backend: commits are atomic, ordered and durable, and `ready` waits for them.
@@ -42,17 +51,17 @@ fn require(holds: bool, otherwise: &str) -> Result<(), Violation> {
 /// Returns the first broken rule.
 pub async fn check(mut open: impl AsyncFnMut() -> Disk) -> Result<(), Violation> {
     let mut model = Model::default();
-    for awaits_ready in [false, true] {
+    for end in [BurstEnd::Commit, BurstEnd::Ready] {
         let disk = open().await;
         model.require_all(&disk, "the opened table differs from the completed commits")?;
         require(disk.ready().await.is_ok(), "`ready` failed on an idle disk")?;
+
         check_batches(&disk, &mut model).await?;
-        check_burst(&disk, &mut model, awaits_ready).await?;
+        check_burst(&disk, &mut model, end).await?;
     }
-    model.require_all(
-        &open().await,
-        "commits before `ready` are lost on reopening",
-    )
+
+    let disk = open().await;
+    model.require_all(&disk, "commits before `ready` are lost on reopening")
 }
 
 /// Checks that a failed write fails its commit, and all later commits and calls of `ready`.
@@ -66,8 +75,12 @@ pub async fn check(mut open: impl AsyncFnMut() -> Disk) -> Result<(), Violation>
 pub async fn check_failure(disk: Disk, fail: impl FnOnce()) -> Result<(), Violation> {
     let commit = |value: u8| disk.commit(Batch::new().put("failure", [value]));
     require(commit(0).await.is_ok(), "a commit failed on a healthy disk")?;
+
     fail();
-    let (failed, ready, queued) = (commit(1), disk.ready(), commit(2));
+    let failed = commit(1);
+    let ready = disk.ready();
+    let queued = commit(2);
+
     require(failed.await.is_err(), "a commit succeeded despite `fail`")?;
     for ready in [ready, disk.ready()] {
         require(ready.await.is_err(), "`ready` succeeded after a failure")?;
@@ -80,14 +93,20 @@ pub async fn check_failure(disk: Disk, fail: impl FnOnce()) -> Result<(), Violat
 
 /// Commits one batch at a time.
 async fn check_batches(disk: &Disk, model: &mut Model) -> Result<(), Violation> {
-    let new = Batch::new;
     for batch in [
-        new(),
-        new().put("b", "1").put("a", "2").put("ab", "3"),
-        new().put("", "").put([0], [0]).put([255], vec![7; 100_000]),
-        new().put("a", "4").put("a", "5").delete("missing"),
-        new().delete("a").put("a", "6").put("b", "7").delete("b"),
-        new().delete([255]),
+        Batch::new(),
+        Batch::new().put("b", "1").put("a", "2").put("ab", "3"),
+        Batch::new()
+            .put("", "")
+            .put([0], [0])
+            .put([255], vec![7; 100_000]),
+        Batch::new().put("a", "4").put("a", "5").delete("missing"),
+        Batch::new()
+            .delete("a")
+            .put("a", "6")
+            .put("b", "7")
+            .delete("b"),
+        Batch::new().delete([255]),
     ] {
         let durable = disk.commit(model.apply(batch)).await;
         require(durable.is_ok(), "a commit failed on a healthy disk")?;
@@ -97,25 +116,32 @@ async fn check_batches(disk: &Disk, model: &mut Model) -> Result<(), Violation> 
 }
 
 /// Starts many commits and drops their futures. Then awaits `ready`, or one more commit.
-async fn check_burst(disk: &Disk, model: &mut Model, awaits_ready: bool) -> Result<(), Violation> {
+async fn check_burst(disk: &Disk, model: &mut Model, end: BurstEnd) -> Result<(), Violation> {
     let mut prefixes = vec![model.pairs()];
-    for n in 0..BURST_SIZE {
-        let value = [n, awaits_ready.into()];
-        let batch = Batch::new().put("first", value).put([1, n], value);
-        drop(disk.commit(model.apply(batch.put("last", value))));
+    for index in 0..BURST_SIZE {
+        // Each burst has its own values, so that the first cannot hide a loss in the second.
+        let value = [index, end as u8];
+        let batch = Batch::new()
+            .put("first", value)
+            .put([1, index], value)
+            .put("last", value);
+        drop(disk.commit(model.apply(batch)));
         prefixes.push(model.pairs());
+
         // Some backends block `load` while they write, so frequent loads would keep their queues
         // empty.
-        if n == BURST_SIZE / 2 {
+        if index == BURST_SIZE / 2 {
             let is_prefix = prefixes.contains(&load(disk)?);
             require(is_prefix, "`load` shows a partial or reordered commit")?;
         }
     }
-    let (durable, otherwise) = if awaits_ready {
-        (disk.ready(), "`ready` completed before an earlier commit")
-    } else {
-        let last = disk.commit(model.apply(Batch::new().delete("first")));
-        (last, "a commit completed before an earlier one")
+
+    let (durable, otherwise) = match end {
+        BurstEnd::Ready => (disk.ready(), "`ready` completed before an earlier commit"),
+        BurstEnd::Commit => {
+            let last = disk.commit(model.apply(Batch::new().delete("first")));
+            (last, "a commit completed before an earlier one")
+        }
     };
     require(durable.await.is_ok(), "a request failed on a healthy disk")?;
     model.require_all(disk, otherwise)

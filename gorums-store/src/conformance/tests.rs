@@ -40,6 +40,7 @@ impl Queued {
         if self.has(Flaw::Reordered) {
             queue.reverse();
         }
+
         for (batch, completion) in queue {
             state.has_failed |= mem::take(&mut state.fails_next) && !self.has(Flaw::IgnoredError);
             if !state.has_failed {
@@ -47,6 +48,7 @@ impl Queued {
                 completion.into_iter().for_each(Completion::succeed);
             }
         }
+
         state.has_failed &= !self.has(Flaw::ForgottenError);
     }
 }
@@ -66,10 +68,12 @@ impl Backend for Queued {
             let changes = batch.changes.iter().take(1).cloned().collect();
             Batch { changes }.apply_to(&mut state.table);
         }
+
         let mut completion = Some(completion);
         if let Some(completion) = completion.take_if(|_| self.has(Flaw::EarlyCompletion)) {
             completion.succeed();
         }
+
         state.queue.push((batch, completion));
         let backend = self.clone();
         tokio::spawn(async move { backend.write() });
@@ -107,6 +111,7 @@ async fn check_all(flaw: Option<Flaw>) -> Result<(), Violation> {
         }
         Disk::new(Arc::new(backend.clone()))
     };
+
     check(open).await?;
     check_failure(open().await, || backend.0.lock().unwrap().fails_next = true).await
 }

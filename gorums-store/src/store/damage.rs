@@ -27,8 +27,10 @@ pub(super) fn classify<S: StorageBackend, T>(
         storage,
         first_error: Arc::clone(&first_error),
     };
+
     let result = panic::catch_unwind(AssertUnwindSafe(|| open(storage)));
     let result = result.unwrap_or_else(|_| Err("its structure is inconsistent".into()));
+
     match first_error.get() {
         Some(error) => Err(StoreError::open(path, copy(error))),
         None => result.map_err(|error| StoreError::damaged(path, error.to_string())),
@@ -44,7 +46,10 @@ pub(super) struct ErrorRecorder<S> {
 
 impl<S> ErrorRecorder<S> {
     fn record<T>(&self, result: io::Result<T>) -> io::Result<T> {
-        result.inspect_err(|error| _ = self.first_error.set(copy(error)))
+        if let Err(error) = &result {
+            let _ = self.first_error.set(copy(error));
+        }
+        result
     }
 }
 

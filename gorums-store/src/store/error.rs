@@ -85,18 +85,24 @@ pub enum StoreError {
 
 impl StoreError {
     pub(super) fn open(path: &Path, source: impl Into<BoxError>) -> Self {
-        let (path, source) = (path.to_owned(), source.into());
-        Self::Open { path, source }
+        Self::Open {
+            path: path.to_owned(),
+            source: source.into(),
+        }
     }
 
     pub(super) fn write(path: &Path) -> Self {
-        let (path, source) = (path.to_owned(), DiskFailed);
-        Self::Write { path, source }
+        Self::Write {
+            path: path.to_owned(),
+            source: DiskFailed,
+        }
     }
 
     pub(super) fn damaged(path: &Path, reason: String) -> Self {
-        let path = path.to_owned();
-        Self::Damaged { path, reason }
+        Self::Damaged {
+            path: path.to_owned(),
+            reason,
+        }
     }
 }
 

@@ -20,6 +20,9 @@ const TWO_PHASE_COMMIT: u8 = 4;
 const LAYOUT_OFFSET: usize = 12;
 const PAGE_BYTES: u128 = 4096;
 
+/// The pages before the first region, which hold the file's header.
+const FILE_HEADER_PAGES: u128 = 1;
+
 /// The offset of the two commit slots. Each describes one transaction, and ends with its own
 /// checksum.
 pub(super) const SLOTS_OFFSET: usize = 64;
@@ -46,7 +49,9 @@ impl<S: StorageBackend> StorageBackend for Guard<S> {
 
     fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         let mut data = self.0.read(offset, len)?;
-        if let (0, Some(header)) = (offset, data.first_chunk_mut()) {
+        if offset == 0
+            && let Some(header) = data.first_chunk_mut()
+        {
             require_recovery(header);
             discard_torn_slot(header);
         }
@@ -56,6 +61,7 @@ impl<S: StorageBackend> StorageBackend for Guard<S> {
     fn set_len(&self, len: u64) -> io::Result<()> {
         let grows = len > self.0.len()?;
         self.0.set_len(len)?;
+
         // redb cannot open a file that is shorter than its header says, so the length must reach
         // the disk first.
         if grows {
@@ -82,6 +88,7 @@ pub(super) fn check_length(storage: &impl StorageBackend) -> Result<(), BoxError
     if len % PAGE_BYTES != 0 {
         return Err(format!("its {len} bytes end in the middle of a page").into());
     }
+
     let header = storage.read(0, HEADER_BYTES)?;
     let (numbers, _) = header[LAYOUT_OFFSET..].as_chunks();
     let [
@@ -89,15 +96,23 @@ pub(super) fn check_length(storage: &impl StorageBackend) -> Result<(), BoxError
         region_header_pages,
         region_pages,
         full_regions,
-        last_pages,
+        partial_region_pages,
     ] = std::array::from_fn(|index| u128::from(u32::from_le_bytes(numbers[index])));
-    let regions = full_regions + u128::from(last_pages > 0);
+
+    let regions = if partial_region_pages > 0 {
+        full_regions + 1
+    } else {
+        full_regions
+    };
     if page_bytes != PAGE_BYTES || region_pages == 0 || regions == 0 {
         return Err("its header is not valid".into());
     }
-    let pages = 1 + regions * region_header_pages + full_regions * region_pages + last_pages;
-    if len < pages * PAGE_BYTES {
-        return Err(format!("it has only {len} of its {} bytes", pages * PAGE_BYTES).into());
+
+    let header_pages = FILE_HEADER_PAGES + regions * region_header_pages;
+    let data_pages = full_regions * region_pages + partial_region_pages;
+    let expected_len = (header_pages + data_pages) * PAGE_BYTES;
+    if len < expected_len {
+        return Err(format!("it has only {len} of its {expected_len} bytes").into());
     }
     Ok(())
 }
@@ -118,6 +133,7 @@ fn discard_torn_slot(header: &mut [u8; HEADER_BYTES]) {
         0 => (first, second),
         _ => (second, first),
     };
+
     match (is_intact(primary), is_intact(secondary)) {
         (true, false) => secondary.copy_from_slice(primary),
         // A two-phase commit syncs its slot first, so a wrong checksum is damage, which redb

@@ -82,6 +82,7 @@ impl Machine {
         let mut image = self.durable.clone();
         let page_survival = [0.0, 0.5, 0.9, 1.0][rng.usize(..4)];
         let word_survival = [0.0, 0.5, 1.0, 1.0][rng.usize(..4)];
+
         for change in &self.unsynced {
             match change {
                 Change::SetLen(_) if rng.bool() => change.apply(&mut image),
@@ -182,11 +183,13 @@ impl Run {
         let mut pairs = Arc::new(disk.load().unwrap());
         assert!(allowed.contains(&pairs), "a commit is lost or partial");
         recorder.push(Event::Allow(vec![Arc::clone(&pairs)]));
+
         file.start(b"label").unwrap();
         file.writer().release();
         let runtime = tokio::runtime::Builder::new_current_thread()
             .build()
             .unwrap();
+
         for batch in batches {
             let mut table: BTreeMap<_, _> = pairs.iter().cloned().collect();
             batch.clone().apply_to(&mut table);
@@ -195,6 +198,7 @@ impl Run {
             runtime.block_on(disk.commit(batch)).unwrap();
             recorder.push(Event::Allow(vec![Arc::clone(&pairs)]));
         }
+
         drop((disk, file));
         let events = mem::take(&mut recorder.0.lock().unwrap().events);
         Self {
@@ -248,6 +252,7 @@ fn crash(machine: &Machine, allowed: &Allowed, crashes: u32, rng: &mut Rng) {
         0 if crashes > 1 => machine.clone(),
         _ => machine.cut_power(rng),
     };
+
     let run = Run::record(machine, allowed.clone(), vec![small_batch(rng)]);
     if crashes > 1 {
         run.replay(|machine, allowed| {
@@ -265,14 +270,18 @@ fn acknowledged_commits_survive_power_cuts() {
     for seed in seeds {
         println!("SEED={seed}");
         let rng = &mut Rng::with_seed(seed);
-        let (mut machine, mut allowed) = (Machine::with_new_file(), vec![Arc::default()]);
-        let (mut has_grown, mut has_shrunk) = (false, false);
+        let mut machine = Machine::with_new_file();
+        let mut allowed = vec![Arc::default()];
+        let mut has_grown = false;
+        let mut has_shrunk = false;
+
         // Whether a run shrinks the file depends on where redb puts its pages.
         for runs in 0.. {
             if runs >= 2 && has_grown && has_shrunk {
                 break;
             }
             assert!(runs < 50, "the workload must grow and shrink the file");
+
             let run = Run::record(machine, allowed, workload(rng));
             (machine, allowed) = run.replay(|machine, allowed| {
                 let len = machine.cached().len();
@@ -296,6 +305,7 @@ fn header_never_gets_ahead_of_the_rest_of_the_file() {
         machine.sync();
         Run::record(machine, allowed.clone(), Vec::new());
     };
+
     let batches = workload(&mut Rng::with_seed(0));
     let run = Run::record(Machine::with_new_file(), vec![Arc::default()], batches);
     run.replay(|machine, allowed| {
@@ -314,6 +324,7 @@ fn torn_commit_slot_stays_invalid_during_recovery() {
     const TRANSACTION_ID_OFFSET: usize = 104;
     let batches = (0..4).map(|n| Batch::new().put("n", [n])).collect();
     let run = Run::record(Machine::with_new_file(), vec![Arc::default()], batches);
+
     let mut last_commit = None;
     run.replay(|machine, allowed| {
         if allowed.len() > 1 {
@@ -321,11 +332,14 @@ fn torn_commit_slot_stays_invalid_during_recovery() {
         }
     });
     let (machine, allowed) = last_commit.unwrap();
-    let (mut image, written) = (machine.durable.clone(), machine.cached());
+
+    let mut image = machine.durable.clone();
+    let written = machine.cached();
     for slot in [SLOTS_OFFSET, SLOTS_OFFSET + SLOT_BYTES] {
         let at = slot + TRANSACTION_ID_OFFSET;
         write(&mut image, at, &written[at..][..WORD_BYTES]);
     }
+
     Run::record(Machine::with(image), allowed, Vec::new()).replay(|machine, allowed| {
         Run::record(Machine::with(machine.cached()), allowed.clone(), Vec::new());
     });

@@ -23,8 +23,8 @@ pub(super) struct ReadAhead<S> {
 
 impl<S: StorageBackend> ReadAhead<S> {
     pub(super) fn new(storage: S) -> io::Result<Self> {
-        let chunks = 0..storage.len()? / CHUNK_BYTES;
-        let reads = chunks.map(|_| AtomicU32::new(0)).collect();
+        let chunks = storage.len()? / CHUNK_BYTES;
+        let reads = (0..chunks).map(|_| AtomicU32::new(0)).collect();
         Ok(Self { storage, reads })
     }
 }
@@ -34,11 +34,14 @@ impl<S: StorageBackend> StorageBackend for ReadAhead<S> {
         let chunk = offset / CHUNK_BYTES;
         if len <= MAX_SMALL_READ_BYTES
             && let Some(reads) = self.reads.get(chunk as usize)
-            && reads.fetch_add(1, Ordering::Relaxed) == READS_BEFORE_LOAD
         {
-            // An error in a page that redb needs recurs when it reads that page.
-            let _ = self.storage.read(chunk * CHUNK_BYTES, CHUNK_BYTES as usize);
+            let earlier_reads = reads.fetch_add(1, Ordering::Relaxed);
+            if earlier_reads == READS_BEFORE_LOAD {
+                // An error in a page that redb needs recurs when it reads that page.
+                let _ = self.storage.read(chunk * CHUNK_BYTES, CHUNK_BYTES as usize);
+            }
         }
+
         self.storage.read(offset, len)
     }
 

@@ -32,11 +32,13 @@ pub(super) fn read_records(database: &Database) -> Result<Vec<Pair>, BoxError> {
     } else {
         RECORDS
     };
+
     let table = match database.begin_read()?.open_table(records) {
         // Format 1 created the file first, and its table in a second step.
         Err(TableError::TableDoesNotExist(_)) if is_format_1 => return Ok(Vec::new()),
         table => table?,
     };
+
     let pairs = table.iter()?.map(|pair| {
         let (key, value) = pair?;
         Ok((key.value().to_vec(), value.value().to_vec()))
@@ -50,9 +52,11 @@ pub(super) fn write_label(database: &Database, label: &[u8]) -> Result<(), BoxEr
     let is_format_1 = read_label(database)?.is_none();
     let transaction = database.begin_write()?;
     if is_format_1 {
+        // An empty database has no table to rename. Opening the table creates it.
         transaction.open_table(FORMAT_1_RECORDS)?;
         transaction.rename_table(FORMAT_1_RECORDS, RECORDS)?;
     }
+
     transaction.open_table(LABEL)?.insert((), label)?;
     Ok(transaction.commit()?)
 }

@@ -117,6 +117,7 @@ fn restored_copies_accept_each_other_and_no_other_outdated_file() {
         let accepted = [run(), accepted].concat();
         let accepted: Vec<_> = accepted.iter().map(|copy| &copy.path).collect();
         assert_eq!(accepted, [&paths[0], &paths[1]], "seed {seed}");
+
         let before = contents(&paths);
         assert_eq!(run(), [], "seed {seed}");
         assert!(contents(&paths) == before, "seed {seed}");
@@ -126,6 +127,7 @@ fn restored_copies_accept_each_other_and_no_other_outdated_file() {
             assert_eq!(store.disk().load().unwrap().len(), 1);
             let restored = store.label().clone();
             assert!(restored.is_outdated_by(&members.0[3].greeting(true)));
+
             let greeting = restored.greeting(true);
             assert!(!copies.iter().any(|other| other.is_outdated_by(&greeting)));
             for other in outdated.iter().filter(|other| other.member != copy.member) {
@@ -144,8 +146,10 @@ fn copy_from_before_a_declaration_is_accepted() {
     members.0[0].incarnation = 7;
     members.restart(0);
     let (_dir, paths) = files(&[copy, members.back_up(1)]);
+
     let text = restore("map", &paths, &accepting(&[])).unwrap().accepted[0].to_string();
     assert!(text.ends_with("1.redb, although member 2 had seen a later state of member 1"));
+
     let store = Store::open(&paths[1], owner(2)).unwrap();
     assert!(
         !store.label().rejects(&members.0[0]),
@@ -162,13 +166,14 @@ fn files_that_are_not_one_backup_are_refused() {
         change(&mut label);
         label
     };
+
     let (_dir, paths) = files(&copies);
     let unrelated = Members::start(3).back_up(2);
     for (label, expected) in [
-        (changed(|it| it.system.push('s')), "belongs to maps"),
-        (changed(|it| it.member = 1), "both belong to member 1"),
-        (changed(|it| it.cluster.push('x')), "map:1,2,3 and x"),
-        (changed(|it| it.format = 3), "has format 3"),
+        (changed(|label| label.system.push('s')), "belongs to maps"),
+        (changed(|label| label.member = 1), "both belong to member 1"),
+        (changed(|label| label.cluster.push('x')), "map:1,2,3 and x"),
+        (changed(|label| label.format = 3), "has format 3"),
         (unrelated, "their histories differ"),
     ] {
         fs::remove_file(&paths[2]).unwrap();
@@ -181,11 +186,13 @@ fn files_that_are_not_one_backup_are_refused() {
 fn file_of_a_rejected_start_is_refused() {
     let copies = Members::start(3).back_up_one_at_a_time();
     let (_dir, paths) = files(&copies);
+
     let mut fresh = Label::new(&owner(1));
     let never_started = fresh.clone();
     fresh.push_run(1);
     // Member 4 has no record of member 1, so it does not object.
     fresh.record(4, &Members::start(4).0[3].greeting(true));
+
     for (label, batch) in [
         (&never_started, Batch::new()),
         (&fresh, Batch::new().put("term", "0")),
@@ -212,6 +219,7 @@ fn empty_copy_that_has_met_its_witnesses_is_accepted() {
     let (_dir, paths) = files(&copies);
     fs::remove_file(&paths[0]).unwrap();
     write(&paths[0], &copies[0], Batch::new());
+
     let restored = restore("map", &paths, &accepting(&[])).unwrap();
     assert_eq!(restored.accepted[0].member, 1);
 }
@@ -235,6 +243,7 @@ fn format_1_file_stands_in_for_one_unmet_founder() -> Result<(), BoxError> {
     }));
     let mut label = Label::new(&owner);
     label.push_run(1);
+
     let (dir, mut paths) = files(&[label.clone()]);
     for name in ["2.redb", "3.redb"] {
         assert_refused(&paths, "no file for members 2, 3.");
@@ -255,13 +264,16 @@ fn unusable_file_is_refused() {
     let in_use = Store::open(&paths[2], owner(3)).unwrap();
     assert_refused(&paths, "already open");
     drop(in_use);
+
     let whole = fs::read(&paths[2]).unwrap();
     for len in [whole.len() - 4096, 100, 0] {
         fs::write(&paths[2], &whole[..len]).unwrap();
         assert_refused(&paths, "copy it again");
     }
+
     fs::remove_file(&paths[2]).unwrap();
     assert_refused(&paths, "cannot open");
+
     paths[2] = paths[0].clone();
     assert_refused(&paths, "they are one file");
 }

@@ -1,0 +1,105 @@
+//! The errors of a restore.
+
+use std::path::{Path, PathBuf};
+
+use super::outcome::list;
+use crate::StoreError;
+
+/// The error returned by [`restore`](crate::restore).
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RestoreError {
+    /// A file is missing, in use or too new, or an I/O error occurred.
+    #[error(transparent)]
+    Store(StoreError),
+    /// A file's content is corrupt.
+    #[error("{} is damaged: {reason}; copy it again, use another backup, or leave it out and pass --without ID", path.display())]
+    #[non_exhaustive]
+    Damaged {
+        /// The file's path.
+        path: PathBuf,
+        /// A description of the damage.
+        reason: String,
+    },
+    /// A file belongs to another kind of system.
+    #[error("{} belongs to {system}; restore it with that program", path.display())]
+    #[non_exhaustive]
+    Foreign {
+        /// The file's path.
+        path: PathBuf,
+        /// The kind of system that the file belongs to.
+        system: String,
+    },
+    /// Two files cannot be part of one backup.
+    #[error(
+        "cannot restore {} with {}: {reason}; give one file for each member, all from one backup",
+        paths[0].display(), paths[1].display()
+    )]
+    #[non_exhaustive]
+    Mismatch {
+        /// The files' paths.
+        paths: [PathBuf; 2],
+        /// The way in which they conflict.
+        reason: String,
+    },
+    /// The files record members that have no file.
+    #[error(
+        "the backup is incomplete: found no file for {}. Members that start empty can form a quorum and lose writes. Add the \
+         missing files, or pass --without ID for each member that was removed or lost, and never start that member again",
+        list(members)
+    )]
+    #[non_exhaustive]
+    Incomplete {
+        /// The members without a file.
+        members: Vec<u32>,
+    },
+    /// Some copies are outdated, and [`RestoreOptions::accept_outdated`] is not set.
+    ///
+    /// [`RestoreOptions::accept_outdated`]: crate::RestoreOptions::accept_outdated
+    #[error(
+        "the copies were made at different times: others have seen a later state of {}. Consensus can then commit conflicting \
+         commands, and a register can lose even writes that follow the restore. Use another backup, or read \"Copies from \
+         different times\" in gorums-store's README and pass --accept-outdated",
+        list(members)
+    )]
+    #[non_exhaustive]
+    Outdated {
+        /// The members with an outdated copy.
+        members: Vec<u32>,
+    },
+    /// Another member rejects a file that has never met that member. A rejected start leaves such a
+    /// file.
+    #[error(
+        "{} is not a backup of member {member}: it has never met member {witness}, which has seen a later state; use \
+         another copy, or leave this file out and pass --without {member}",
+        path.display()
+    )]
+    #[non_exhaustive]
+    NotABackup {
+        /// The file's path.
+        path: PathBuf,
+        /// The member that the file belongs to.
+        member: u32,
+        /// The member that has seen a later state.
+        witness: u32,
+    },
+}
+
+impl RestoreError {
+    pub(super) fn mismatch(first: &Path, second: &Path, reason: impl Into<String>) -> Self {
+        Self::Mismatch {
+            paths: [first.to_owned(), second.to_owned()],
+            reason: reason.into(),
+        }
+    }
+}
+
+impl From<StoreError> for RestoreError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            // The remedy for a member's own file does not apply to a backup.
+            StoreError::Damaged { path, reason } => Self::Damaged { path, reason },
+            error => Self::Store(error),
+        }
+    }
+}
