@@ -46,10 +46,11 @@ impl Candidates {
 
     /// Returns the address to try instead of the `listed` one.
     fn alternative(&self, listed: &str) -> Option<String> {
-        let mut addresses = [&self.trusted, &self.logged]
+        [&self.trusted, &self.logged]
             .into_iter()
-            .chain(&self.untested);
-        addresses.find(|address| *address != listed).cloned()
+            .chain(&self.untested)
+            .find(|address| *address != listed)
+            .cloned()
     }
 
     /// Observes the member, and returns another address if the `listed` one has failed its trial.
@@ -93,12 +94,13 @@ impl Addresses {
 
     /// Returns the member `id`, and adds it to the list if it is unknown.
     pub(crate) fn get_or_add(&self, id: NodeId, node: &impl Address) -> Result<Node, Status> {
-        let listed = self.system.manager().node(id);
-        listed.or_else(|unknown| {
-            let address = node.address().ok_or_else(|| aborted(unknown))?;
-            let claimed = self.claim(&mut self.members(), id, &address);
-            claimed.map_err(claim_error)
-        })
+        let address = match self.system.manager().node(id) {
+            Ok(listed) => return Ok(listed),
+            Err(unknown) => node.address().ok_or_else(|| aborted(unknown))?,
+        };
+
+        let claimed = self.claim(&mut self.members(), id, &address);
+        claimed.map_err(claim_error)
     }
 
     /// Adds the member `id` to the list, or moves it if the log has changed its address. While the
@@ -118,16 +120,17 @@ impl Addresses {
         };
 
         // After a start, the list may be newer than the log, so it gets the first trial.
-        let initial = || Candidates::new(logged.clone(), listed.clone());
-        let candidates = members.entry(id).or_insert_with(initial);
+        let candidates = members
+            .entry(id)
+            .or_insert_with(|| Candidates::new(logged.clone(), listed.clone()));
 
         let next = if candidates.logged != logged {
             candidates.logged.clone_from(&logged);
             // A typing error must not block another member's return to its trusted address.
-            let mut others = members.iter().filter(|(other, _)| **other != id);
-            others
-                .all(|(_, other)| other.trusted != logged)
-                .then_some(logged)
+            let is_taken = members
+                .iter()
+                .any(|(other_id, other)| *other_id != id && other.trusted == logged);
+            if is_taken { None } else { Some(logged) }
         } else if id == self.system.id() {
             // Calls to this process bypass the network, so they test no address.
             None
@@ -163,13 +166,16 @@ impl Addresses {
 
         let candidates = members.get(&holder);
         let alternative = candidates.and_then(|candidates| candidates.alternative(address));
-        let has_moved =
-            alternative.is_some_and(|to| self.system.ensure_member(holder, &to).is_ok());
+        let has_moved = match alternative {
+            Some(alternative) => self.system.ensure_member(holder, &alternative).is_ok(),
+            None => false,
+        };
         if !has_moved {
             // Another group may have removed the member meanwhile.
             let _ = self.system.remove_member(holder);
             members.remove(&holder);
         }
+
         self.system.ensure_member(id, address)
     }
 

@@ -17,8 +17,11 @@ const MESSAGE_PACK_PREFIX: [u8; 32] = [0xff; 32];
 /// The deepest nesting of a write in MessagePack. The limit protects the decoder's stack.
 const MAX_WRITE_DEPTH: usize = 128;
 
-/// The deepest nesting of a message, with room for openraft's types around a write.
-const MAX_MESSAGE_DEPTH: usize = MAX_WRITE_DEPTH + 16;
+/// The nesting that is reserved for openraft's types around a write.
+const ENVELOPE_DEPTH: usize = 16;
+
+/// The deepest nesting of a message in MessagePack.
+const MAX_MESSAGE_DEPTH: usize = MAX_WRITE_DEPTH + ENVELOPE_DEPTH;
 
 /// The serde format of a member's requests, for
 /// [`MemberBuilder::encoding`](crate::MemberBuilder::encoding).

@@ -29,6 +29,7 @@ pub(crate) async fn monitor<C: TypeConfig, M: RaftStateMachine<C>>(
     if !matches!(fatal, Fatal::Stopped) {
         let description = format!("Raft group {} has failed: {fatal}", network.group);
         let _problem = network.system.report_problem(&description);
+        // The problem lasts until the member is dropped, which aborts this task.
         pending::<()>().await;
     }
 }
@@ -41,6 +42,7 @@ async fn follow<C: TypeConfig, M: RaftStateMachine<C>>(
     let mut ticks = interval(MONITOR_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
+    // Dropping a problem withdraws it, so each tick's problems are kept until the next.
     let mut _problems = Vec::new();
     loop {
         ticks.tick().await;
@@ -81,11 +83,11 @@ fn update_members<C: TypeConfig, D>(
             continue;
         };
         network.follow_log::<C>(&id, node);
+        if is_follower || has_left {
+            continue;
+        }
 
-        if !is_follower
-            && !has_left
-            && let Err(status) = network.client::<C>(&id, node)
-        {
+        if let Err(status) = network.client::<C>(&id, node) {
             let description = format!("{}: {}", network.stall_subject(id), status.message());
             problems.push(network.system.report_problem(&description));
         }

@@ -54,10 +54,8 @@ impl<C: TypeConfig, M: RaftStateMachine<C>> Member<C, M> {
     }
 
     fn check_size(&self, len: usize) -> Result<(), Status> {
-        let network = &self.network;
-        let max = network
-            .encoding
-            .max_write_bytes(network.max_message_bytes());
+        let max_message_bytes = self.network.max_message_bytes();
+        let max = self.network.encoding.max_write_bytes(max_message_bytes);
         if len > max {
             return Err(Status::out_of_range(format!(
                 "the entry has {len} bytes, more than the limit of {max}; raise max_message_size in the manager and the server of each member"
