@@ -152,6 +152,7 @@ impl<M: Method> AggregateCall<M> {
                 "`matching` needs a method with one reply per node"
             );
         }
+
         let matching = MatchingReplies::new(system, key, &self.0.setup.configuration);
         self.decided_by(matching)
     }
@@ -207,10 +208,10 @@ impl<M: Method> AggregateCall<M> {
     }
 }
 
-debug_fields!([M: Method] AggregateCall<M>, |it| {
+debug_fields!([M: Method] AggregateCall<M>, |call| {
     method: M::DESCRIPTOR.full_name(),
-    configuration: it.0.setup.configuration.id(),
-    options: it.0.setup.options,
+    configuration: call.0.setup.configuration.id(),
+    options: call.0.setup.options,
 });
 
 /// The replies that [`AggregateCall::replies`] waits for.
@@ -380,4 +381,4 @@ impl<M: Method> AsyncCall<M> {
     }
 }
 
-debug_fields!([M: Method] AsyncCall<M>, |it| (it.0));
+debug_fields!([M: Method] AsyncCall<M>, |call| (call.0));

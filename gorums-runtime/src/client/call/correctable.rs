@@ -83,8 +83,8 @@ impl<T> Correctable<T> {
     /// Waits until the level is at least `level`. Returns `false` if the call finishes below it.
     pub async fn reached(&self, level: i32) -> bool {
         let mut progress = self.progress.clone();
-        let enough = |progress: &Progress<T>| progress.has(level) || progress.end.is_some();
-        match self.task.waiter().wait(progress.wait_for(enough)).await {
+        let settled = progress.wait_for(|progress| progress.has(level) || progress.end.is_some());
+        match self.task.waiter().wait(settled).await {
             Ok(progress) => progress.has(level),
             // The manager's runtime has shut down.
             Err(_) => self.progress.borrow().has(level),
@@ -100,8 +100,8 @@ impl<T> Correctable<T> {
     pub async fn done(&self) -> Result<(Arc<T>, i32), QuorumCallError> {
         let mut progress = self.progress.clone();
         let ended = progress.wait_for(|progress| progress.end.is_some());
-        let ended = self.task.waiter().wait(ended).await;
-        let end = ended.ok().and_then(|progress| progress.end.clone());
+        let last = self.task.waiter().wait(ended).await;
+        let end = last.ok().and_then(|progress| progress.end.clone());
         // A missing result means that the manager's runtime has shut down.
         end.unwrap_or_else(|| Err(self.closed()))
     }
@@ -114,16 +114,25 @@ impl<T> Correctable<T> {
     where
         T: Send + Sync + 'static,
     {
-        let watcher = (self.progress.clone(), 0, self.task.waiter().clone());
-        futures::stream::unfold(watcher, |(mut progress, seen, waiter)| async move {
-            let changed =
-                |progress: &Progress<T>| progress.version > seen || progress.end.is_some();
+        let seen_version = 0;
+        let watcher = (
+            self.progress.clone(),
+            seen_version,
+            self.task.waiter().clone(),
+        );
+        futures::stream::unfold(watcher, |(mut receiver, seen_version, waiter)| async move {
             let (latest, version) = {
-                let progress = waiter.wait(progress.wait_for(changed)).await.ok()?;
+                let changed = receiver
+                    .wait_for(|progress| progress.version > seen_version || progress.end.is_some());
+                let progress = waiter.wait(changed).await.ok()?;
                 (progress.latest.clone(), progress.version)
             };
-            let latest = latest.filter(|_| version > seen)?;
-            Some((latest, (progress, version, waiter)))
+
+            if version <= seen_version {
+                // The call has ended without a new value.
+                return None;
+            }
+            Some((latest?, (receiver, version, waiter)))
         })
     }
 
@@ -181,9 +190,9 @@ impl<T> Drop for Correctable<T> {
     }
 }
 
-debug_fields!([T] Correctable<T>, |it| {
-    level: it.level(),
-    is_done: it.is_done(),
+debug_fields!([T] Correctable<T>, |correctable| {
+    level: correctable.level(),
+    is_done: correctable.is_done(),
 });
 
 /// A correctable call that has not started.
@@ -224,13 +233,15 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
         let progress = call.spec.progress.clone();
         let receiver = progress.subscribe();
         let runtime = call.args.setup.configuration.tasks().runtime().clone();
+
         let publish = async move {
-            let end = catch_panic_async(call.into_future()).await;
-            let end = end.unwrap_or_else(|panicked| {
-                Err(QuorumCallError::new(method, panicked.into(), 0, Vec::new()))
-            });
+            let end = match catch_panic_async(call.into_future()).await {
+                Ok(end) => end,
+                Err(panicked) => Err(QuorumCallError::new(method, panicked.into(), 0, Vec::new())),
+            };
             progress.send_modify(|progress| progress.end = Some(end));
         };
+
         Correctable {
             method,
             progress: receiver,
@@ -239,7 +250,7 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
     }
 }
 
-debug_fields!([M: Correct<Q>, Q: Send + Sync + 'static] CorrectableCall<M, Q>, |it| (it.0));
+debug_fields!([M: Correct<Q>, Q: Send + Sync + 'static] CorrectableCall<M, Q>, |call| (call.0));
 
 /// An adapter that runs the correctable method `M` as a quorum call.
 struct Corrected<M>(PhantomData<fn() -> M>);
@@ -264,11 +275,14 @@ impl<M: Correct<Q>, Q> Decide<Publisher<Q, M::Output>> for Corrected<M> {
         let publisher = tally.spec;
         let tally = Tally::new(&*publisher.spec, tally.request, tally.replies);
         let Correction { value, level, last } = M::correct(tally)?;
+
         let mut published = None;
         publisher.progress.send_modify(|progress| {
             published = Some(progress.publish(value, level, last));
         });
-        published.filter(|_| last)
+
+        // Only the final value decides the call.
+        if last { published } else { None }
     }
 }
 

@@ -61,9 +61,9 @@ impl<'a, M: Method, Q> Tally<'a, M, Q> {
     }
 }
 
-debug_fields!([M: Method, Q] Tally<'_, M, Q>, |it| {
+debug_fields!([M: Method, Q] Tally<'_, M, Q>, |tally| {
     method: M::DESCRIPTOR.full_name(),
-    replies: it.replies.len(),
+    replies: tally.replies.len(),
 });
 
 /// The nodes that have not replied to a call.

@@ -56,9 +56,11 @@ pub trait Each {
         E: Into<Status> + 'static,
         F: Future<Output = Result<T, E>> + Send + 'static,
     {
-        let (caller, handle) = (Self::caller(self), Self::HANDLE);
-        let steps = move |node: NodeCaller| {
-            let (id, steps) = (node.as_node().id(), steps.clone());
+        let caller = Self::caller(self);
+        let handle = Self::HANDLE;
+        let factory: StepFactory = Box::new(move |node| {
+            let id = node.as_node().id();
+            let steps = steps.clone();
             async move {
                 match steps(handle(node)).await {
                     Ok(result) => Ok(Box::new(result) as AnyReply),
@@ -66,12 +68,13 @@ pub trait Each {
                 }
             }
             .boxed()
-        };
+        });
+
         let setup = EachSetup {
             method: Self::EACH,
             configuration: caller.configuration(),
             options: caller.options().clone(),
-            steps: Box::new(steps),
+            steps: factory,
         };
         EachCall(setup, PhantomData)
     }
@@ -199,10 +202,10 @@ impl<T: Send + Sync + 'static> EachCall<T> {
     }
 }
 
-debug_fields!([T] EachCall<T>, |it| {
-    method: it.0.method.full_name(),
-    configuration: it.0.configuration.id(),
-    options: it.0.options,
+debug_fields!([T] EachCall<T>, |call| {
+    method: call.0.method.full_name(),
+    configuration: call.0.configuration.id(),
+    options: call.0.options,
 });
 
 /// Converts the error of the steps for `node`. The error of a call to that node keeps its status,
@@ -260,8 +263,8 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
 
     /// Starts the call immediately and returns a handle to its result.
     pub fn start(self) -> QuorumCallHandle<O> {
-        let (method, tasks) = (self.call.0.method, self.call.0.configuration.tasks());
-        let runtime = tasks.runtime().clone();
+        let method = self.call.0.method;
+        let runtime = self.call.0.configuration.tasks().runtime().clone();
         QuorumCallHandle::spawn(*method, self.with_node_ids(), &runtime)
     }
 
@@ -275,7 +278,9 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
             inbox,
             output: None,
         };
-        Ok((self.call.0.start(&mut plan)?, plan))
+
+        let running = self.call.0.start(&mut plan)?;
+        Ok((running, plan))
     }
 }
 
@@ -285,27 +290,31 @@ impl EachSetup {
             method,
             mut configuration,
             mut options,
-            steps,
+            steps: factory,
         } = self;
         options.thrifty = None;
         configuration.prepare_call(method, &mut options);
+
         let kind = CallKind::Quorum(&configuration);
         let mut scope = CallScope::new(method, kind, &options);
         let _span = scope.enter();
         scope
             .admit_steps(kind, &options)
-            .map_err(|it| QuorumCallError::rejected(method.full_name(), &it, kind))?;
+            .map_err(|rejection| QuorumCallError::rejected(method.full_name(), &rejection, kind))?;
+
         let inherited = options.for_steps(scope.deadline);
         let steps = configuration
             .nodes()
             .map(Node::for_steps)
             .map(|(node, state)| {
-                let steps = steps(NodeCaller::new(node).with_options(inherited.clone()));
-                (state, steps)
-            });
-        let steps = steps.collect();
-        let fan_out = |nodes| FanOut::with_steps(method, nodes, &options, scope, steps);
-        let mut call = RunningCall::new(configuration, None, &options, fan_out);
+                let caller = NodeCaller::new(node).with_options(inherited.clone());
+                (state, factory(caller))
+            })
+            .collect();
+
+        let mut call = RunningCall::new(configuration, None, &options, |nodes| {
+            FanOut::with_steps(method, nodes, &options, scope, steps)
+        });
         call.start(plan, &options)?;
         Ok(call)
     }
@@ -320,13 +329,13 @@ impl<T: Send + Sync + 'static, O: Send + 'static> IntoFuture for EachQuorumCall<
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        self.with_node_ids().map_ok(|it| it.value).boxed()
+        self.with_node_ids().map_ok(|decided| decided.value).boxed()
     }
 }
 
 not_a_future!(EachQuorumCall<T, O>, T, O);
 
-debug_fields!([T, O] EachQuorumCall<T, O>, |it| (it.call));
+debug_fields!([T, O] EachQuorumCall<T, O>, |each| (each.call));
 
 struct EachPlan<T, O> {
     ending: BoxEnding<T, O>,

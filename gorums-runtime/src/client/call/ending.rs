@@ -29,9 +29,11 @@ pub(super) trait Ending<R> {
 
 /// Takes all replies if `ending` has enough of them.
 fn take_complete<R>(ending: &impl Ending<R>, replies: &mut Replies<R>) -> Option<Replies<R>> {
-    ending
-        .is_complete(replies)?
-        .then(|| std::mem::take(replies))
+    if ending.is_complete(replies)? {
+        Some(std::mem::take(replies))
+    } else {
+        None
+    }
 }
 
 /// The aggregation of [`AggregateCall::first`](crate::AggregateCall::first).
@@ -113,6 +115,7 @@ impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
+        // A streaming node that replied before it was lost still counts.
         let mut lost = positions(&self.0, rest.lost().iter().copied());
         lost.subtract(&positions(&self.0, replies.node_ids()));
         self.0.is_quorum_without(&lost)
@@ -160,6 +163,17 @@ struct MatchingState<S, K, F> {
     winner: Option<usize>,
 }
 
+impl<S: QuorumSystem<Node = NodeId>, K: Eq, F> MatchingState<S, K, F> {
+    /// Adds `reply` to the group of its key. Returns whether that group is a quorum.
+    fn add<R>(&mut self, node: NodeId, reply: &R) -> bool
+    where
+        F: FnMut(&R) -> K,
+    {
+        let key = (self.key)(reply);
+        self.groups.add(&node, key).is_some()
+    }
+}
+
 debug_fields!([S, K, F] MatchingReplies<S, K, F>, |_| {});
 
 impl<S: QuorumSystem<Node = NodeId> + Clone, K: Eq, F> MatchingReplies<S, K, F> {
@@ -188,32 +202,38 @@ where
     type Output = Replies<R>;
 
     fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+        // Adds the new replies to their groups, which may produce a winner.
         self.is_complete(replies);
-        let (state, universe) = (self.state.lock(), self.system.universe());
+
+        let state = self.state.lock();
+        let universe = self.system.universe();
         let winner = state.winner?;
-        let (_, agreeing) = state.groups.groups().find(|it| it.1.contains(winner))?;
+        let (_, agreeing) = state
+            .groups
+            .groups()
+            .find(|(_, nodes)| nodes.contains(winner))?;
+
         replies.assess_outage(&self.system);
-        let agrees = |node| {
+        Some(replies.take_from(|node| {
             universe
                 .position(&node)
-                .is_some_and(|it| agreeing.contains(it))
-        };
-        Some(replies.take_from(agrees))
+                .is_some_and(|position| agreeing.contains(position))
+        }))
     }
 
     fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
         let state = &mut *self.state.lock();
         for (node, reply) in replies.iter().skip(state.counted) {
-            let mut add = || state.groups.add(&node, (state.key)(reply)).is_some();
             if state.winner.is_some() {
                 // A panic during the grace period leaves out the reply, and does not undo the
                 // decision.
-                let _ = catch_panic(add);
-            } else if add() {
+                let _ = catch_panic(|| state.add(node, reply));
+            } else if state.add(node, reply) {
                 state.winner = self.system.universe().position(&node);
             }
         }
         state.counted = replies.len();
+
         let is_complete = state.winner.is_some();
         replies.set_disagreement((!is_complete).then(|| state.groups.groups().count()));
         Some(is_complete)

@@ -69,10 +69,10 @@ pub(crate) struct Undecided {
 /// Mocks may pass `Panicked`, which yields a panic without a message.
 impl From<QuorumCallErrorKind> for Undecided {
     fn from(kind: QuorumCallErrorKind) -> Self {
-        let panicked = kind == QuorumCallErrorKind::Panicked;
+        let is_panic = kind == QuorumCallErrorKind::Panicked;
         Self {
             kind,
-            panicked: panicked.then(Panicked::without_message),
+            panicked: is_panic.then(Panicked::without_message),
         }
     }
 }
@@ -164,8 +164,8 @@ impl QuorumCallError {
 
     /// Returns the panic message if a panic ended the call.
     pub fn panic_message(&self) -> Option<&str> {
-        let panicked = self.0.cause.panicked.as_ref();
-        panicked.map(|panicked| &*panicked.0)
+        let Panicked(message) = self.0.cause.panicked.as_ref()?;
+        Some(message)
     }
 
     /// Returns the number of replies that the quorum function saw.
@@ -187,7 +187,7 @@ impl QuorumCallError {
     /// # use register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
     /// # async fn example(register: RegisterConfiguration<impl RegisterQuorumSpec>) {
     /// if let Err(error) = register.read(ReadRequest {}).await {
-    ///     for (node, state) in error.replies_of::<State>().into_iter().flat_map(|it| it.iter()) {
+    ///     for (node, state) in error.replies_of::<State>().into_iter().flatten() {
     ///         println!("node {node} has {state:?}");
     ///     }
     ///     println!("failed: {:?}; no answer from {:?}", error.errors(), error.unanswered());
@@ -240,13 +240,17 @@ impl QuorumCallError {
             let Some(position) = system.universe().position(&error.node_id()) else {
                 continue;
             };
-            let cause = cause(error);
-            match groups.iter_mut().find(|(other, _)| *other == cause) {
-                Some((_, nodes)) => _ = nodes.insert(position),
-                None => groups.push((cause, NodeSet::from_iter([position]))),
+            let key = cause(error);
+            match groups.iter_mut().find(|(other, _)| *other == key) {
+                Some((_, nodes)) => {
+                    nodes.insert(position);
+                }
+                None => groups.push((key, NodeSet::from_iter([position]))),
             }
         }
+
         groups.retain(|(_, nodes)| system.is_quorum(nodes));
+        // `max_by_key` returns the last of several maxima, so search backwards for the earliest.
         let largest = groups
             .into_iter()
             .rev()
@@ -286,11 +290,13 @@ impl fmt::Display for QuorumCallError {
             unanswered,
             ..
         } = &*self.0;
+
         let failed = errors.len();
         write!(
             f,
             "{method}: {cause} (replies: {replies}, errors: {failed})"
         )?;
+
         let mut separator = ':';
         if !errors.is_empty() {
             write!(f, "{separator} {}", Listed(errors))?;
@@ -301,10 +307,12 @@ impl fmt::Display for QuorumCallError {
             write!(f, "{separator} no answer from {}", NodeList(unanswered))?;
             separator = ';';
         }
+
         if replied.is_empty() || !self.kind().lacks_replies() {
             return Ok(());
         }
-        let (count, senders) = (replied.len(), NodeList(replied));
+        let count = replied.len();
+        let senders = NodeList(replied);
         write!(f, "{separator} ")?;
         match shortage {
             Some(Shortage::Nodes(required)) => write!(
@@ -432,8 +440,8 @@ impl MulticastError {
 
     /// Returns the panic message if the per-node function panicked.
     pub fn panic_message(&self) -> Option<&str> {
-        let panicked = self.panicked.as_ref();
-        panicked.map(|panicked| &*panicked.0)
+        let Panicked(message) = self.panicked.as_ref()?;
+        Some(message)
     }
 
     /// Returns an error for each node that the request could not be sent to.
@@ -457,6 +465,7 @@ impl fmt::Display for MulticastError {
         if let Some(panicked) = panicked {
             return write!(f, "{method}: {panicked}");
         }
+
         let failures = failed.len();
         write!(
             f,

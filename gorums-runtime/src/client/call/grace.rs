@@ -13,8 +13,15 @@ use crate::util::{Panicked, catch_panic};
 pub(super) struct Grace {
     length: GraceLength,
     timer: DeadlineTimer,
-    /// Whether the call will succeed. `None` until the period begins.
-    succeeds: Option<bool>,
+    /// `None` until the period begins.
+    outcome: Option<KnownOutcome>,
+}
+
+/// The outcome that a call will have at the end of its grace period.
+#[derive(Clone, Copy)]
+pub(super) enum KnownOutcome {
+    Success,
+    Failure,
 }
 
 impl Grace {
@@ -22,20 +29,28 @@ impl Grace {
         Box::new(Self {
             length,
             timer: DeadlineTimer::Never,
-            succeeds: None,
+            outcome: None,
         })
     }
 
-    /// Returns whether the call will succeed, once the period has begun.
-    pub(super) fn succeeds(&self) -> Option<bool> {
-        self.succeeds
+    pub(super) fn has_begun(&self) -> bool {
+        self.outcome.is_some()
+    }
+
+    /// Returns the outcome of the call, once the period has begun.
+    pub(super) fn outcome(&self) -> Option<KnownOutcome> {
+        self.outcome
     }
 
     /// Begins the period of a call that started at `started_at`.
-    pub(super) fn begin(&mut self, succeeds: bool, started_at: Instant) -> Result<(), Panicked> {
+    pub(super) fn begin(
+        &mut self,
+        outcome: KnownOutcome,
+        started_at: Instant,
+    ) -> Result<(), Panicked> {
         let length = catch_panic(|| (self.length)(started_at.elapsed()))?;
         self.timer = Deadline::after(Some(length)).timer();
-        self.succeeds = Some(succeeds);
+        self.outcome = Some(outcome);
         Ok(())
     }
 

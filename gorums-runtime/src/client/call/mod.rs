@@ -20,6 +20,7 @@ mod responses;
 mod rest;
 mod running;
 mod single_node;
+mod streams;
 mod stub;
 mod task;
 

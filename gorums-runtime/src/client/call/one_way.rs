@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 use super::error::MulticastError;
 use super::one_way_send::{PendingSend, encode};
 use super::stub::{CallArgs, CallSetup, Caller, NodeCaller};
-use crate::client::fan_out::{CallKind, CallScope, PerNode};
+use crate::client::fan_out::{CallKind, CallScope, Encoded, PerNode};
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
@@ -74,7 +74,8 @@ impl Multicast {
         caller: &NodeCaller,
         request: &mut dyn DynMessage,
     ) -> Self {
-        let (node, mut options) = (caller.as_node().clone(), caller.options().clone());
+        let node = caller.as_node().clone();
+        let mut options = caller.options().clone();
         let node = node.prepare_call(method, &mut options);
         Self::start(method, CallKind::Unicast(&node), request, None, options)
     }
@@ -96,6 +97,7 @@ impl Multicast {
             must_yield: matches!(kind, CallKind::Unicast(node) if node.steps().is_some()),
             scope: CallScope::new(method, kind, &options),
         };
+
         let scope = &mut call.scope;
         let _span = scope.enter();
         if let Err(rejection) = scope.admit(method, kind, request, &mut options) {
@@ -103,30 +105,24 @@ impl Multicast {
             call.nodes = call.failed.len();
             return call;
         }
+
         let envelope = Envelope::new(method, options.metadata, scope.deadline, scope.started_at);
-        let send =
-            |(node, request): (&Node, _)| PendingSend::start(node.clone(), request, &envelope);
         if let CallKind::Unicast(node) = kind {
-            call.sending = vec![send((node, encode(node, request, &envelope)))];
+            let encoded = encode(node, request, &envelope);
+            call.sending = vec![PendingSend::start(node.clone(), encoded, &envelope)];
         } else {
-            let mut shared = None;
-            let requests = kind.nodes().filter_map(|node| {
-                let encoded = match &mut per_node {
-                    Some(per_node) => {
-                        per_node.encode(request, node.id(), |it| encode(node, it, &envelope))?
-                    }
-                    None => shared
-                        .get_or_insert_with(|| encode(node, request, &envelope))
-                        .clone(),
-                };
-                Some((node, encoded))
-            });
             // Encode all requests first, so that nothing is sent if `per_node` panics.
-            match catch_panic(|| requests.collect::<Vec<_>>()) {
-                Ok(requests) => call.sending = requests.into_iter().map(send).collect(),
-                Err(panic) => call.panicked = Some(panic),
+            match catch_panic(|| encode_all(kind, request, per_node.as_mut(), &envelope)) {
+                Ok(requests) => {
+                    call.sending = requests
+                        .into_iter()
+                        .map(|(node, encoded)| PendingSend::start(node.clone(), encoded, &envelope))
+                        .collect();
+                }
+                Err(panicked) => call.panicked = Some(panicked),
             }
         }
+
         call.nodes = call.sending.len();
         call
     }
@@ -134,16 +130,19 @@ impl Multicast {
     /// Waits until every request has been sent or has failed, and returns the failures.
     fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Vec<NodeError>> {
         let _span = self.scope.enter();
-        let is_waiting = |sending: &mut PendingSend| match sending.poll_sent(cx) {
-            Poll::Pending => true,
-            Poll::Ready(sent) => {
-                let status = sent.as_ref().map_err(NodeError::status);
-                self.scope.observer.sent(sending.node_id(), status.copied());
-                self.failed.extend(sent.err());
-                false
+        self.sending.retain_mut(|sending| {
+            let Poll::Ready(sent) = sending.poll_sent(cx) else {
+                return true;
+            };
+
+            let status = sent.as_ref().map_err(NodeError::status);
+            self.scope.observer.sent(sending.node_id(), status.copied());
+            if let Err(error) = sent {
+                self.failed.push(error);
             }
-        };
-        self.sending.retain_mut(is_waiting);
+            false
+        });
+
         if !self.sending.is_empty() {
             ready!(self.scope.poll_parent_cancelled(cx));
             let status = ParentCancelled::status();
@@ -152,6 +151,7 @@ impl Multicast {
                 self.failed.push(sending.cancel(status.clone()));
             }
         }
+
         Poll::Ready(std::mem::take(&mut self.failed))
     }
 
@@ -167,11 +167,36 @@ impl Multicast {
     }
 }
 
+/// Encodes the request for each node that `per_node` does not skip. Without that function, the
+/// nodes share one encoding.
+fn encode_all<'a>(
+    kind: CallKind<'a>,
+    request: &dyn DynMessage,
+    mut per_node: Option<&mut PerNode>,
+    envelope: &Envelope,
+) -> Vec<(&'a Node, Encoded)> {
+    let mut shared = None;
+    kind.nodes()
+        .filter_map(|node| {
+            let encoded = match &mut per_node {
+                Some(per_node) => per_node.encode(request, node.id(), |derived| {
+                    encode(node, derived, envelope)
+                })?,
+                None => shared
+                    .get_or_insert_with(|| encode(node, request, envelope))
+                    .clone(),
+            };
+            Some((node, encoded))
+        })
+        .collect()
+}
+
 impl Future for Multicast {
     type Output = Result<(), MulticastError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let failed = ready!(self.poll_sent(cx));
+
         if let Some(panicked) = self.panicked.take() {
             self.scope.end(CallOutcome::Panicked);
             return Poll::Ready(Err(MulticastError::panicked(self.method, panicked)));
@@ -180,6 +205,7 @@ impl Future for Multicast {
             self.scope.end(CallOutcome::Sent);
             return Poll::Ready(Ok(()));
         }
+
         self.scope.end(CallOutcome::Failed);
         Poll::Ready(Err(MulticastError::not_sent(
             self.method,
@@ -189,10 +215,10 @@ impl Future for Multicast {
     }
 }
 
-debug_fields!(Multicast, |it| {
-    method: it.method,
-    sending: it.sending,
-    failed: it.failed,
+debug_fields!(Multicast, |call| {
+    method: call.method,
+    sending: call.sending,
+    failed: call.failed,
 });
 
 /// A one-way call to all nodes that has not started.
@@ -222,10 +248,10 @@ impl<M: Method> MulticastCall<M> {
     }
 }
 
-debug_fields!([M: Method] MulticastCall<M>, |it| {
+debug_fields!([M: Method] MulticastCall<M>, |call| {
     method: M::DESCRIPTOR.full_name(),
-    configuration: it.0.setup.configuration.id(),
-    options: it.0.setup.options,
+    configuration: call.0.setup.configuration.id(),
+    options: call.0.setup.options,
 });
 
 /// A started one-way call to one node.
@@ -256,6 +282,7 @@ impl Future for Unicast {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
+
         let error = ready!(self.0.poll_sent(cx)).pop();
         let outcome = error.as_ref().map_or(CallOutcome::Sent, Into::into);
         self.0.scope.end(outcome);
@@ -263,4 +290,4 @@ impl Future for Unicast {
     }
 }
 
-debug_fields!(Unicast, |it| (it.0.sending));
+debug_fields!(Unicast, |call| (call.0.sending));

@@ -29,6 +29,7 @@ impl Outage {
             .filter(|node| node.health().is_demoted())
             .peekable();
         demoted.peek()?;
+
         Some(Arc::new(Self {
             nodes: demoted.map(Node::id).collect(),
             is_assessed: AtomicBool::new(false),
@@ -42,17 +43,20 @@ impl Outage {
         let universe = system.universe();
         let positions = self.nodes.iter().filter_map(|node| universe.position(node));
         let down: NodeSet = positions.collect();
+
         let is_critical = (0..universe.len()).any(|next| {
             let mut down = down.clone();
             down.insert(next);
             !system.is_quorum_without(&down)
         });
+
         self.is_critical.fetch_or(is_critical, Ordering::Relaxed);
         self.is_assessed.store(true, Ordering::Relaxed);
     }
 
     /// Expedites the reconnection of `nodes` if the outage is critical for a call that was decided
-    /// by `replies` of them. Without a known quorum system, any that many are taken to be a quorum.
+    /// by `replies` of them. If the quorum system is unknown, any set of that many nodes counts as
+    /// a quorum.
     #[cold]
     pub(super) fn expedite_if_critical(&self, nodes: &[Node], replies: usize) {
         let is_critical = if self.is_assessed.load(Ordering::Relaxed) {

@@ -11,30 +11,38 @@ pub(crate) struct PollBudget {
     /// The time of the first clock check.
     started_at: Option<Instant>,
     replies: usize,
-    /// The number and total size of the replies since the last clock check.
-    unchecked: (usize, usize),
+    /// The number of replies since the last clock check.
+    unchecked_replies: usize,
+    /// The total size of those replies.
+    unchecked_bytes: usize,
 }
 
 impl PollBudget {
     const MAX_REPLIES: usize = 4096;
     const MAX_DURATION: Duration = Duration::from_millis(1);
-    /// The number of replies, or of bytes, between two clock checks.
-    const CHECK_INTERVAL: (usize, usize) = (64, 64 * 1024);
+    /// The number of replies after which the clock is checked.
+    const CHECK_INTERVAL_REPLIES: usize = 64;
+    /// The number of bytes after which the clock is checked, if they come first.
+    const CHECK_INTERVAL_BYTES: usize = 64 * 1024;
 
     /// Counts a reply of `bytes` bytes.
     pub(crate) fn consume(&mut self, bytes: usize) {
         self.replies += 1;
-        self.unchecked.0 += 1;
-        self.unchecked.1 += bytes;
+        self.unchecked_replies += 1;
+        self.unchecked_bytes += bytes;
     }
 
     /// Returns whether the budget is exhausted, and resets it if so.
     #[inline]
     pub(crate) fn is_exhausted(&mut self) -> bool {
-        if self.unchecked.0 < Self::CHECK_INTERVAL.0 && self.unchecked.1 < Self::CHECK_INTERVAL.1 {
+        if self.unchecked_replies < Self::CHECK_INTERVAL_REPLIES
+            && self.unchecked_bytes < Self::CHECK_INTERVAL_BYTES
+        {
             return false;
         }
-        self.unchecked = (0, 0);
+        self.unchecked_replies = 0;
+        self.unchecked_bytes = 0;
+
         let now = Instant::now();
         let started_at = *self.started_at.get_or_insert(now);
         let is_exhausted = self.replies >= Self::MAX_REPLIES
@@ -67,8 +75,10 @@ mod tests {
         let mut budget = PollBudget::default();
         budget.consume(usize::MAX / 2);
         assert!(!budget.is_exhausted());
+
         tokio::time::advance(PollBudget::MAX_DURATION).await;
         assert!(!budget.is_exhausted());
+
         budget.consume(usize::MAX / 2);
         assert!(budget.is_exhausted());
     }

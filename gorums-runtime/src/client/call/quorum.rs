@@ -13,7 +13,7 @@ use super::quorum_future::{FutureState, QuorumCallFuture, WithNodeIdsFuture};
 use super::replies::Replies;
 use super::rest::Rest;
 use super::stub::{CallArgs, Caller};
-use super::task::CallTask;
+use super::task::{CallTask, TaskError};
 use crate::client::options::option_methods;
 use crate::rpc::{Method, MethodDescriptor, NodeId};
 use crate::util::debug_fields;
@@ -157,10 +157,10 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for QuorumCall<M, Q> {
 
 not_a_future!(QuorumCall<M, Q>, M: Decide<Q>, Q);
 
-debug_fields!([M: Decide<Q>, Q] QuorumCall<M, Q>, |it| {
+debug_fields!([M: Decide<Q>, Q] QuorumCall<M, Q>, |call| {
     method: M::DESCRIPTOR.full_name(),
-    configuration: it.args.setup.configuration.id(),
-    options: it.args.setup.options,
+    configuration: call.args.setup.configuration.id(),
+    options: call.args.setup.options,
 });
 
 /// A quorum call that also returns the nodes that replied. Created by
@@ -168,7 +168,7 @@ debug_fields!([M: Decide<Q>, Q] QuorumCall<M, Q>, |it| {
 #[must_use = "a call does nothing until it is awaited"]
 pub struct WithNodeIds<M: Decide<Q>, Q>(QuorumCall<M, Q>);
 
-debug_fields!([M: Decide<Q>, Q] WithNodeIds<M, Q>, |it| (it.0));
+debug_fields!([M: Decide<Q>, Q] WithNodeIds<M, Q>, |call| (call.0));
 
 impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for WithNodeIds<M, Q> {
     type Output = Result<Decided<M::Output>, QuorumCallError>;
@@ -228,13 +228,14 @@ impl<T: Send + 'static> QuorumCallHandle<T> {
     }
 
     fn poll_outcome(&mut self, cx: &mut Context<'_>) -> Poll<Outcome<T>> {
-        let outcome = ready!(self.task.poll(cx));
-        Poll::Ready(outcome.unwrap_or_else(|panicked| {
-            // If the task did not panic, the manager's runtime has shut down.
-            let cause = panicked.map_or(QuorumCallErrorKind::Closed.into(), Undecided::from);
-            let method = self.method.full_name();
-            Err(QuorumCallError::new(method, cause, 0, Vec::new()))
-        }))
+        let cause: Undecided = match ready!(self.task.poll(cx)) {
+            Ok(outcome) => return Poll::Ready(outcome),
+            Err(TaskError::Panicked(panicked)) => panicked.into(),
+            Err(TaskError::RuntimeShutDown) => QuorumCallErrorKind::Closed.into(),
+        };
+
+        let method = self.method.full_name();
+        Poll::Ready(Err(QuorumCallError::new(method, cause, 0, Vec::new())))
     }
 }
 
@@ -253,6 +254,6 @@ impl<T> Drop for QuorumCallHandle<T> {
     }
 }
 
-debug_fields!([T] QuorumCallHandle<T>, |it| {
-    method: it.method.full_name(),
+debug_fields!([T] QuorumCallHandle<T>, |handle| {
+    method: handle.method.full_name(),
 });

@@ -11,11 +11,10 @@ use super::poll_budget::PollBudget;
 use super::replies::Replies;
 use super::stub::CallArgs;
 use crate::client::fan_out::{
-    AnySlot, CallKind, CallScope, FanOut, Fate, NodeResponse, Recipients, RequestState, Slot,
-    Target,
+    AnySlot, CallKind, CallScope, CancelReason, FanOut, Fate, NodeResponse, Recipients,
+    RequestState, Slot, Target,
 };
 use crate::client::nested::ParentCancelled;
-use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::rpc::{CallOutcome, DynMessage, Method, MethodDescriptor, NodeId};
 use crate::util::{catch_panic, debug_fields};
@@ -91,7 +90,7 @@ enum ResponsesState {
 pub(super) struct RunningResponses {
     pub(super) fan_out: FanOut,
     /// Whether a node failed because of the deadline.
-    late: bool,
+    is_late: bool,
     /// Whether the responses decide the call, instead of being its rest.
     is_undecided: bool,
     budget: PollBudget,
@@ -160,9 +159,11 @@ impl ResponsesCall {
                 }
                 ResponsesState::Opened(call, scope) => {
                     let kind = CallKind::Responses(&call.setup.configuration);
-                    let admitted = ready!(scope.poll_admitted(kind, cx));
-                    let admitted = admitted.map_err(|rejection| rejection.errors(kind));
-                    match admitted.and_then(|()| self.start()) {
+                    let started = match ready!(scope.poll_admitted(kind, cx)) {
+                        Ok(()) => self.start(),
+                        Err(rejection) => Err(rejection.errors(kind)),
+                    };
+                    match started {
                         Ok(()) => continue,
                         Err(errors) => errors,
                     }
@@ -195,6 +196,7 @@ impl ResponsesCall {
         let kind = CallKind::Responses(&call.setup.configuration);
         let mut scope = CallScope::new(self.method, kind, &call.setup.options);
         let _span = scope.enter();
+
         scope
             .admit(
                 self.method,
@@ -203,6 +205,7 @@ impl ResponsesCall {
                 &mut call.setup.options,
             )
             .map_err(|rejection| rejection.errors(kind))?;
+
         self.state = ResponsesState::Opened(call, scope);
         Ok(())
     }
@@ -224,7 +227,7 @@ impl RunningResponses {
     pub(super) fn new(fan_out: FanOut) -> Self {
         Self {
             fan_out,
-            late: false,
+            is_late: false,
             is_undecided: false,
             budget: PollBudget::default(),
         }
@@ -244,13 +247,18 @@ impl RunningResponses {
         setup.options.thrifty = None;
         let target = Target::Configuration(setup.configuration.clone());
         let mut fan_out = FanOut::new(method, target, &setup.options, scope);
-        if let Err(panic) =
-            catch_panic(|| fan_out.contact(request, setup.per_node.as_mut(), Recipients::All))
-        {
+
+        let contacted =
+            catch_panic(|| fan_out.contact(request, setup.per_node.as_mut(), Recipients::All));
+        if let Err(panicked) = contacted {
             fan_out.scope.end(CallOutcome::Panicked);
-            let error = |node: &Node| node.info().error(Status::internal(panic.to_string()));
-            return Err(fan_out.nodes().iter().map(error).collect());
+            let errors = fan_out
+                .nodes()
+                .iter()
+                .map(|node| node.info().error(Status::internal(panicked.to_string())));
+            return Err(errors.collect());
         }
+
         let mut running = Self::new(fan_out);
         running.is_undecided = true;
         Ok(running)
@@ -268,32 +276,40 @@ impl RunningResponses {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
+
         while let Poll::Ready(next) = self.fan_out.poll_response(slot, cx) {
-            let Some((node, arrived)) = next else {
-                self.end(if self.late {
+            let Some((node, response)) = next else {
+                self.end(if self.is_late {
                     CallOutcome::DeadlineExceeded
                 } else {
                     CallOutcome::Answered
                 });
                 return Poll::Ready(Ok(None));
             };
-            let outcome = match arrived {
+            let outcome = match response {
                 NodeResponse::Reply => Ok(()),
                 NodeResponse::Failed(error) => Err(error),
                 NodeResponse::EndOfStream => continue,
             };
+
             if outcome.is_ok() && self.fan_out.method().streams_replies() {
                 self.budget.consume(slot.encoded_len());
             }
             // Servers enforce the deadline too, so their errors may arrive before the timer fires.
-            let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
-            self.late |=
-                outcome.as_ref().is_err_and(late) && self.fan_out.scope.deadline.has_passed();
+            if let Err(error) = &outcome
+                && error.code() == Code::DeadlineExceeded
+                && self.fan_out.scope.deadline.has_passed()
+            {
+                self.is_late = true;
+            }
             return Poll::Ready(Ok(Some((node, outcome))));
         }
+
         self.budget = PollBudget::default();
         if self.fan_out.scope.poll_parent_cancelled(cx).is_ready() {
-            let errors = self.fan_out.cancel_all(Some(&ParentCancelled::status()));
+            let errors = self
+                .fan_out
+                .cancel_all(CancelReason::Status(&ParentCancelled::status()));
             self.end(CallOutcome::Cancelled);
             return Poll::Ready(Err(errors));
         }
@@ -307,9 +323,9 @@ impl RunningResponses {
 
     /// Cancels the call at its deadline and returns the errors of the pending nodes.
     fn end_late(&mut self) -> Vec<NodeError> {
-        let late = self.fan_out.cancel_all(None);
+        let errors = self.fan_out.cancel_all(CancelReason::Deadline);
         self.end(CallOutcome::DeadlineExceeded);
-        late
+        errors
     }
 }
 
@@ -320,8 +336,10 @@ impl Drop for RunningResponses {
         if self.is_undecided
             && let Some(outage) = Outage::among(nodes)
         {
-            let replied = |state| matches!(state, RequestState::Answered | RequestState::Streaming);
-            outage.expedite_if_critical(nodes, self.fan_out.nodes_in(replied).count());
+            let replied = self.fan_out.nodes_in(|state| {
+                matches!(state, RequestState::Answered | RequestState::Streaming)
+            });
+            outage.expedite_if_critical(nodes, replied.count());
         }
     }
 }
@@ -362,9 +380,12 @@ impl<M: Method> SuccessfulResponses<M> {
         {
             match response {
                 Ok(reply) => replies.extend([(node, reply)]),
-                Err(_) => _ = replies.fail(node),
+                Err(_) => {
+                    replies.fail(node);
+                }
             }
         }
+
         replies.skip(responses.call.skipped);
         responses.let_go();
         replies
@@ -384,4 +405,4 @@ impl<M: Method> Stream for SuccessfulResponses<M> {
     }
 }
 
-debug_fields!([M: Method] SuccessfulResponses<M>, |it| (it.0));
+debug_fields!([M: Method] SuccessfulResponses<M>, |responses| (responses.0));

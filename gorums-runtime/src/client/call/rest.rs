@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::responses::{Response, RunningResponses};
-use crate::client::fan_out::{AnyReply, AnySlot, Fate, RequestState, Slot, unbox};
+use crate::client::fan_out::{AnyReply, AnySlot, CancelReason, Fate, RequestState, Slot, unbox};
 use crate::client::nested::{BlockingCall, Waiter};
 use crate::client::node_state::NodeError;
 use crate::rpc::{Deadline, DeadlineTimer, NodeId};
@@ -81,8 +81,8 @@ impl<R: Send + 'static> Drop for Rest<R> {
     }
 }
 
-debug_fields!([R: Send + 'static] Rest<R>, |it| {
-    unread: it.0.ready.len() + it.0.responses.len(),
+debug_fields!([R: Send + 'static] Rest<R>, |rest| {
+    unread: rest.0.ready.len() + rest.0.responses.len(),
 });
 
 /// A [`Rest`] of any type.
@@ -107,6 +107,7 @@ impl AnyRest {
             .first()
             .and_then(|node| node.straggler_policy().max_lag);
         let runtime = stragglers.fan_out.tasks().runtime().clone();
+
         let decided_at = Instant::now();
         let mut task = RestTask {
             stragglers,
@@ -116,16 +117,20 @@ impl AnyRest {
             lag: Deadline::since(decided_at, max_lag).timer(),
             fate,
         };
+
+        // Collect the responses that have already arrived. If that is all, no task is needed.
         let mut cx = Context::from_waker(Waker::noop());
         BlockingCall::suspend(|| {
             while let Poll::Ready(Some(responses)) = task.poll_responses(&mut cx) {
                 ready.extend(responses);
             }
         });
+
         let waiter = Waiter::new();
         if task.stragglers.fan_out.pending() > 0 {
             runtime.spawn(delayable(waiter.clone().run(Box::new(task).run())));
         }
+
         Self {
             ready,
             responses,
@@ -169,6 +174,7 @@ impl RestTask {
                 }
             }
         };
+
         tokio::select! {
             biased;
             () = sender.closed() => {}
@@ -185,12 +191,13 @@ impl RestTask {
                 return Poll::Ready(Some(vec![(node, response)]));
             }
             Poll::Ready(Err(timeouts)) => timeouts,
-            Poll::Pending if self.lag.poll_unpin(cx).is_pending() => return Poll::Pending,
             Poll::Pending => {
+                ready!(self.lag.poll_unpin(cx));
                 self.lag = DeadlineTimer::Never;
+
                 let fan_out = &mut self.stragglers.fan_out;
                 let status = fan_out.nodes()[0].straggler_policy().lag_exceeded();
-                fan_out.cancel_if(RequestState::is_unanswered, Some(&status))
+                fan_out.cancel_if(RequestState::is_unanswered, CancelReason::Status(&status))
             }
         };
         Poll::Ready(Some(errors.into_iter().map(failure).collect()))
@@ -200,14 +207,16 @@ impl RestTask {
 impl Drop for RestTask {
     fn drop(&mut self) {
         let fan_out = &mut self.stragglers.fan_out;
-        if !self.sender.is_closed() {
-            // Nodes are still pending only if the manager's runtime has shut down.
-            let status = Status::unavailable("the manager is closed");
-            for error in fan_out.cancel_all(Some(&status)) {
-                let _ = self.sender.try_send(failure(error));
-            }
-        } else {
+        if self.sender.is_closed() {
+            // The caller has dropped the stream.
             fan_out.finish(self.fate, Some(self.decided_at));
+            return;
+        }
+
+        // Nodes are still pending only if the manager's runtime has shut down.
+        let status = Status::unavailable("the manager is closed");
+        for error in fan_out.cancel_all(CancelReason::Status(&status)) {
+            let _ = self.sender.try_send(failure(error));
         }
     }
 }

@@ -11,17 +11,17 @@ use tonic::{Code, Status};
 
 use super::decide::Outstanding;
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
-use super::grace::Grace;
+use super::grace::{Grace, KnownOutcome};
 use super::outage::{self, Outage};
 use super::plan::{Inbox, Plan};
 use super::poll_budget::PollBudget;
-use super::replies::ReplyLimitExceeded;
 use super::responses::RunningResponses;
 use super::rest::Rest;
+use super::streams::ReplyLimitExceeded;
 use crate::client::configuration::Configuration;
 use crate::client::fan_out::{
-    FanOut, Fate, INLINE_NODES, NodeResponse, PerNode, Progress, Recipients, RequestState,
-    reply_limit,
+    CancelReason, FanOut, Fate, INLINE_NODES, NodeResponse, PerNode, Progress, Recipients,
+    RequestState, reply_limit,
 };
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
@@ -42,6 +42,7 @@ pub(super) struct RunningCall {
     outage: Option<Arc<Outage>>,
     /// `None` for node streams, which fail their requests when the manager closes.
     closing: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
+    /// The fate of the requests that are pending at the decision.
     rest: Fate,
 }
 
@@ -59,9 +60,12 @@ impl RunningCall {
         fan_out: impl FnOnce(Configuration) -> FanOut,
     ) -> Self {
         let nodes = configuration.as_slice();
-        let (outage, grace) = (Outage::among(nodes), options.grace().map(Grace::new));
-        let closing = (nodes.first().map(Node::transport) == Some(Transport::Grpc))
-            .then(|| Box::pin(configuration.tasks().closed().clone().cancelled_owned()));
+        let outage = Outage::among(nodes);
+        let grace = options.grace().map(Grace::new);
+        let is_grpc = nodes.first().map(Node::transport) == Some(Transport::Grpc);
+        let closing =
+            is_grpc.then(|| Box::pin(configuration.tasks().closed().clone().cancelled_owned()));
+
         Self {
             fan_out: fan_out(configuration),
             per_node,
@@ -94,11 +98,15 @@ impl RunningCall {
             plan.inbox()
                 .allow_streams(reply_limit(self.fan_out.nodes()));
         }
-        if options.thrifty.is_none()
-            && let Err(cause) = self
-                .contact(plan, Recipients::All)
-                .and_then(|()| self.check_reachable(plan))
-        {
+
+        if options.thrifty.is_some() {
+            return Ok(());
+        }
+
+        let started = self
+            .contact(plan, Recipients::All)
+            .and_then(|()| self.check_reachable(plan));
+        if let Err(cause) = started {
             self.fan_out.scope.end(cause.kind.into());
             let error =
                 QuorumCallError::new(self.fan_out.method().full_name(), cause, 0, Vec::new());
@@ -117,6 +125,7 @@ impl RunningCall {
         let Some(request) = plan.request() else {
             return Ok(());
         };
+
         let skipped = catch_panic(|| {
             let skipped = self.fan_out.contact(request, self.per_node.as_mut(), nodes);
             if matches!(nodes, Recipients::All) {
@@ -124,6 +133,7 @@ impl RunningCall {
             }
             skipped
         })?;
+
         if !skipped.is_empty() {
             plan.inbox().skip(skipped.len());
             self.lost.extend(skipped);
@@ -150,7 +160,10 @@ impl RunningCall {
         cx: &mut Context<'_>,
     ) -> Poll<Result<(), QuorumCallError>> {
         let _span = self.fan_out.scope.enter();
-        ready!(self.poll(plan, cx)).map_err(|cause| self.end_undecided(plan, cause))?;
+        if let Err(cause) = ready!(self.poll(plan, cx)) {
+            return Poll::Ready(Err(self.end_undecided(plan, cause)));
+        }
+
         self.expedite_if_critical();
         self.fan_out.finish(self.rest, None);
         self.fan_out.scope.end(CallOutcome::Decided);
@@ -164,7 +177,10 @@ impl RunningCall {
         cx: &mut Context<'_>,
     ) -> Poll<Result<(), QuorumCallError>> {
         let _span = self.fan_out.scope.enter();
-        ready!(self.poll(plan, cx)).map_err(|cause| self.end_undecided(plan, cause))?;
+        if let Err(cause) = ready!(self.poll(plan, cx)) {
+            return Poll::Ready(Err(self.end_undecided(plan, cause)));
+        }
+
         self.expedite_if_critical();
         Poll::Ready(Ok(()))
     }
@@ -177,19 +193,22 @@ impl RunningCall {
         let Some(grace) = &mut self.grace else {
             return end;
         };
-        let Some(succeeds) = grace.succeeds() else {
+        let Some(outcome) = grace.outcome() else {
             return end;
         };
+
         if end.is_pending() {
             ready!(grace.poll_end(cx));
         }
         self.grace = None;
-        let decision = if succeeds {
-            self.decide(plan)
-        } else {
-            // Updates the error's summary of the replies.
-            let _ = catch_panic(|| plan.is_complete());
-            None
+
+        let decision = match outcome {
+            KnownOutcome::Success => self.decide(plan),
+            KnownOutcome::Failure => {
+                // Updates the error's summary of the replies.
+                let _ = catch_panic(|| plan.is_complete());
+                None
+            }
         };
         Poll::Ready(decision.unwrap_or(Err(QuorumCallErrorKind::Incomplete.into())))
     }
@@ -209,19 +228,11 @@ impl RunningCall {
                 Poll::Ready(Progress::Response(node, response)) => {
                     self.process(plan, node, response, budget.as_mut())
                 }
-                Poll::Ready(Progress::Contact(nodes)) => {
-                    // A call that can never succeed has no grace period.
-                    let is_first = self.fan_out.count(RequestState::NotContacted)
-                        == self.fan_out.nodes().len();
-                    match self.contact(plan, Recipients::At(&nodes)) {
-                        Ok(()) if is_first => self.check_reachable(plan).err().map(Err),
-                        Ok(()) => self.fail_if_unreachable(plan),
-                        Err(cause) => Some(Err(cause)),
-                    }
-                }
+                Poll::Ready(Progress::Contact(nodes)) => self.contact_selected(plan, &nodes),
                 Poll::Ready(Progress::Done) => Some(Err(self.undecided().into())),
                 Poll::Pending => break false,
             };
+
             if let Some(end) = end {
                 return Poll::Ready(end);
             }
@@ -229,6 +240,7 @@ impl RunningCall {
                 break true;
             }
         };
+
         if let Some(closing) = &mut self.closing
             && closing.poll_unpin(cx).is_ready()
         {
@@ -236,17 +248,34 @@ impl RunningCall {
         }
         // On a busy runtime the timer may fire late.
         if self.fan_out.poll_deadline(cx).is_ready()
-            || must_yield && self.fan_out.scope.deadline.has_passed()
+            || (must_yield && self.fan_out.scope.deadline.has_passed())
         {
             return Poll::Ready(Err(QuorumCallErrorKind::DeadlineExceeded.into()));
         }
         if self.fan_out.scope.poll_parent_cancelled(cx).is_ready() {
             return Poll::Ready(Err(QuorumCallErrorKind::Cancelled.into()));
         }
+
         if must_yield {
             cx.waker().wake_by_ref();
         }
         Poll::Pending
+    }
+
+    /// Contacts the `nodes` that a thrifty call has selected. Returns `Some` if that ends the call.
+    #[inline]
+    fn contact_selected(&mut self, plan: &mut dyn Plan, nodes: &[usize]) -> Option<End> {
+        let is_first = self.fan_out.count(RequestState::NotContacted) == self.fan_out.nodes().len();
+        if let Err(cause) = self.contact(plan, Recipients::At(nodes)) {
+            return Some(Err(cause));
+        }
+
+        if is_first {
+            // A call that can never succeed has no grace period.
+            let cause = self.check_reachable(plan).err()?;
+            return Some(Err(cause));
+        }
+        self.fail_if_unreachable(plan)
     }
 
     /// Processes one response. Returns `Some` if it ends the call.
@@ -255,22 +284,28 @@ impl RunningCall {
         &mut self,
         plan: &mut dyn Plan,
         node: NodeId,
-        arrived: NodeResponse,
+        response: NodeResponse,
         budget: Option<&mut PollBudget>,
     ) -> Option<End> {
-        match arrived {
+        match response {
             NodeResponse::Reply => {}
             NodeResponse::EndOfStream => return self.lose(plan, node),
             NodeResponse::Failed(error) => return self.fail(plan, error),
         }
+
+        // Only streamed replies have a budget, and only their size counts towards a limit.
         let mut bytes = 0;
         if let Some(budget) = budget {
             bytes = plan.slot().encoded_len();
             budget.consume(bytes);
         }
+
         match plan.inbox().push(node, bytes) {
-            Ok(true) => self.nodes.push(node),
-            Ok(false) => {}
+            Ok(is_first_reply) => {
+                if is_first_reply {
+                    self.nodes.push(node);
+                }
+            }
             Err(ReplyLimitExceeded(limit)) => {
                 let status = Status::resource_exhausted(format!(
                     "too many buffered replies from the node: the limit is {} replies or {} bytes (reply_limit)",
@@ -280,10 +315,15 @@ impl RunningCall {
                 return self.fail(plan, error);
             }
         }
-        self.decide(plan).or_else(|| {
-            let may_fail = plan.selects_replies();
-            may_fail.then(|| self.fail_if_unreachable(plan))?
-        })
+
+        if let Some(end) = self.decide(plan) {
+            return Some(end);
+        }
+        // With `matching`, a reply that disagrees can put a quorum out of reach.
+        if plan.selects_replies() {
+            return self.fail_if_unreachable(plan);
+        }
+        None
     }
 
     /// Runs the quorum function. Returns `Some` if it decides or panics.
@@ -296,36 +336,46 @@ impl RunningCall {
                 Err(cause) => return Some(Err(cause)),
             }
         }
-        let decision = catch_panic(|| plan.decide().then_some(()));
-        decision.map_err(Undecided::from).transpose()
+
+        match catch_panic(|| plan.decide()) {
+            Ok(true) => Some(Ok(())),
+            Ok(false) => None,
+            Err(panicked) => Some(Err(panicked.into())),
+        }
     }
 
-    /// Begins the grace period if the replies suffice. Returns `false` if the result could not
-    /// include further replies.
+    /// Begins the grace period if the replies suffice. Returns whether the decision must wait. It
+    /// waits only if its result can include further replies.
     #[cold]
     fn postpone_decision(&mut self, plan: &mut dyn Plan) -> Result<bool, Undecided> {
-        let Some(grace) = self.grace.as_mut().filter(|it| it.succeeds().is_none()) else {
+        let Some(grace) = self.grace.as_mut().filter(|grace| !grace.has_begun()) else {
             return Ok(true);
         };
-        let is_complete = catch_panic(|| plan.is_complete())?;
-        if is_complete == Some(true) {
-            grace.begin(true, self.fan_out.scope.started_at)?;
+
+        let Some(is_complete) = catch_panic(|| plan.is_complete())? else {
+            return Ok(false);
+        };
+        if is_complete {
+            grace.begin(KnownOutcome::Success, self.fan_out.scope.started_at)?;
             self.fan_out.stop_contacting(self.rest);
         }
-        Ok(is_complete.is_some())
+        Ok(true)
     }
 
     /// Processes a node's error. Returns `Some` if it ends the call.
     fn fail(&mut self, plan: &mut dyn Plan, error: NodeError) -> Option<End> {
         let node = error.node_id();
         self.errors.push(error);
+        let observes_failures = plan.inbox().fail(node);
+
         // Errors caused by the deadline or a closed manager must not decide the call.
-        if plan.inbox().fail(node)
-            && self.undecided() == QuorumCallErrorKind::Incomplete
-            && let Some(end) = self.decide(plan)
-        {
-            return Some(end);
+        if observes_failures && self.undecided() == QuorumCallErrorKind::Incomplete {
+            let end = self.decide(plan);
+            if end.is_some() {
+                return end;
+            }
         }
+
         self.lose(plan, node)
     }
 
@@ -340,10 +390,12 @@ impl RunningCall {
     fn fail_if_unreachable(&mut self, plan: &dyn Plan) -> Option<End> {
         let cause = self.check_reachable(plan).err()?;
         match &mut self.grace {
-            Some(grace) if grace.succeeds().is_some() => None,
+            Some(grace) if grace.has_begun() => None,
             Some(grace) if cause.kind == QuorumCallErrorKind::Incomplete => {
-                let begun = grace.begin(false, self.fan_out.scope.started_at);
-                begun.err().map(|panicked| Err(panicked.into()))
+                match grace.begin(KnownOutcome::Failure, self.fan_out.scope.started_at) {
+                    Ok(()) => None,
+                    Err(panicked) => Some(Err(panicked.into())),
+                }
             }
             _ => Some(Err(cause)),
         }
@@ -357,14 +409,19 @@ impl RunningCall {
         if self.fan_out.tasks().is_closed() {
             return QuorumCallErrorKind::Closed;
         }
-        let late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
-        // A thrifty call contacts no more nodes after its deadline.
-        let is_cut_short = || self.fan_out.count(RequestState::NotContacted) > 0;
-        if self.fan_out.scope.deadline.has_passed()
-            && (self.errors.iter().any(late) || is_cut_short())
-        {
-            return QuorumCallErrorKind::DeadlineExceeded;
+
+        if self.fan_out.scope.deadline.has_passed() {
+            let has_timeout = self
+                .errors
+                .iter()
+                .any(|error| error.code() == Code::DeadlineExceeded);
+            // A thrifty call contacts no more nodes after its deadline.
+            let is_cut_short = self.fan_out.count(RequestState::NotContacted) > 0;
+            if has_timeout || is_cut_short {
+                return QuorumCallErrorKind::DeadlineExceeded;
+            }
         }
+
         QuorumCallErrorKind::Incomplete
     }
 
@@ -382,12 +439,19 @@ impl RunningCall {
     #[cold]
     fn end_undecided(&mut self, plan: &mut dyn Plan, cause: Undecided) -> QuorumCallError {
         outage::expedite(self.fan_out.nodes());
-        let unanswered = self.fan_out.nodes_in(RequestState::is_unanswered);
-        let unanswered = unanswered.map(Node::id).collect();
+
+        // List these nodes first, because cancelling them marks them as failed.
+        let unanswered = self
+            .fan_out
+            .nodes_in(RequestState::is_unanswered)
+            .map(Node::id)
+            .collect();
         if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
-            self.errors.extend(self.fan_out.cancel_all(None));
+            self.errors
+                .extend(self.fan_out.cancel_all(CancelReason::Deadline));
         }
         self.fan_out.scope.end(cause.kind.into());
+
         let errors = std::mem::take(&mut self.errors);
         let method = self.fan_out.method().full_name();
         let mut error = QuorumCallError::new(method, cause, 0, errors);
@@ -404,10 +468,13 @@ impl RunningCall {
         mut inbox: Inbox<R>,
     ) -> Rest<R> {
         self.fan_out.decide(self.rest);
-        let mut unused = Vec::new();
-        if selects_replies {
-            unused = inbox.replies.take_all();
-        }
+
+        let unused = if selects_replies {
+            inbox.replies.take_all()
+        } else {
+            Vec::new()
+        };
+
         let stragglers = RunningResponses::new(self.fan_out);
         Rest::new(self.errors, unused, stragglers, inbox.slot, self.rest)
     }

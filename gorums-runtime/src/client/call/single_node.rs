@@ -11,9 +11,9 @@ use tonic::Status;
 
 use super::not_a_future::not_a_future;
 use super::stub::NodeCaller;
-use super::task::CallTask;
+use super::task::{CallTask, TaskError};
 use crate::client::fan_out::{
-    AnySlot, CallKind, CallScope, FanOut, NodeResponse, Recipients, Slot, Target,
+    AnySlot, CallKind, CallScope, CancelReason, FanOut, NodeResponse, Recipients, Slot, Target,
 };
 use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
@@ -91,8 +91,8 @@ impl<M: Method> NodeCall<M> {
     ///     let state = State { value: "hello".into(), timestamp };
     ///     written.push(replica.write_no_qc(state).start());
     /// }
-    /// for written in written {
-    ///     println!("{}", written.await?.new);
+    /// for reply in written {
+    ///     println!("{}", reply.await?.new);
     /// }
     /// # Ok(())
     /// # }
@@ -126,6 +126,7 @@ impl<M: Method> NodeCall<M> {
     pub fn send(self) -> NodeCallFuture<M> {
         let runtime = self.setup.node.tasks().runtime().clone();
         let _runtime = runtime.enter();
+
         let mut call = self.into_future();
         match (&mut call).now_or_never() {
             Some(outcome) => NodeCallFuture(Either::Right(future::ready(outcome))),
@@ -134,12 +135,15 @@ impl<M: Method> NodeCall<M> {
     }
 
     fn run(self) -> impl Future<Output = Outcome<M>> {
-        let (mut stage, mut request) = (Stage::Ready(Some(self.setup)), Some(self.request));
+        let mut stage = Stage::Ready(Some(self.setup));
+        let mut request = Some(self.request);
+
         poll_fn(move |cx| {
             if let Some(unsent) = &mut request {
                 ready!(stage.poll_start(unsent, cx));
                 request = None;
             }
+
             let mut slot = Slot::for_messages();
             ready!(stage.poll_reply(&mut slot, cx))?;
             Poll::Ready(Ok(slot.take()))
@@ -181,12 +185,14 @@ impl Stage {
             let kind = CallKind::Node(&setup.node);
             let mut scope = CallScope::new(setup.method, kind, &setup.options);
             let _span = scope.enter();
+
             match scope.admit(setup.method, kind, request, &mut setup.options) {
                 Ok(()) if scope.is_waiting() => *self = Self::Waiting(Box::new((setup, scope))),
                 Ok(()) => self.send(setup, scope, request),
                 Err(rejection) => *self = Self::fail(&setup.node, rejection.error(&setup.node)),
             }
         }
+
         if let Self::Waiting(waiting) = self {
             let (NodeSetup { node, .. }, scope) = &mut **waiting;
             if let Err(rejection) = ready!(scope.poll_admitted(CallKind::Node(node), cx)) {
@@ -204,9 +210,12 @@ impl Stage {
         setup.options.thrifty = None;
         let target = Target::Node(setup.node);
         let mut fan_out = FanOut::new(setup.method, target, &setup.options, scope);
+
         match setup.stream {
             Some(requests) => fan_out.upload(requests.into_inner()),
-            None => drop(fan_out.contact(request, None, Recipients::All)),
+            None => {
+                fan_out.contact(request, None, Recipients::All);
+            }
         }
         *self = Self::Running(fan_out);
     }
@@ -234,14 +243,18 @@ impl Stage {
             let outcome = ready!(poll_outcome(fan_out, slot, cx));
             let node = &fan_out.nodes()[0];
             if let Some(steps) = node.steps() {
-                fan_out.servers().for_each(|it| steps.record_answer(it));
+                for server in fan_out.servers() {
+                    steps.record_answer(server);
+                }
             }
+
             let Err(error) = outcome else {
                 *self = Self::Ready(None);
                 return Poll::Ready(Ok(()));
             };
             *self = Self::fail(node, error);
         }
+
         let Self::Failing(error) = self else {
             panic!("a call was polled after it ended");
         };
@@ -260,22 +273,26 @@ fn poll_outcome(
         Poll::Ready(Some((_, NodeResponse::Reply))) => Some(Ok(())),
         Poll::Ready(Some((_, NodeResponse::Failed(error)))) => Some(Err(error)),
         Poll::Ready(Some((_, NodeResponse::EndOfStream)) | None) => None,
-        Poll::Pending if fan_out.poll_deadline(cx).is_ready() => {
-            fan_out.cancel_single(None).map(Err)
-        }
         Poll::Pending => {
-            ready!(fan_out.scope.poll_parent_cancelled(cx));
-            let status = ParentCancelled::status();
-            fan_out.cancel_single(Some(&status)).map(Err)
+            let error = if fan_out.poll_deadline(cx).is_ready() {
+                fan_out.cancel_single(CancelReason::Deadline)
+            } else {
+                ready!(fan_out.scope.poll_parent_cancelled(cx));
+                fan_out.cancel_single(CancelReason::Status(&ParentCancelled::status()))
+            };
+            error.map(Err)
         }
     };
+
     let outcome = outcome.unwrap_or_else(|| {
         let status = Status::internal("the node sent no reply");
         Err(fan_out.nodes()[0].info().error(status))
     });
-    let end = outcome
-        .as_ref()
-        .map_or_else(Into::into, |_| CallOutcome::Answered);
+
+    let end = match &outcome {
+        Ok(()) => CallOutcome::Answered,
+        Err(error) => error.into(),
+    };
     fan_out.scope.end(end);
     Poll::Ready(outcome)
 }
@@ -291,10 +308,10 @@ impl<M: Method> IntoFuture for NodeCall<M> {
 
 not_a_future!(NodeCall<M>, M: Method);
 
-debug_fields!([M: Method] NodeCall<M>, |it| {
+debug_fields!([M: Method] NodeCall<M>, |call| {
     method: M::DESCRIPTOR.full_name(),
-    node: it.setup.node.id(),
-    options: it.setup.options,
+    node: call.setup.node.id(),
+    options: call.setup.options,
 });
 
 /// The future of a [`NodeCall`]'s reply.
@@ -351,18 +368,14 @@ impl<M: Method> Future for NodeCallHandle<M> {
     type Output = Result<M::Reply, NodeError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let outcome = ready!(self.task.poll(cx));
-        Poll::Ready(outcome.unwrap_or_else(|panicked| {
-            let info = self.node.info();
-            let status = match panicked {
-                Some(Panicked(message)) => {
-                    Status::internal(format!("the call panicked: {message}"))
-                }
-                // The manager's runtime has shut down.
-                None => info.ended(),
-            };
-            Err(info.error(status))
-        }))
+        let status = match ready!(self.task.poll(cx)) {
+            Ok(outcome) => return Poll::Ready(outcome),
+            Err(TaskError::Panicked(Panicked(message))) => {
+                Status::internal(format!("the call panicked: {message}"))
+            }
+            Err(TaskError::RuntimeShutDown) => self.node.info().ended(),
+        };
+        Poll::Ready(Err(self.node.info().error(status)))
     }
 }
 
@@ -372,7 +385,7 @@ impl<M: Method> Drop for NodeCallHandle<M> {
     }
 }
 
-debug_fields!([M: Method] NodeCallHandle<M>, |it| {
+debug_fields!([M: Method] NodeCallHandle<M>, |handle| {
     method: M::DESCRIPTOR.full_name(),
-    node: it.node.id(),
+    node: handle.node.id(),
 });

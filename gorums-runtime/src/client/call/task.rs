@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::runtime::Handle;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinError, JoinHandle};
 
 use crate::client::fan_out::unbox;
 use crate::client::nested::Waiter;
@@ -25,20 +25,37 @@ pub(crate) struct CallTask<T> {
 /// The result of a task. It is boxed, so that tokio's task code is compiled once for all calls.
 type AnyOutput = Box<dyn Any + Send>;
 
+/// The reason that a task ended without the result of its call.
+pub(crate) enum TaskError {
+    Panicked(Panicked),
+    /// The manager's runtime has shut down.
+    RuntimeShutDown,
+}
+
+impl From<JoinError> for TaskError {
+    fn from(error: JoinError) -> Self {
+        match error.try_into_panic() {
+            Ok(payload) => Self::Panicked(Panicked::from_payload(&*payload)),
+            Err(_) => Self::RuntimeShutDown,
+        }
+    }
+}
+
 fn spawn(
     mut call: BoxFuture<'static, AnyOutput>,
     runtime: &Handle,
 ) -> (JoinHandle<AnyOutput>, Waiter) {
     // The first poll sends the requests. Leaving it to the task would let a later call overtake
     // this one.
-    let started = {
+    let early_outcome = {
         let _runtime = runtime.enter();
         (&mut call).now_or_never()
     };
+
     let waiter = Waiter::new();
     let task_waiter = waiter.clone();
     let task = runtime.spawn(delayable(async move {
-        match started {
+        match early_outcome {
             Some(outcome) => outcome,
             None => task_waiter.run(call).await,
         }
@@ -58,18 +75,16 @@ impl<T: Send + 'static> CallTask<T> {
         }
     }
 
-    /// Polls for the result. The error holds the task's panic, or `None` if its runtime shut down.
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<T, Option<Panicked>>> {
+    /// Polls for the result.
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<T, TaskError>> {
         let Some(task) = &mut self.task else {
             panic!("the handle of a call was polled after the call ended");
         };
+
         self.waiter.register();
         let outcome = ready!(task.poll_unpin(cx));
         self.task = None;
-        Poll::Ready(outcome.map(|it| unbox(it)).map_err(|error| {
-            let panic = error.try_into_panic().ok()?;
-            Some(Panicked::from_payload(&*panic))
-        }))
+        Poll::Ready(Ok(unbox(outcome?)))
     }
 }
 

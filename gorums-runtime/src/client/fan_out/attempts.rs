@@ -57,7 +57,7 @@ impl Attempts {
     ) -> Box<Self> {
         // A reply stream may never end, so a shutdown does not wait for it.
         let is_awaited = !envelope.method.streams_replies();
-        let attempt = |(index, node): (usize, &Node)| {
+        let attempts = nodes.iter().enumerate().map(|(index, node)| {
             let token = match &waited {
                 Some(waited) => waited.standby(index),
                 None => node.info().drain.track_standby().filter(|_| is_awaited),
@@ -68,9 +68,10 @@ impl Attempts {
                 hold: token.map_or(Hold::None, Hold::Standby),
                 closed: None,
             }
-        };
+        });
+
         Box::new(Self {
-            nodes: nodes.iter().enumerate().map(attempt).collect(),
+            nodes: attempts.collect(),
             retry,
             timer: None,
             waited,
@@ -132,23 +133,29 @@ impl Attempts {
 
     /// Polls for a node that has closed during its back-off.
     pub(super) fn poll_closed(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
-        let closed = self.nodes.iter_mut().position(|attempt| {
-            let closed = attempt
-                .closed
-                .take_if(|wait| wait.poll_unpin(cx).is_ready());
-            closed.is_some()
-        });
-        closed.map_or(Poll::Pending, Poll::Ready)
+        for (index, attempt) in self.nodes.iter_mut().enumerate() {
+            let Some(closed) = &mut attempt.closed else {
+                continue;
+            };
+            if closed.poll_unpin(cx).is_ready() {
+                attempt.closed = None;
+                return Poll::Ready(index);
+            }
+        }
+        Poll::Pending
     }
 
     /// Encodes another attempt for the `node` at `index`.
     pub(super) fn retry(&mut self, index: usize, node: &Node, envelope: &Envelope) -> Encoded {
         let attempt = &mut self.nodes[index];
+
         // A node stream must never see the same id twice.
         let call_id = node.stream().call_ids().call();
-        // A spawned call is no longer polled by the handler that made it.
+        // Copy the mark of a nested call from the previous id, because a spawned call is no longer
+        // polled by the handler that made it.
         let is_nested = CallId::is_nested(attempt.call_id.get());
         attempt.call_id = if is_nested { call_id.nested() } else { call_id };
+
         attempt.closed = None;
         Encoded::new(node, attempt.call_id, &attempt.request, envelope)
     }
@@ -158,6 +165,7 @@ impl Attempts {
         if self.timer.as_ref().map(|(at, _)| *at) != at {
             self.timer = at.map(|at| (at, Deadline::at(at).timer()));
         }
+
         let Some((_, timer)) = &mut self.timer else {
             return Poll::Pending;
         };

@@ -62,6 +62,7 @@ pub(super) fn start(
     if method.streams_replies() {
         return request.replies(node.channels()).boxed();
     }
+
     let exchange = request.exchange(node.channels(), None);
     let drain = drain.or_else(|| node.info().drain.track_new_call());
     if is_single {
@@ -92,7 +93,8 @@ pub(super) fn event(
 fn latency(node: &Node, sent_at: Instant) -> Latency {
     let is_own_connection = node.transport() == Transport::Grpc;
     let connected_at = node.channels().connected_at().filter(|_| is_own_connection);
-    Latency::sample(connected_at.map_or(sent_at, |at| at.max(sent_at)).elapsed())
+    let started_at = connected_at.map_or(sent_at, |connected_at| connected_at.max(sent_at));
+    Latency::sample(started_at.elapsed())
 }
 
 /// Lets an RPC continue as a straggler. Its replies only update the node's health.
@@ -104,19 +106,25 @@ pub(super) fn detach(
     decided_at: Option<Instant>,
 ) {
     // A straggler must not keep the node connected.
-    let (observer, reporter) = (node.without_guard(), node.without_guard());
+    let observer = node.without_guard();
+    let reporter = node.without_guard();
+
     let finish = async move {
         let info = observer.info();
         while let Some(next) = replies.next().await {
             if let Err(Failure { status, .. }) = next {
-                return drop(info.fail_attempt(attempt, status));
+                info.fail_attempt(attempt, status);
+                return;
             }
             let latency = latency(&observer, attempt.sent_at);
             info.record_reply(attempt, Some(latency), Scrutiny::Unchecked);
         }
     };
-    let report = move |status| drop(reporter.info().fail_attempt(attempt, status));
-    node.stragglers().push(finish, deadline, decided_at, report);
+
+    node.stragglers()
+        .push(finish, deadline, decided_at, move |status| {
+            reporter.info().fail_attempt(attempt, status);
+        });
 }
 
 impl Future for Rpc {
@@ -127,6 +135,7 @@ impl Future for Rpc {
         let Some(replies) = &mut self.replies else {
             return Poll::Ready(None);
         };
+
         let next = match catch_panic(|| replies.poll_next_unpin(cx)) {
             Ok(next) => ready!(next),
             Err(Panicked(message)) => {
@@ -134,6 +143,7 @@ impl Future for Rpc {
                 Some(Err(Status::internal(text).into()))
             }
         };
+
         let rest = Self {
             index: self.index,
             replies: self.replies.take(),

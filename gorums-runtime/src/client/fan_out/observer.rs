@@ -44,16 +44,17 @@ impl CallObserver {
         started: Instant,
     ) -> Result<(), Status> {
         for interceptor in interceptors {
-            let result = catch_panic(|| interceptor.start(&mut call));
-            if let Some(watch) = result.map_err(|panic| panicked(&panic))?? {
-                let empty = || {
+            let verdict = catch_panic(|| interceptor.start(&mut call))
+                .map_err(|panicked| panic_status(&panicked))?;
+            if let Some(watch) = verdict? {
+                let all = self.watches.get_or_insert_with(|| {
                     Box::new(Watches {
                         started,
                         decided_after: None,
                         watches: Vec::new(),
                     })
-                };
-                self.watches.get_or_insert_with(empty).watches.push(watch);
+                });
+                all.watches.push(watch);
             }
         }
         Ok(())
@@ -118,6 +119,8 @@ impl CallObserver {
 }
 
 impl Watches {
+    /// Passes a node's outcome to the watches, innermost first. `Ok(None)` stands for a one-way
+    /// request that was sent.
     fn node(
         &mut self,
         node: NodeId,
@@ -129,11 +132,13 @@ impl Watches {
             result,
             rejected: None,
         };
+
         for watch in self.watches.iter_mut().rev() {
             if let Err(panicked) = catch_panic(|| watch.node(&mut outcome)) {
-                outcome.reject(self::panicked(&panicked));
+                outcome.reject(panic_status(&panicked));
             }
         }
+
         outcome.rejected.map_or(Ok(()), Err)
     }
 
@@ -142,6 +147,7 @@ impl Watches {
             Some(elapsed) => (CallOutcome::Decided, elapsed),
             None => (outcome, self.started.elapsed()),
         };
+
         for watch in self.watches.iter_mut().rev() {
             // The result of the call is final, so a panic can no longer fail it.
             let _ = catch_panic(|| watch.end(outcome, elapsed));
@@ -150,7 +156,7 @@ impl Watches {
 }
 
 /// Returns the status for a call whose interceptor panicked.
-fn panicked(panicked: &Panicked) -> Status {
+fn panic_status(panicked: &Panicked) -> Status {
     Status::internal(format!("an interceptor panicked: {}", panicked.0))
 }
 
@@ -160,4 +166,4 @@ impl Drop for CallObserver {
     }
 }
 
-debug_fields!(CallObserver, |it| (it.has_watches()));
+debug_fields!(CallObserver, |observer| (observer.has_watches()));

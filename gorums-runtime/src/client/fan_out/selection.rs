@@ -17,12 +17,22 @@ use crate::rpc::{Deadline, MethodDescriptor, NodeId};
 /// it.
 const MIN_SAMPLES: usize = 2;
 
-/// The number of timeouts for which a finding that all nodes are slow holds back the last hedges of
-/// other calls.
+/// The term of a loan of hedging tokens, in timeouts. A call borrows tokens to find out whether all
+/// nodes are slow, and an unpaid loan keeps other calls from doing the same for this long.
 const OUTAGE_TIMEOUTS: u32 = 20;
 
-/// A call without a deadline hedges as if its timeout were the longest of these: a number of hedging
-/// delays, a multiple of the usual latency, and a minimum.
+/// The [`LastChance`] comes after this fraction (1/n) of the timeout, which leaves a replacement as
+/// much time as the first nodes had.
+const LAST_CHANCE_DIVISOR: u32 = 2;
+
+/// A node is silent if it has not replied for this fraction (1/n) of the timeout.
+const SILENCE_DIVISOR: u32 = 4;
+
+/// A call that could not hedge tries again within this fraction (1/n) of its remaining time.
+const RECHECK_DIVISOR: u32 = 4;
+
+/// A call without a deadline hedges as if its timeout were the longest of these: a number of
+/// hedging delays, a multiple of the usual latency, and a minimum.
 const ASSUMED_TIMEOUT_DELAYS: u32 = 40;
 const ASSUMED_TIMEOUT_LATENCIES: u32 = 4;
 const MIN_ASSUMED_TIMEOUT: Duration = Duration::from_secs(2);
@@ -97,9 +107,10 @@ impl Selection {
         let last_chance = thrifty.initial_delay().and_then(|delay| {
             let assumed = delay.saturating_mul(ASSUMED_TIMEOUT_DELAYS);
             let timeout = timeout.unwrap_or(assumed.max(MIN_ASSUMED_TIMEOUT));
-            let at = now.checked_add(timeout / 2)?;
+            let at = now.checked_add(timeout / LAST_CHANCE_DIVISOR)?;
             Some(LastChance { at, timeout })
         });
+
         Self {
             thrifty,
             method,
@@ -118,10 +129,14 @@ impl Selection {
         self.is_stale = true;
     }
 
-    /// Asks for a replacement after a failure with `code`, or for a node without a reply. Returns
-    /// whether the policy allows that.
-    pub(super) fn replace(&mut self, code: Option<Code>) -> bool {
-        let is_replaced = code.is_none_or(|code| self.thrifty.replaces_after(code));
+    /// Asks for a replacement of a node that has ended with neither a reply nor an error.
+    pub(super) fn replace(&mut self) {
+        self.needs_replacement = true;
+    }
+
+    /// Asks for a replacement after a failure with `code`. Returns whether the policy allows that.
+    pub(super) fn replace_failed(&mut self, code: Code) -> bool {
+        let is_replaced = self.thrifty.replaces_after(code);
         self.needs_replacement |= is_replaced;
         is_replaced
     }
@@ -137,9 +152,8 @@ impl Selection {
 
     /// Records that a later request was answered before the one sent to `node` at `sent_at`.
     pub(super) fn record_overtaken(&self, node: &Node, sent_at: Instant) {
-        let method = self.method;
         node.health().record_silence(Attempt {
-            method,
+            method: self.method,
             sent_at,
             is_outrun: true,
             is_probe: false,
@@ -153,8 +167,11 @@ impl Selection {
     /// Returns the time at which a request that is sent to `node` at `now` becomes late.
     pub(super) fn late_at(&self, node: &Node, now: Instant) -> Option<Instant> {
         let delay = self.thrifty.delay(node.id())?;
-        let after_delay = now.checked_add(delay).into_iter();
-        after_delay.chain(self.last_chance_after(now)).min()
+        let after_delay = now.checked_add(delay);
+        after_delay
+            .into_iter()
+            .chain(self.last_chance_after(now))
+            .min()
     }
 
     pub(super) fn wake_at(&self) -> Option<Instant> {
@@ -168,34 +185,40 @@ impl Selection {
         nodes: &[Node],
         now: Instant,
     ) -> Vec<usize> {
-        if !std::mem::take(&mut self.is_stale) && self.wake_at.is_none_or(|at| now < at) {
+        let is_stale = std::mem::take(&mut self.is_stale);
+        if !is_stale && self.wake_at.is_none_or(|at| now < at) {
             return Vec::new();
         }
-        // The first quorum is contacted even so, for its errors.
-        let is_contacted = |state: &RequestState| *state != RequestState::NotContacted;
+
+        // Even if all nodes are closed, the call contacts its first quorum to get their errors.
         let is_closed =
             nodes.iter().all(|node| node.tasks().is_closed()) && states.iter().any(is_contacted);
         if states.iter().all(is_contacted) || self.deadline.had_passed(now) || is_closed {
             self.wake_at = None;
             return Vec::new();
         }
+
         if self.timeout.is_none() && self.is_last_chance(now) {
             self.extend_assumed_timeout(&self.view(states, nodes, now));
         }
         self.wake_at = self.last_chance_after(now);
+
         let is_awaiting = states.iter().any(|state| is_awaited(*state));
         let is_hedging = states.contains(&RequestState::Late) || self.is_last_chance(now);
         let needs_replacement = std::mem::take(&mut self.needs_replacement);
         if is_awaiting && !is_hedging && !needs_replacement {
             return Vec::new();
         }
+
         let view = self.view(states, nodes, now);
-        let mut contacts = Vec::new();
-        if view.uncontacted().len() == nodes.len() {
-            contacts = self.first_quorum(&view);
+        let contacts = if view.uncontacted().len() == nodes.len() {
+            self.first_quorum(&view)
         } else if needs_replacement {
-            contacts = view.uncontacted_in(self.cheapest_quorum(&view, |_| false));
-        }
+            view.uncontacted_in(self.cheapest_quorum(&view, |_| false))
+        } else {
+            Vec::new()
+        };
+
         if !contacts.is_empty() {
             contacts
         } else if !is_awaiting && !states.contains(&RequestState::Late) {
@@ -204,23 +227,38 @@ impl Selection {
         } else if is_hedging {
             self.hedges(&view, is_awaiting, now)
         } else {
-            contacts
+            Vec::new()
         }
     }
 
     /// Postpones the last hedge if even the fastest quorum usually takes too long for it.
     fn extend_assumed_timeout(&mut self, view: &View<'_>) {
-        let latency = |index: usize| view.standings[index].latency;
-        let fastest = self.pick(view, |index| {
-            (view.standings[index].samples > 0).then(|| cost::of(latency(index)))
-        });
-        let usual = fastest.into_iter().map(latency).max().unwrap_or_default();
+        let usual = self
+            .quorum_latency(view, |index| view.standings[index].samples > 0)
+            .unwrap_or_default();
+
         if let Some(last_chance) = &mut self.last_chance
-            && let Some(more) = (usual * ASSUMED_TIMEOUT_LATENCIES).checked_sub(last_chance.timeout)
+            && let Some(extension) =
+                (usual * ASSUMED_TIMEOUT_LATENCIES).checked_sub(last_chance.timeout)
         {
-            last_chance.timeout += more;
-            last_chance.at += more / 2;
+            last_chance.timeout += extension;
+            last_chance.at += extension / LAST_CHANCE_DIVISOR;
         }
+    }
+
+    /// Returns the latency of the fastest quorum of eligible nodes, if they can form one.
+    fn quorum_latency(
+        &self,
+        view: &View<'_>,
+        is_eligible: impl Fn(usize) -> bool,
+    ) -> Option<Duration> {
+        let fastest = self.pick(view, |index| {
+            is_eligible(index).then(|| cost::of(view.standings[index].latency))
+        });
+        fastest
+            .into_iter()
+            .map(|index| view.standings[index].latency)
+            .max()
     }
 
     fn view<'a>(&self, states: &'a [RequestState], nodes: &'a [Node], now: Instant) -> View<'a> {
@@ -232,42 +270,53 @@ impl Selection {
             is_slow: Vec::new(),
             now,
         };
-        // The time for which a hedge waits, at best.
-        let quorum_latency = LazyCell::new(|| {
-            let latency = |index: usize| view.standings[index].latency;
-            let fastest = self.pick(&view, |index| {
-                (!view.is_demoted(index)).then(|| cost::of(latency(index)))
-            });
-            fastest.into_iter().map(latency).max()
-        });
-        let max_delay = self.timeout.map_or(Duration::MAX, |it| it / 2);
-        let is_slow = |(node, standing): (&Node, &Standing)| {
+        view.is_slow = self.find_slow_nodes(&view);
+        view
+    }
+
+    /// Computes [`View::is_slow`] from the other fields of `view`.
+    fn find_slow_nodes(&self, view: &View<'_>) -> Vec<bool> {
+        // At best, a hedge is answered as fast as the fastest quorum of healthy nodes replies.
+        let hedge_latency =
+            LazyCell::new(|| self.quorum_latency(view, |index| !view.is_demoted(index)));
+        let max_delay = self
+            .timeout
+            .map_or(Duration::MAX, |timeout| timeout / LAST_CHANCE_DIVISOR);
+
+        let mut is_slow = Vec::with_capacity(view.nodes.len());
+        for (node, standing) in view.nodes.iter().zip(&view.standings) {
             let delay = self
                 .thrifty
                 .delay(node.id())
-                .map(|it| it.min(max_delay).max(TIMER_RESOLUTION));
+                .map(|delay| delay.min(max_delay).max(TIMER_RESOLUTION));
             let lateness = delay.and_then(|delay| standing.latency.checked_sub(delay));
-            let is_overtaken =
-                lateness.is_some_and(|late| quorum_latency.is_some_and(|it| late > it));
-            standing.samples > 0
-                && (is_overtaken || self.timeout.is_some_and(|it| standing.latency > it))
-        };
-        let is_slow = nodes.iter().zip(&view.standings).map(is_slow).collect();
-        view.is_slow = is_slow;
-        view
+            let is_overtaken = lateness
+                .is_some_and(|lateness| hedge_latency.is_some_and(|hedge| lateness > hedge));
+            let times_out = self
+                .timeout
+                .is_some_and(|timeout| standing.latency > timeout);
+
+            is_slow.push(standing.samples > 0 && (is_overtaken || times_out));
+        }
+        is_slow
     }
 
     /// Returns the strategy's quorum without the nodes to avoid, and the probes that are due.
     fn first_quorum(&mut self, view: &View<'_>) -> Vec<usize> {
         let pick = self.thrifty.pick();
-        let rank = |index: usize| match pick {
-            Pick::Best => self.rank(view, index),
-            Pick::Any => fastrand::u64(..cost::MAX_RANK),
-            Pick::These(ids) => u64::from(!ids.contains(&view.nodes[index].id())),
-        };
-        let ranks: Vec<u64> = (0..view.nodes.len()).map(rank).collect();
+        let ranks: Vec<u64> = (0..view.nodes.len())
+            .map(|index| match pick {
+                Pick::Best => self.rank(view, index),
+                Pick::Any => fastrand::u64(..cost::MAX_RANK),
+                Pick::These(ids) if ids.contains(&view.nodes[index].id()) => 0,
+                Pick::These(_) => 1,
+            })
+            .collect();
+
         let preferred = match pick {
-            Pick::These(_) => (0..ranks.len()).filter(|&it| ranks[it] == 0).collect(),
+            Pick::These(_) => (0..ranks.len())
+                .filter(|&index| ranks[index] == 0)
+                .collect(),
             _ => self.pick(view, |index| Some(ranks[index])),
         };
         let quorum = if preferred.iter().any(|&index| view.is_avoided(index)) {
@@ -275,6 +324,7 @@ impl Selection {
         } else {
             preferred.clone()
         };
+
         if !quorum.is_empty() {
             self.probes = self.due_probes(view, &preferred, &quorum);
         }
@@ -286,29 +336,36 @@ impl Selection {
         let budget = self.thrifty.budget();
         // Spare nodes can wait while hedges already add load, unless the call relies on a node that
         // may hang.
-        let probes_spares = budget.is_full() || quorum.iter().any(|&it| view.is_demoted(it));
+        let probes_spares = budget.is_full() || quorum.iter().any(|&index| view.is_demoted(index));
         // If no node is healthy, repeated probes would bypass the hedging budget.
-        let is_outage =
-            self.thrifty.initial_delay().is_some() && quorum.iter().all(|&it| view.is_demoted(it));
-        let is_affordable = |index: usize| {
-            let is_free = view.standings[index].awaits_first_probe && preferred.contains(&index);
-            !is_outage || is_free || budget.take(1) == 1
-        };
-        let is_measured = |index: usize| view.standings[index].samples >= MIN_SAMPLES;
-        let measures = self.thrifty.ranks_by_latency() && quorum.iter().all(|&it| is_measured(it));
+        let is_outage = self.thrifty.initial_delay().is_some()
+            && quorum.iter().all(|&index| view.is_demoted(index));
+        let measures =
+            self.thrifty.ranks_by_latency() && quorum.iter().all(|&index| view.is_measured(index));
         let universe = self.thrifty.system().universe();
-        let is_due = |&index: &usize| {
-            let node = &view.nodes[index];
+
+        let mut probes = Vec::new();
+        for (index, node) in view.nodes.iter().enumerate() {
             let is_wanted = (view.is_avoided(index) && preferred.contains(&index))
                 || (view.is_demoted(index) && probes_spares)
-                || (!is_measured(index) && measures);
-            is_wanted
-                && !quorum.contains(&index)
-                && universe.position(&node.id()).is_some()
-                && node.health().take_probe(self.method, view.now)
-                && is_affordable(index)
-        };
-        (0..view.nodes.len()).filter(is_due).collect()
+                || (!view.is_measured(index) && measures);
+            if !is_wanted || quorum.contains(&index) || universe.position(&node.id()).is_none() {
+                continue;
+            }
+
+            let is_due = node.health().take_probe(self.method, view.now);
+            if !is_due {
+                continue;
+            }
+
+            let is_free = !is_outage
+                || (view.standings[index].awaits_first_probe && preferred.contains(&index));
+            let is_paid = if is_free { true } else { budget.take(1) == 1 };
+            if is_paid {
+                probes.push(index);
+            }
+        }
+        probes
     }
 
     /// Returns the nodes to contact in place of late nodes.
@@ -322,16 +379,18 @@ impl Selection {
                 return free;
             }
         }
+
         let quorum = self.cheapest_quorum(view, |_| true);
-        let has_replied = |&index: &usize| view.states[index] == RequestState::Answered;
-        if !is_awaiting && quorum.iter().all(has_replied) {
+        if !is_awaiting && quorum.iter().all(|&index| view.has_answered(index)) {
             // A quorum has replied without deciding the call, and only late nodes are left.
             return view.uncontacted();
         }
+
         let last_resorts = self.last_resorts(view, now);
         if !last_resorts.is_empty() {
             return last_resorts;
         }
+
         let mut hedges = view.uncontacted_in(quorum);
         let affordable = self.thrifty.budget().take(hedges.len());
         if affordable < hedges.len() || self.is_last_chance(now) {
@@ -346,29 +405,29 @@ impl Selection {
     /// One silent node among others that reply disproves that. Otherwise the call borrows the
     /// tokens, so that only one call at a time finds out.
     fn last_resorts(&self, view: &View<'_>, now: Instant) -> Vec<usize> {
-        let Some(last_chance) = self.last_chance.as_ref().filter(|it| it.at <= now) else {
+        let Some(last_chance) = self.last_chance.as_ref().filter(|chance| chance.at <= now) else {
             return Vec::new();
         };
-        let is_silent = |index: usize| {
-            let replied_at = view.standings[index].replied_at;
-            replied_at.is_none_or(|at| at + last_chance.timeout / 4 <= now)
-        };
-        let is_alive = |index: usize| {
-            matches!(
-                view.states[index],
-                RequestState::Answered | RequestState::Streaming
-            ) || !is_silent(index)
-        };
-        let is_hung = |index: usize| view.states[index].is_pending() && is_silent(index);
-        let (all, mut rest) = (0..view.nodes.len(), view.uncontacted());
-        if all.clone().any(is_hung) && all.clone().any(is_alive) {
+
+        let mut rest = view.uncontacted();
+        let max_silence = last_chance.timeout / SILENCE_DIVISOR;
+        if view.has_hung_node(max_silence) && view.has_live_node(max_silence) {
             return rest;
         }
+
         // Leave out the nodes that have failed recently, and since the last reply of any node.
         let term = last_chance.timeout.saturating_mul(OUTAGE_TIMEOUTS);
-        let replied_at = view.standings.iter().filter_map(|it| it.replied_at).max();
-        let has_failed = |at| Some(at) > replied_at && now - at < term;
-        rest.retain(|&index| !view.standings[index].demoted_at.is_some_and(has_failed));
+        let replied_at = view
+            .standings
+            .iter()
+            .filter_map(|standing| standing.replied_at)
+            .max();
+        rest.retain(|&index| {
+            let demoted_at = view.standings[index].demoted_at;
+            let has_failed = demoted_at.is_some_and(|at| Some(at) > replied_at && now - at < term);
+            !has_failed
+        });
+
         if !self.thrifty.budget().borrow(rest.len(), term) {
             rest.clear();
         }
@@ -377,9 +436,16 @@ impl Selection {
 
     /// Schedules another choice, by which time other calls may have added tokens or demoted a node.
     fn recheck(&mut self, view: &View<'_>, now: Instant) {
-        let late = view.nodes.iter().zip(view.states);
-        let late = late.filter(|(_, state)| **state == RequestState::Late);
-        let before_deadline = self.deadline.instant().map(|end| now + (end - now) / 4);
+        let late = view
+            .nodes
+            .iter()
+            .zip(view.states)
+            .filter(|(_, state)| **state == RequestState::Late);
+        let before_deadline = self
+            .deadline
+            .instant()
+            .map(|end| now + (end - now) / RECHECK_DIVISOR);
+
         let at = late
             .filter_map(|(node, _)| self.late_at(node, now))
             .chain(before_deadline)
@@ -409,16 +475,25 @@ impl Selection {
     fn pick(&self, view: &View<'_>, cost: impl Fn(usize) -> Option<u64>) -> Vec<usize> {
         let system = self.thrifty.system();
         let universe = system.universe();
+
+        // The system identifies a node by its position in the universe, and the call by its index.
         let mut indices = vec![None; universe.len()];
         for (index, node) in view.nodes.iter().enumerate() {
             if let Some(position) = universe.position(&node.id()) {
                 indices[position] = Some(index);
             }
         }
-        let cost = |id: &NodeId| cost(indices[universe.position(id)?]?);
-        let picked: NodeSet = system.pick(cost).unwrap_or_default();
-        let picked = picked.iter().filter_map(|position| indices[position]);
-        picked.collect()
+
+        let picked: NodeSet = system
+            .pick(|id: &NodeId| {
+                let index = indices[universe.position(id)?]?;
+                cost(index)
+            })
+            .unwrap_or_default();
+        picked
+            .iter()
+            .filter_map(|position| indices[position])
+            .collect()
     }
 
     /// Returns the node's position in the user's order, or else a rank by its latency.
@@ -430,12 +505,19 @@ impl Selection {
     }
 
     fn is_last_chance(&self, now: Instant) -> bool {
-        self.last_chance.as_ref().is_some_and(|it| it.at <= now)
+        self.last_chance
+            .as_ref()
+            .is_some_and(|chance| chance.at <= now)
     }
 
     fn last_chance_after(&self, now: Instant) -> Option<Instant> {
-        Some(self.last_chance.as_ref()?.at).filter(|at| now < *at)
+        let at = self.last_chance.as_ref()?.at;
+        (now < at).then_some(at)
     }
+}
+
+fn is_contacted(state: &RequestState) -> bool {
+    *state != RequestState::NotContacted
 }
 
 /// Returns whether the call counts on a reply from a node in `state`.
@@ -458,12 +540,42 @@ impl View<'_> {
         self.is_demoted(index) || self.is_slow[index]
     }
 
+    fn has_answered(&self, index: usize) -> bool {
+        self.states[index] == RequestState::Answered
+    }
+
+    fn is_measured(&self, index: usize) -> bool {
+        self.standings[index].samples >= MIN_SAMPLES
+    }
+
+    fn is_silent(&self, index: usize, max_silence: Duration) -> bool {
+        let replied_at = self.standings[index].replied_at;
+        replied_at.is_none_or(|at| at + max_silence <= self.now)
+    }
+
+    /// Returns whether a pending node has not replied for `max_silence`.
+    fn has_hung_node(&self, max_silence: Duration) -> bool {
+        (0..self.nodes.len())
+            .any(|index| self.states[index].is_pending() && self.is_silent(index, max_silence))
+    }
+
+    /// Returns whether a node has replied to this call, or to another within `max_silence`.
+    fn has_live_node(&self, max_silence: Duration) -> bool {
+        (0..self.nodes.len()).any(|index| match self.states[index] {
+            RequestState::Answered | RequestState::Streaming => true,
+            _ => !self.is_silent(index, max_silence),
+        })
+    }
+
     /// Returns the cost of contacting a node with this `rank`. Demoted nodes take turns, in the
     /// order in which their failed requests were sent.
     fn contact_cost(&self, index: usize, rank: u64) -> u64 {
         match self.standings[index].demoted_at {
             Some(at) => {
-                let others = self.standings.iter().filter_map(|it| it.demoted_at);
+                let others = self
+                    .standings
+                    .iter()
+                    .filter_map(|standing| standing.demoted_at);
                 let turn = others.filter(|other| *other < at).count() as u64;
                 cost::DEMOTED + turn * cost::MAX_RANK + rank
             }

@@ -147,6 +147,7 @@ impl CallState {
                 histories: vec![history; nodes].into(),
             })
         });
+
         Self {
             nodes: SmallVec::from_elem(RequestState::NotContacted, nodes),
             pending: 0,
@@ -197,7 +198,7 @@ impl CallState {
     pub(super) fn skip(&mut self, index: usize) {
         self.set(index, RequestState::Skipped);
         if let Some(selection) = self.selection() {
-            selection.replace(None);
+            selection.replace();
         }
     }
 
@@ -221,6 +222,7 @@ impl CallState {
         {
             policy.first_reply(index, &self.nodes, nodes);
         }
+
         self.has_reply = true;
         let state = if is_streamed {
             RequestState::Streaming
@@ -233,11 +235,13 @@ impl CallState {
     /// Records the end of a reply stream. A stream without replies does not count for a quorum.
     pub(super) fn end_stream(&mut self, index: usize) {
         if self.nodes[index] == RequestState::Streaming {
-            return self.set(index, RequestState::Answered);
+            self.set(index, RequestState::Answered);
+            return;
         }
+
         self.set(index, RequestState::Failed);
         if let Some(selection) = self.selection() {
-            selection.replace(None);
+            selection.replace();
         }
     }
 
@@ -256,8 +260,11 @@ impl CallState {
         if !policy.schedule_retry(index, node, status, now) {
             return false;
         }
-        let selection = policy.selection.as_mut();
-        let is_replaced = selection.is_some_and(|it| it.replace(Some(status.code())));
+
+        let is_replaced = match &mut policy.selection {
+            Some(selection) => selection.replace_failed(status.code()),
+            None => false,
+        };
         tracing::trace!(node = %node.id(), "backing off before a retry");
         self.set(index, RequestState::BackingOff { is_replaced });
         true
@@ -265,8 +272,8 @@ impl CallState {
 
     /// Makes the next attempt of a node that is backing off due at `now`.
     pub(super) fn skip_back_off(&mut self, index: usize, now: Instant) {
-        if let (Some(policy), RequestState::BackingOff { .. }) =
-            (&mut self.policy, self.nodes[index])
+        if let Some(policy) = &mut self.policy
+            && matches!(self.nodes[index], RequestState::BackingOff { .. })
         {
             policy.histories[index].due_at = Some(now);
         }
@@ -279,9 +286,11 @@ impl CallState {
         let Some(policy) = &mut self.policy else {
             return status;
         };
+
         if let Some(selection) = &mut policy.selection {
-            selection.replace(Some(status.code()));
+            selection.replace_failed(status.code());
         }
+
         if policy.histories[index].may_be_handled {
             return maybe_sent(status);
         }
@@ -292,11 +301,18 @@ impl CallState {
     /// Returns the pending probes with their last states, which the caller must detach.
     #[inline]
     pub(super) fn decide(&mut self) -> Vec<(usize, RequestState)> {
-        let Some(selection) = self.policy.as_mut().and_then(|it| it.selection.take()) else {
+        let Some(policy) = &mut self.policy else {
             return Vec::new();
         };
-        let nodes = self.nodes.iter().copied().enumerate();
-        let probes: Vec<_> = nodes
+        let Some(selection) = policy.selection.take() else {
+            return Vec::new();
+        };
+
+        let probes: Vec<_> = self
+            .nodes
+            .iter()
+            .copied()
+            .enumerate()
             .filter(|(index, state)| selection.is_probe(*index) && state.is_unanswered())
             .collect();
         for (index, _) in &probes {
@@ -308,6 +324,7 @@ impl CallState {
     /// Returns the requests that are due at `now`. The caller must [`send`](Self::send) or
     /// [`skip`](Self::skip) each of them.
     pub(super) fn next_action(&mut self, nodes: &[Node], now: Instant) -> Option<Action> {
+        // A node whose time has come is either late now, or at the end of its back-off.
         let mut retry = None;
         for index in 0..self.nodes.len() {
             if self.due_at(index).is_some_and(|at| at <= now) {
@@ -317,11 +334,14 @@ impl CallState {
                 }
             }
         }
-        let policy = self.policy.as_mut()?;
-        let selection = policy.selection.as_mut();
-        let contacts = selection.map(|selection| selection.next(&self.nodes, nodes, now));
-        let contacts = contacts.filter(|contacts| !contacts.is_empty());
-        contacts.map(Action::Contact).or(retry)
+
+        if let Some(selection) = &mut self.policy.as_mut()?.selection {
+            let contacts = selection.next(&self.nodes, nodes, now);
+            if !contacts.is_empty() {
+                return Some(Action::Contact(contacts));
+            }
+        }
+        retry
     }
 
     /// Returns the time at which an action may become due without an event.
@@ -334,14 +354,13 @@ impl CallState {
     }
 
     fn due_at(&self, index: usize) -> Option<Instant> {
-        let due_at = self.policy.as_ref()?.histories[index].due_at;
-        let state = self.nodes[index];
-        due_at.filter(|_| {
-            matches!(
-                state,
-                RequestState::InFlight | RequestState::BackingOff { .. }
-            )
-        })
+        let policy = self.policy.as_ref()?;
+        match self.nodes[index] {
+            RequestState::InFlight | RequestState::BackingOff { .. } => {
+                policy.histories[index].due_at
+            }
+            _ => None,
+        }
     }
 
     #[inline]
@@ -354,9 +373,11 @@ impl CallState {
         let before = std::mem::replace(&mut self.nodes[index], state);
         // A node ends only once.
         debug_assert!(before.is_pending() || before == RequestState::NotContacted);
+
         self.pending += usize::from(state.is_pending());
         self.pending -= usize::from(before.is_pending());
         debug_assert!(self.pending > 0 || !self.nodes.iter().any(|node| node.is_pending()));
+
         if before != state
             && let Some(selection) = self.selection()
         {
@@ -377,10 +398,12 @@ impl Policy {
         {
             budget.refill();
         }
+
         let selection = self.selection.as_ref();
         history.sent_at = now;
-        history.due_at = selection.and_then(|it| it.late_at(node, now));
-        if is_first && selection.is_some_and(|it| it.is_probe(index)) {
+        history.due_at = selection.and_then(|selection| selection.late_at(node, now));
+
+        if is_first && selection.is_some_and(|selection| selection.is_probe(index)) {
             RequestState::Probing
         } else {
             RequestState::InFlight
@@ -393,8 +416,10 @@ impl Policy {
         let Some(selection) = &self.selection else {
             return;
         };
+
         let sent_at = self.histories[index].sent_at;
         selection.record_reply(&nodes[index], states[index], sent_at.elapsed());
+
         for ((state, history), node) in states.iter().zip(&self.histories).zip(nodes) {
             if *state == RequestState::Late && history.sent_at < sent_at {
                 selection.record_overtaken(node, history.sent_at);
@@ -407,17 +432,26 @@ impl Policy {
         let Some(retry) = self.retry else {
             return false;
         };
+
         let history = &mut self.histories[index];
         history.failures += 1;
         history.may_be_handled |= may_be_handled(status);
+
         let due_at = now + retry.backoff.delay(history.failures);
         history.due_at = Some(due_at);
-        let budget = node.health().retry_budget.as_ref();
-        history.failures < retry.max_attempts
+
+        let may_retry = history.failures < retry.max_attempts
             && retry.codes.contains(status.code())
             && !self.deadline.had_passed(due_at)
-            && !node.info().is_closed()
-            && budget.is_none_or(|budget| budget.take(1) == 1)
+            && !node.info().is_closed();
+        if !may_retry {
+            return false;
+        }
+
+        match &node.health().retry_budget {
+            Some(budget) => budget.take(1) == 1,
+            None => true,
+        }
     }
 }
 

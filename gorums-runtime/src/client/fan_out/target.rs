@@ -33,10 +33,10 @@ impl Target {
 /// Returns the limit on the streamed replies that a call to `nodes` buffers for each.
 #[inline]
 pub(crate) fn reply_limit(nodes: &[Node]) -> Capacity {
-    let node = nodes.first();
-    node.map_or(DEFAULT_REPLY_LIMIT, |node| {
-        node.manager_options().reply_limit
-    })
+    match nodes.first() {
+        Some(node) => node.manager_options().reply_limit,
+        None => DEFAULT_REPLY_LIMIT,
+    }
 }
 
 /// The nodes that a call contacts next.

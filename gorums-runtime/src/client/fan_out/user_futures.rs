@@ -42,9 +42,11 @@ pub(super) struct UserFutures {
 /// The purpose of a user's future.
 #[derive(Clone, Copy)]
 pub(super) enum Stage {
+    /// The steps that `each` runs for the node.
     Steps,
     /// The verification of the result of the steps.
     VerifyResult,
+    /// The verification of the node's reply to a request.
     VerifyReply(Arrival),
 }
 
@@ -101,20 +103,23 @@ impl UserFutures {
             .as_ref()
             .map(|_| node.info().drain.track_call());
         let closed = self.closed.clone();
+
         let future = async move {
             let _drain = drain;
             let mut future = pin!(future);
             // `catch_panic_async` would nest another state machine for each reply.
-            let guarded = poll_fn(|cx| {
-                catch_panic(|| future.as_mut().poll(cx))
-                    .unwrap_or_else(|it| Poll::Ready(Err(Status::internal(it.to_string()))))
+            let guarded = poll_fn(|cx| match catch_panic(|| future.as_mut().poll(cx)) {
+                Ok(poll) => poll,
+                Err(panicked) => Poll::Ready(Err(Status::internal(panicked.to_string()))),
             });
+
             tokio::select! {
                 biased;
                 result = guarded => result.map_err(maybe_sent),
                 () = closed.cancelled() => Err(Status::unavailable("the manager is closed")),
             }
         };
+
         self.running.push(NodeFuture {
             index,
             stage,
@@ -152,6 +157,7 @@ impl UserFutures {
                 cancelled(node.index, node.stage);
             }
         }
+
         for index in (0..self.standby.len()).filter(|index| has_ended(*index)) {
             self.release(index);
         }
@@ -159,8 +165,9 @@ impl UserFutures {
 
     /// Returns the unfinished futures, each with its node's index.
     pub(super) fn into_unfinished(self) -> impl Iterator<Item = (usize, Stage, UserFuture)> {
-        let running = self.running.into_iter();
-        running.filter_map(|it| Some((it.index, it.stage, it.future?)))
+        self.running
+            .into_iter()
+            .filter_map(|node| Some((node.index, node.stage, node.future?)))
     }
 }
 
@@ -171,10 +178,13 @@ pub(super) fn detach(
     deadline: Deadline,
     decided_at: Option<Instant>,
 ) {
-    let (reporter, since) = (node.without_guard(), Instant::now());
-    let report = move |status| drop(reporter.info().fail(since, status));
+    // A straggler must not keep the node connected.
+    let reporter = node.without_guard();
+    let detached_at = Instant::now();
     node.stragglers()
-        .push(steps.map(drop), deadline, decided_at, report);
+        .push(steps.map(drop), deadline, decided_at, move |status| {
+            reporter.info().fail(detached_at, status);
+        });
 }
 
 impl Future for NodeFuture {

@@ -34,16 +34,16 @@ pub(super) fn shed() -> Status {
 impl Waiting {
     #[cold]
     pub(super) fn new(place: Place, nodes: &[Node], tasks: &Tasks, is_ordered: bool) -> Box<Self> {
-        let track = |node: &Node| {
+        let tokens = nodes.iter().map(|node| {
             let drain = &node.info().drain;
             Some((drain.track_standby()?, drain.track_call()))
-        };
+        });
         Box::new(Self {
             place,
             is_ordered,
             is_nested: is_nested(),
             closed: Box::pin(tasks.closed().clone().cancelled_owned()),
-            drain: nodes.iter().map(track).collect(),
+            drain: tokens.collect(),
         })
     }
 
@@ -57,11 +57,14 @@ impl Waiting {
         nodes: &[Node],
         cx: &mut Context<'_>,
     ) -> Poll<Option<Box<Permit>>> {
-        if nodes.iter().any(|node| self.hold_order(node).is_err()) {
+        let is_overtaken = nodes.iter().any(|node| self.hold_order(node).is_err());
+        if is_overtaken {
             self.place.leave();
         }
+
         let permit = ready!(self.place.poll_permit(cx));
         if permit.is_some() {
+            // Earlier calls that are still waiting must not reach these nodes after this one.
             for node in nodes {
                 node.order().overtake(self.place.ticket() - 1);
             }
@@ -72,8 +75,12 @@ impl Waiting {
     /// Returns a guard under which a request can be sent to `node` in order, unless a later call
     /// has overtaken this one.
     pub(super) fn hold_order<'a>(&self, node: &'a Node) -> Result<impl Sized + use<'a>, Status> {
-        let hold = || node.order().hold(self.place.ticket()).ok_or_else(shed);
-        self.is_ordered.then(hold).transpose()
+        if !self.is_ordered {
+            return Ok(None);
+        }
+
+        let guard = node.order().hold(self.place.ticket()).ok_or_else(shed)?;
+        Ok(Some(guard))
     }
 
     /// Returns a standby token for the node at `index`, if the call started before that node's

@@ -42,8 +42,10 @@ impl Call<'_> {
     fn send(&mut self, index: usize, rng: &mut Rng) {
         let now = Instant::now();
         if self.behaviors[index] == Behavior::Skip {
-            return self.state.skip(index);
+            self.state.skip(index);
+            return;
         }
+
         self.state.send(index, self.nodes, now);
         self.attempts[index] += 1;
         let hangs = self.behaviors[index] == Behavior::Hang;
@@ -59,14 +61,17 @@ impl Call<'_> {
             is_outrun: false,
         };
         assert!(self.state.nodes()[index].is_in_flight());
+
         let code = match self.behaviors[index] {
             Behavior::Flaky(failures) if self.attempts[index] <= failures => Code::Unavailable,
             Behavior::Refuse => Code::Aborted,
             _ => {
                 node.info().record_reply(attempt, None, Scrutiny::Accepted);
-                return self.state.reply(index, self.nodes, false);
+                self.state.reply(index, self.nodes, false);
+                return;
             }
         };
+
         let status = node.info().fail_attempt(attempt, Status::new(code, ""));
         if !self.state.back_off(index, node, &status, Instant::now()) {
             self.state.fail(index, status);
@@ -81,6 +86,7 @@ impl Call<'_> {
             self.respond(index);
             return true;
         }
+
         match self.state.next_action(self.nodes, now) {
             Some(Action::Contact(nodes)) => {
                 for index in nodes {
@@ -104,6 +110,7 @@ impl Call<'_> {
             if is_over(self) {
                 return;
             }
+
             let before = self.state.nodes().to_vec();
             if !self.step(rng) {
                 let wake_at = self.state.wake_at();
@@ -113,6 +120,7 @@ impl Call<'_> {
                     None => return,
                 }
             }
+
             let states = self.state.nodes();
             let pending = states.iter().filter(|state| state.is_pending());
             assert_eq!(pending.count(), self.state.pending());
@@ -145,28 +153,31 @@ async fn run_calls(rng: &mut Rng) {
     let addresses = (1..=NODES as u32).map(|id| (id, format!("10.0.0.{id}:4000")));
     let manager = Manager::builder().nodes(addresses).connect_lazy().await;
     let configuration = manager.expect("no connection is made").configuration();
-    let (nodes, ids): (_, Vec<_>) = (configuration.as_slice(), configuration.node_ids().collect());
+    let nodes = configuration.as_slice();
+    let ids: Vec<_> = configuration.node_ids().collect();
+
     let system = system(&ids, rng);
     let mut thrifty = match rng.u8(..3) {
         0 => Thrifty::fastest(&system),
         1 => Thrifty::uniform(&system),
         _ => Thrifty::in_order(&system, ids.clone()),
     };
-    let (is_thrifty, is_hedged) = (rng.u8(..4) > 0, rng.bool());
+    let is_thrifty = rng.u8(..4) > 0;
+    let is_hedged = rng.bool();
     if is_hedged {
         thrifty = thrifty.hedge_after(20 * MS).hedge_budget(10.0, 100);
     }
+
     for _ in 0..5 {
         let backoff = Backoff::new(10 * MS, 50 * MS);
         let retry = rng
             .bool()
             .then(|| Retry::attempts(MAX_ATTEMPTS).with_backoff(backoff));
         let max_attempts = retry.map_or(1, |_| MAX_ATTEMPTS);
-        let (now, deadline) = (
-            Instant::now(),
-            Deadline::after(rng.bool().then_some(9000 * MS)),
-        );
+        let now = Instant::now();
+        let deadline = Deadline::after(rng.bool().then_some(9000 * MS));
         let selection = is_thrifty.then(|| Selection::new(thrifty.clone(), &READ, deadline, now));
+
         let behavior = |_| match rng.u8(..12) {
             0 | 1 => Behavior::Flaky(rng.u32(1..=MAX_ATTEMPTS)),
             2 => Behavior::Refuse,
@@ -185,6 +196,7 @@ async fn run_calls(rng: &mut Rng) {
         if !is_thrifty {
             (0..NODES).for_each(|index| call.send(index, rng));
         }
+
         // Replies that disagree make a call need more than a quorum.
         let min_replies = if rng.bool() { 1 } else { rng.usize(1..=NODES) };
         let decides = |ids: Vec<NodeId>| ids.len() >= min_replies && system.is_quorum_of(&ids);

@@ -1,0 +1,68 @@
+//! Limits the streamed replies that a call holds for its quorum function.
+
+use std::collections::{HashMap, VecDeque};
+
+use crate::client::options::BufferedReplies;
+use crate::rpc::NodeId;
+use crate::wire::Capacity;
+
+/// The buffer accounting for streamed replies.
+#[derive(Clone, Debug)]
+pub(super) struct Streams {
+    limit: Capacity,
+    /// The size of each reply in bytes, in arrival order.
+    sizes: VecDeque<usize>,
+    /// The buffer usage of each node that has replied.
+    nodes: HashMap<NodeId, BufferedReplies>,
+}
+
+/// The error for a node that has exceeded the limit on buffered replies.
+#[derive(Debug)]
+pub(crate) struct ReplyLimitExceeded(pub(crate) Capacity);
+
+impl Streams {
+    pub(super) fn new(limit: Capacity) -> Box<Self> {
+        Box::new(Self {
+            limit,
+            sizes: VecDeque::new(),
+            nodes: HashMap::new(),
+        })
+    }
+
+    /// Returns the number of nodes that have replied, including those whose replies were removed.
+    #[inline]
+    pub(super) fn replied(&self) -> usize {
+        self.nodes.len()
+    }
+
+    /// Counts a reply of `bytes` bytes. Returns whether it is the node's first reply.
+    pub(super) fn add(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded> {
+        let replied_before = self.replied();
+        let held = self.nodes.entry(node).or_default();
+        if !held.has_capacity(self.limit, bytes) {
+            return Err(ReplyLimitExceeded(self.limit));
+        }
+
+        held.add(bytes);
+        self.sizes.push_back(bytes);
+        Ok(self.replied() > replied_before)
+    }
+
+    /// Releases the reply at `index`, which `node` has sent.
+    pub(super) fn remove(&mut self, node: NodeId, index: usize) {
+        let Some(bytes) = self.sizes.remove(index) else {
+            return;
+        };
+        if let Some(held) = self.nodes.get_mut(&node) {
+            held.remove(bytes);
+        }
+    }
+
+    /// Releases all replies.
+    pub(super) fn remove_all(&mut self) {
+        self.sizes.clear();
+        for held in self.nodes.values_mut() {
+            *held = BufferedReplies::default();
+        }
+    }
+}
