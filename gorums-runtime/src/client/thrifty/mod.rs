@@ -1,6 +1,10 @@
 //! Thrifty calls, which contact one quorum first, and the strategies that pick it.
 
 mod percentile;
+mod strategy;
+
+pub(crate) use strategy::Pick;
+pub use strategy::StrategyError;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +13,11 @@ use gorums_quorum::Quorums;
 use tonic::Code;
 
 use self::percentile::Percentile;
+use self::strategy::Strategy;
 use crate::rpc::NodeId;
-use crate::util::{TokenBucket, comma_separated, debug_fields, debug_is_text};
+use crate::util::{TokenBucket, debug_fields};
 
+/// The defaults of [`Thrifty::hedge_budget`]: about one hedge per ten calls, and ten in a burst.
 const DEFAULT_TOKENS_PER_CALL: f64 = 0.1;
 const DEFAULT_MAX_TOKENS: u32 = 10;
 
@@ -271,148 +277,8 @@ impl Thrifty {
     }
 }
 
-debug_fields!(Thrifty, |it| {
-    system: it.0.system,
-    strategy: it.0.strategy,
-    delay: it.0.delay,
+debug_fields!(Thrifty, |thrifty| {
+    system: thrifty.0.system,
+    strategy: thrifty.0.strategy,
+    delay: thrifty.0.delay,
 });
-
-/// A policy for selecting quorums.
-#[derive(Clone, Debug)]
-enum Strategy {
-    Fastest,
-    InOrder(Arc<[NodeId]>),
-    Uniform,
-    Distribution(Arc<Distribution>),
-}
-
-#[derive(Debug)]
-struct Distribution {
-    /// The quorums with their cumulative weights.
-    quorums: Vec<(Vec<NodeId>, f64)>,
-    total: f64,
-}
-
-/// The quorum selection for one call.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Pick<'a> {
-    Best,
-    Any,
-    These(&'a [NodeId]),
-}
-
-/// An error returned by [`Thrifty::distribution`].
-#[derive(Clone, PartialEq, thiserror::Error)]
-#[non_exhaustive]
-pub enum StrategyError {
-    /// The nodes are not a quorum of the system.
-    #[error("{{{}}} is not a quorum of {system}", comma_separated(nodes))]
-    NoQuorum {
-        /// The nodes.
-        nodes: Vec<NodeId>,
-        /// The system, as text.
-        system: String,
-    },
-    /// A weight is negative or not finite.
-    #[error("invalid quorum weight {weight}: it must be finite and not negative")]
-    Weight {
-        /// The weight.
-        weight: f64,
-    },
-    /// No quorum has a positive weight.
-    #[error("a strategy needs a quorum with a weight above 0")]
-    Empty,
-}
-
-debug_is_text!(StrategyError);
-
-impl Strategy {
-    fn distribution(
-        system: &Quorums<NodeId>,
-        quorums: impl IntoIterator<Item = (Vec<NodeId>, f64)>,
-    ) -> Result<Self, StrategyError> {
-        let (mut sums, mut total) = (Vec::new(), 0.0);
-        for (nodes, weight) in quorums {
-            if !system.is_quorum_of(&nodes) {
-                let system = system.to_string();
-                return Err(StrategyError::NoQuorum { nodes, system });
-            }
-            if !(weight >= 0.0 && weight.is_finite()) {
-                return Err(StrategyError::Weight { weight });
-            }
-            total += weight;
-            sums.push((nodes, total));
-        }
-        if !(total > 0.0 && total.is_finite()) {
-            return Err(StrategyError::Empty);
-        }
-        let quorums = sums;
-        Ok(Self::Distribution(Arc::new(Distribution {
-            quorums,
-            total,
-        })))
-    }
-
-    fn pick(&self) -> Pick<'_> {
-        match self {
-            Self::Fastest if fastrand::u8(..64) == 0 => Pick::Any,
-            Self::Fastest | Self::InOrder(_) => Pick::Best,
-            Self::Uniform => Pick::Any,
-            Self::Distribution(distribution) => {
-                Pick::These(distribution.at(fastrand::f64() * distribution.total))
-            }
-        }
-    }
-}
-
-impl Distribution {
-    /// Returns the quorum at `point`, which lies between 0 and the total weight.
-    fn at(&self, point: f64) -> &[NodeId] {
-        let index = self.quorums.partition_point(|(_, sum)| *sum <= point);
-        let quorum = self.quorums.get(index).or(self.quorums.last());
-        quorum.map_or(&[], |(nodes, _)| nodes)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn ids(ids: &[u32]) -> Vec<NodeId> {
-        ids.iter().copied().map(NodeId::new).collect()
-    }
-
-    #[test]
-    fn quorums_are_picked_by_their_weights() -> Result<(), StrategyError> {
-        let system = Quorums::majority(ids(&[1, 2, 3]));
-        let quorums = [
-            (ids(&[1, 2]), 1.0),
-            (ids(&[2, 3]), 0.0),
-            (ids(&[1, 3]), 3.0),
-        ];
-        let Strategy::Distribution(distribution) = Strategy::distribution(&system, quorums)? else {
-            panic!("it is a distribution");
-        };
-        let picked = [0.0, 0.99, 1.0, 2.5, 3.99, 4.0].map(|point| distribution.at(point));
-        let (first, last) = (&ids(&[1, 2])[..], &ids(&[1, 3])[..]);
-        assert_eq!(picked, [first, first, last, last, last, last]);
-        Ok(())
-    }
-
-    #[test]
-    fn invalid_distributions_are_rejected() {
-        let system = Quorums::majority(ids(&[1, 2, 3]));
-        let error = |quorums: &[(Vec<NodeId>, f64)]| {
-            let strategy = Strategy::distribution(&system, quorums.to_vec());
-            strategy.err().map(|error| error.to_string())
-        };
-        let text = "{1, 9} is not a quorum of choose(2, [1, 2, 3])";
-        assert_eq!(error(&[(ids(&[1, 9]), 1.0)]).as_deref(), Some(text));
-        let quorum = ids(&[1, 2]);
-        for weight in [-1.0, f64::NAN, f64::INFINITY] {
-            assert!(error(&[(quorum.clone(), weight)]).is_some_and(|text| text.contains("weight")));
-        }
-        assert!(error(&[]).is_some() && error(&[(quorum.clone(), 0.0)]).is_some());
-        assert!(error(&[(quorum.clone(), f64::MAX), (quorum, f64::MAX)]).is_some());
-    }
-}

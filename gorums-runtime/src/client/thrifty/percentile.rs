@@ -31,7 +31,7 @@ impl Percentile {
         let mut windows = self.windows.lock();
         let measured = windows
             .get_mut(&node)
-            .and_then(|it| it.percentile(self.share));
+            .and_then(|window| window.percentile(self.share));
         measured.unwrap_or(self.fallback)
     }
 
@@ -94,16 +94,16 @@ impl Window {
         if total < MIN_SAMPLES {
             return None;
         }
+
         let rank = (f64::from(total) * share).ceil() as u32;
-        let mut below = 0;
-        let counts = self.current.counts.iter().zip(self.previous.counts.iter());
-        let at = counts
-            .map(|(current, previous)| current + previous)
-            .position(|count| {
-                below += count;
-                below >= rank
-            });
-        at.map(upper_bound)
+        let mut samples = 0;
+        for bucket in 0..BUCKETS {
+            samples += self.current.counts[bucket] + self.previous.counts[bucket];
+            if samples >= rank {
+                return Some(upper_bound(bucket));
+            }
+        }
+        None
     }
 
     fn slide(&mut self) {
@@ -111,6 +111,7 @@ impl Window {
         if elapsed < HALF_WINDOW {
             return;
         }
+
         std::mem::swap(&mut self.current, &mut self.previous);
         self.current.clear();
         if elapsed >= 2 * HALF_WINDOW {
@@ -147,10 +148,12 @@ fn bucket(latency: Duration) -> usize {
 
 /// Returns the highest latency that falls into `bucket`.
 fn upper_bound(bucket: usize) -> Duration {
-    let (power, sub_bucket) = (bucket as u32 / SUB_BUCKETS, bucket as u32 % SUB_BUCKETS);
-    let nanos =
-        2f64.powi(power as i32) * (1.0 + f64::from(sub_bucket + 1) / f64::from(SUB_BUCKETS));
-    Duration::from_nanos(nanos as u64)
+    let power = bucket as u32 / SUB_BUCKETS;
+    let sub_bucket = bucket as u32 % SUB_BUCKETS;
+
+    let mantissa = 1.0 + f64::from(sub_bucket + 1) / f64::from(SUB_BUCKETS);
+    let nanoseconds = mantissa * 2f64.powi(power as i32);
+    Duration::from_nanos(nanoseconds as u64)
 }
 
 #[cfg(test)]
@@ -163,6 +166,7 @@ mod tests {
         for micros in 1..=1000 {
             window.add(Duration::from_micros(micros));
         }
+
         for (share, exact) in [(0.5, 500), (0.9, 900), (0.99, 990)] {
             let exact = Duration::from_micros(exact);
             let percentile = window.percentile(share);
@@ -178,6 +182,7 @@ mod tests {
             window.add(Duration::ZERO);
         }
         assert!(window.percentile(0.99) < Some(Duration::from_nanos(10)));
+
         for _ in 0..100 {
             window.add(Duration::MAX);
         }
@@ -191,9 +196,11 @@ mod tests {
             window.add(Duration::from_millis(1));
         }
         assert_eq!(window.percentile(0.5), None);
+
         tokio::time::advance(HALF_WINDOW).await;
         window.add(Duration::from_millis(1));
         assert!(window.percentile(0.5).is_some());
+
         tokio::time::advance(HALF_WINDOW).await;
         assert_eq!(window.percentile(0.5), None);
     }
