@@ -63,13 +63,17 @@ impl Baseline {
         };
         period.answers = period.answers.saturating_add(1);
         period.max_latency = period.max_latency.max(latency);
+
         if period.answers < MIN_ANSWERS || now - period.started_at < timeout {
             return;
         }
-        if period.calls.saturating_sub(period.answers) <= period.answers / GROWTH_DIVISOR {
-            let max = self.latency.map_or(1.0, |it| it + MAX_RISE);
-            self.latency = Some(period.max_latency.min(max));
-            if period.max_latency <= max {
+
+        let unanswered = period.calls.saturating_sub(period.answers);
+        let is_steady = unanswered <= period.answers / GROWTH_DIVISOR;
+        if is_steady {
+            let ceiling = self.latency.map_or(1.0, |baseline| baseline + MAX_RISE);
+            self.latency = Some(period.max_latency.min(ceiling));
+            if period.max_latency <= ceiling {
                 self.in_flight = period.max_in_flight;
             }
         } else if now - period.started_at < timeout.saturating_mul(MAX_TIMEOUTS) {

@@ -26,6 +26,9 @@ const MAX_TIMELY_DELAY: f64 = 0.5;
 const HEADROOM: f64 = 1.5;
 /// A call waits for at most this fraction (1/n) of its timeout.
 const WAIT_DIVISOR: u32 = 3;
+/// A call also waits for at most this share of the time between the baseline and its timeout, so
+/// that it can still be answered in time.
+const MAX_WAIT_SHARE_OF_SLACK: f64 = 0.5;
 /// An answer with a higher delay is a sign of a queue.
 const MAX_QUIET_DELAY: f64 = 0.125;
 /// After a timeout, late answers count again only after this many answers in a row.
@@ -33,12 +36,17 @@ const HEALTHY_RUN_CALLS: u32 = 16;
 /// The number of timeouts, net of answers, that a slow tail of the latencies does not produce by
 /// chance.
 const MIN_TIMED_OUT_CALLS: u32 = 6;
+/// To start a limit, the timeouts must also reach this fraction (1/n) of the calls in flight.
+const TIMED_OUT_DIVISOR: u32 = 2;
 /// The number of timeouts after which a limit ends if there is no sign of a queue.
 const QUIET_TIMEOUTS: u32 = 4;
 /// The growth of the limit per round trip at the target. It evens out the shares of the clients.
 const INCREASE_CALLS: f64 = 0.25;
 /// The number of timeouts for which a limit lasts if it does not help.
 const LEASE_TIMEOUTS: u32 = 16;
+/// A lower limit does not renew its lease. If answers are slow even one at a time, this client's
+/// calls are not the cause.
+const MIN_HELPFUL_LIMIT_CALLS: f64 = 2.0;
 /// The number of timeouts after which a limit ends in any case, so that a mistaken one cannot stay.
 const MAX_LIFETIME_TIMEOUTS: u32 = 64;
 
@@ -63,8 +71,8 @@ pub(super) struct Limiter {
 
 #[derive(Debug)]
 struct Limit {
-    /// `None` after a timeout's length without a sign of a queue. The next sign needs no new
-    /// detection.
+    /// The most calls that may be in flight. `None` suspends the limit after one timeout without a
+    /// sign of a queue. The next sign restores it at once, without a new detection of overload.
     calls: Option<f64>,
     /// The timeout of the call that started the limit.
     timeout: Duration,
@@ -88,16 +96,20 @@ impl Limit {
     /// Records a sign of a queue, and scales the limit. By Little's law, a round trip of answers
     /// scales it to the target.
     fn adjust(&mut self, latency_over_target: f64, in_flight: u32, now: Instant) {
-        let mut calls = self.calls.unwrap_or(f64::from(in_flight + 1));
+        // `in_flight` no longer includes the call that has just ended.
+        let used = in_flight + 1;
+        let mut calls = self.calls.unwrap_or(f64::from(used));
         let change = 1.0 - latency_over_target + INCREASE_CALLS / calls;
-        // A decrease starts from the calls in flight, because the rest of the limit is unused.
+        // A decrease starts at most one call above those in flight, because the rest of the limit
+        // is unused.
         if change < 0.0 {
-            calls = calls.min(f64::from(in_flight + 2));
+            calls = calls.min(f64::from(used + 1));
         }
         calls = (calls + change).max(1.0);
-        (self.calls, self.busy_at) = (Some(calls), now);
-        // If answers are slow even one at a time, this client's calls are not the cause.
-        if calls >= 2.0 {
+
+        self.calls = Some(calls);
+        self.busy_at = now;
+        if calls >= MIN_HELPFUL_LIMIT_CALLS {
             self.renewed_at = now;
         }
     }
@@ -110,22 +122,27 @@ impl Limiter {
         if self.in_flight == 0 {
             self.timeouts = 0;
         }
+
         match &mut self.limit {
             None => self.baseline.record_call(self.in_flight + 1, now),
             // An idle client knows nothing about the queue any more.
             Some(limit) if self.in_flight == 0 && limit.is_stale(now) => limit.calls = None,
-            Some(Limit {
-                calls: Some(calls), ..
-            }) if f64::from(self.in_flight + 1) > *calls => return false,
-            Some(_) => {}
+            Some(limit) => {
+                let needed = f64::from(self.in_flight + 1);
+                if limit.calls.is_some_and(|calls| needed > calls) {
+                    return false;
+                }
+            }
         }
+
         self.in_flight += 1;
         true
     }
 
     /// Returns how long a call may wait for room, and still be answered in time.
     pub(super) fn max_wait(&self, timeout: Duration) -> Duration {
-        (timeout / WAIT_DIVISOR).min(timeout.mul_f64((1.0 - self.baseline.latency()) / 2.0))
+        let slack = 1.0 - self.baseline.latency();
+        (timeout / WAIT_DIVISOR).min(timeout.mul_f64(slack * MAX_WAIT_SHARE_OF_SLACK))
     }
 
     /// Ends a call that was decided by replies or errors, after this share of its timeout.
@@ -133,18 +150,23 @@ impl Limiter {
         self.in_flight -= 1;
         self.timeouts = self.timeouts.saturating_sub(1);
         self.until_healthy = self.until_healthy.saturating_sub(1);
+
         let baseline = self.baseline.latency();
         let delay = ((latency - baseline) / (1.0 - baseline)).max(0.0);
         if delay < MAX_TIMELY_DELAY || self.until_healthy == 0 {
-            let max = f64::from(self.in_flight) * MAX_TIMELY_DELAY;
-            self.lateness = (self.lateness + delay - MAX_TIMELY_DELAY).clamp(0.0, max);
+            let max_lateness = f64::from(self.in_flight) * MAX_TIMELY_DELAY;
+            self.lateness = (self.lateness + delay - MAX_TIMELY_DELAY).clamp(0.0, max_lateness);
         }
+
         match &mut self.limit {
             None => self.baseline.record_answer(latency, timeout, now),
             Some(limit) if delay <= MAX_QUIET_DELAY => {
-                let usual = f64::from(self.baseline.in_flight()) * HEADROOM;
-                let calls = limit.calls.filter(|_| !limit.is_stale(now));
-                limit.calls = calls.map(|calls| usual.max(calls + 1.0));
+                if limit.is_stale(now) {
+                    limit.calls = None;
+                } else if let Some(calls) = limit.calls {
+                    let usual = f64::from(self.baseline.in_flight()) * HEADROOM;
+                    limit.calls = Some(usual.max(calls + 1.0));
+                }
             }
             Some(limit) => {
                 let target = TARGET_LATENCY.max(baseline + (1.0 - baseline) * MIN_TARGET_DELAY);
@@ -160,10 +182,12 @@ impl Limiter {
             self.first_timeout_at = Some(now);
         }
         self.timeouts = (self.timeouts + 1).min(self.in_flight + MIN_TIMED_OUT_CALLS);
-        let is_lasting = self.first_timeout_at.is_some_and(|at| now - at > timeout)
-            && self.timeouts >= MIN_TIMED_OUT_CALLS.max(self.in_flight / 2);
         self.until_healthy = HEALTHY_RUN_CALLS;
+
+        let is_lasting = self.first_timeout_at.is_some_and(|at| now - at > timeout)
+            && self.timeouts >= MIN_TIMED_OUT_CALLS.max(self.in_flight / TIMED_OUT_DIVISOR);
         if let Some(limit) = &mut self.limit {
+            // A call that timed out has a latency of 1.
             limit.adjust(1.0 / TARGET_LATENCY, self.in_flight, now);
         } else if self.lateness > 0.0 && is_lasting {
             self.lateness = 0.0;
@@ -196,11 +220,13 @@ mod tests {
     fn timed_out(latencies: impl IntoIterator<Item = f64>, now: Instant) -> Limiter {
         let mut limiter = Limiter::default();
         assert!((0..10).all(|_| limiter.acquire(now)));
+
         for (index, latency) in (0..).zip(latencies) {
             let now = now + TIMEOUT * index / 200;
             assert!(limiter.acquire(now));
             limiter.record_answer(latency, TIMEOUT, now);
         }
+
         limiter.record_timeout(TIMEOUT, now - 2 * TIMEOUT);
         (1..10).for_each(|_| limiter.record_timeout(TIMEOUT, now));
         limiter

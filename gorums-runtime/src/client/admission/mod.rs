@@ -55,14 +55,16 @@ impl Admission {
     /// Decides on a new call.
     pub(crate) fn admit(&self, class: CallClass, now: Instant, timeout: Duration) -> Verdict {
         let queue = self.limiters.lock().get(class);
-        let ticket = || self.last_ticket.fetch_add(1, Ordering::Relaxed) + 1;
-        Queue::admit(queue, now, timeout, ticket)
+        Queue::admit(queue, now, timeout, || {
+            self.last_ticket.fetch_add(1, Ordering::Relaxed) + 1
+        })
     }
 
     /// Returns the ticket of the latest call that had to wait, if any.
     #[inline]
     pub(crate) fn last_ticket(&self) -> Option<Ticket> {
-        Some(self.last_ticket.load(Ordering::Relaxed)).filter(|ticket| *ticket > 0)
+        let ticket = self.last_ticket.load(Ordering::Relaxed);
+        (ticket > 0).then_some(ticket)
     }
 }
 
@@ -99,10 +101,12 @@ mod tests {
                 destination: Destination::Node(NodeId::new(id)),
             })
         };
+
         let busy = get(0);
         for id in 1..10_000 {
             get(id);
         }
+
         assert!(Arc::ptr_eq(&busy, &get(0)));
         assert!(limiters.by_class.len() <= MAX_IDLE_LIMITERS + 2);
     }

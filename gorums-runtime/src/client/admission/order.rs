@@ -17,6 +17,11 @@ impl LaneOrder {
 
     /// Returns a guard that holds up later calls, or `None` if one has already overtaken `ticket`.
     pub(crate) fn hold(&self, ticket: Ticket) -> Option<impl Sized + '_> {
-        Some(self.0.lock()).filter(|overtaken| **overtaken < ticket)
+        let overtaken = self.0.lock();
+        if *overtaken < ticket {
+            Some(overtaken)
+        } else {
+            None
+        }
     }
 }

@@ -54,25 +54,32 @@ pub(crate) struct Place {
 }
 
 impl Queue {
-    /// Decides on a new call. Only a call that has to wait draws a `ticket`.
+    /// Decides on a new call. Only a call that has to wait draws a ticket.
     pub(super) fn admit(
         queue: Arc<Mutex<Self>>,
         now: Instant,
         timeout: Duration,
-        ticket: impl FnOnce() -> Ticket,
+        draw_ticket: impl FnOnce() -> Ticket,
     ) -> Verdict {
         let mut state = queue.lock();
-        if state.waiting.is_empty() && state.limiter.acquire(now) {
-            drop(state);
-            return Verdict::Send(Permit::new(queue, now, timeout));
+        if state.waiting.is_empty() {
+            let is_admitted = state.limiter.acquire(now);
+            if is_admitted {
+                drop(state);
+                return Verdict::Send(Permit::new(queue, now, timeout));
+            }
         }
+
         if state.places >= MAX_WAITING_CALLS {
             return Verdict::Shed;
         }
-        let (ticket, max_wait) = (ticket(), state.limiter.max_wait(timeout));
+
+        let ticket = draw_ticket();
+        let max_wait = state.limiter.max_wait(timeout);
         state.places += 1;
         state.waiting.insert(ticket, None);
         drop(state);
+
         Verdict::Wait(Place {
             queue,
             ticket,
@@ -87,6 +94,7 @@ impl Queue {
         change(&mut state);
         let first = state.waiting.values_mut().next().and_then(Option::take);
         drop(state);
+
         if let Some(first) = first {
             first.wake();
         }
@@ -101,11 +109,21 @@ impl Place {
     /// Polls for a permit. Returns `None` if the call has waited for too long.
     pub(crate) fn poll_permit(&mut self, cx: &mut Context<'_>) -> Poll<Option<Box<Permit>>> {
         let is_over = self.max_wait.poll_unpin(cx).is_ready();
-        let (now, mut state) = (Instant::now(), self.queue.lock());
+        let now = Instant::now();
+
+        let mut state = self.queue.lock();
         let is_first = state.waiting.keys().next() == Some(&self.ticket);
         let is_queued = state.waiting.contains_key(&self.ticket);
-        if is_queued && (is_first || is_over) && state.limiter.acquire(now) {
-            // The calls in front have left the room unused, so they are not being polled.
+        let may_try = is_queued && (is_first || is_over);
+        let is_admitted = if may_try {
+            state.limiter.acquire(now)
+        } else {
+            false
+        };
+
+        if is_admitted {
+            // Remove any calls in front. They have left the room unused, so they are not being
+            // polled.
             while !is_first && state.waiting.keys().next() != Some(&self.ticket) {
                 state.waiting.pop_first();
             }
@@ -113,6 +131,7 @@ impl Place {
             let permit = Permit::new(Arc::clone(&self.queue), now, self.timeout);
             return Poll::Ready(Some(permit));
         }
+
         if is_over {
             return Poll::Ready(None);
         }
@@ -125,15 +144,17 @@ impl Place {
     /// Gives up the place. The call still fails only at the end of its wait, so that a loop of
     /// calls cannot spin.
     pub(crate) fn leave(&self) {
-        Queue::update(&self.queue, |it| drop(it.waiting.remove(&self.ticket)));
+        Queue::update(&self.queue, |queue| {
+            queue.waiting.remove(&self.ticket);
+        });
     }
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
-        Queue::update(&self.queue, |it| {
-            it.places -= 1;
-            it.waiting.remove(&self.ticket);
+        Queue::update(&self.queue, |queue| {
+            queue.places -= 1;
+            queue.waiting.remove(&self.ticket);
         });
     }
 }
@@ -162,8 +183,10 @@ impl Permit {
 impl Drop for Permit {
     fn drop(&mut self) {
         use CallOutcome::{Answered, DeadlineExceeded, Decided, Failed, Incomplete};
+
         let now = Instant::now();
         let latency = (now - self.sent_at).div_duration_f64(self.timeout);
+
         Queue::update(&self.queue, |Queue { limiter, .. }| match self.outcome {
             DeadlineExceeded => limiter.record_timeout(self.timeout, now),
             // An answer beyond the timeout has waited for its caller, not for the nodes.
