@@ -119,6 +119,7 @@ impl<F: FnMut(&Configuration) -> Derived> ConfigurationWatch<F> {
         let mut ticks = interval(every.min(MAX_TIMER));
         // Ticks that were missed would only repeat the result.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         Self {
             closing: Box::pin(configuration.tasks().closed().clone().cancelled_owned()),
             configuration,
@@ -140,14 +141,15 @@ impl<F: FnMut(&Configuration) -> Derived> Stream for ConfigurationWatch<F> {
         if this.closing.poll_unpin(cx).is_ready() {
             return Poll::Ready(None);
         }
+
         loop {
             ready!(this.ticks.poll_tick(cx));
             let derived = (this.derive)(&this.configuration);
-            if !this
+            let is_unchanged = this
                 .latest
                 .as_ref()
-                .is_some_and(|latest| same(latest, &derived))
-            {
+                .is_some_and(|latest| same(latest, &derived));
+            if !is_unchanged {
                 this.latest = Some(derived.clone());
                 return Poll::Ready(Some(derived));
             }

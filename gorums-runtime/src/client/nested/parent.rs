@@ -53,20 +53,32 @@ pub(crate) trait ParentCall: Send + Sync {
 #[inline]
 pub(crate) fn current() -> Option<Arc<dyn ParentCall>> {
     // The thread-local may already be destroyed during thread exit.
-    CURRENT.try_with(|it| it.borrow().clone()).ok().flatten()
+    CURRENT
+        .try_with(|current| current.borrow().clone())
+        .unwrap_or(None)
 }
 
 /// Returns whether a handler is being polled on this thread.
 #[inline]
 pub(crate) fn is_nested() -> bool {
-    CURRENT.try_with(|it| it.borrow().is_some()) == Ok(true)
+    CURRENT
+        .try_with(|current| current.borrow().is_some())
+        .unwrap_or(false)
 }
 
 /// Records a call by the handler that is being polled on this thread. Returns `false` if there is
 /// none.
 #[inline]
 pub(crate) fn record_call() -> bool {
-    CURRENT.try_with(|it| it.borrow().as_ref().map(|it| it.record_call()).is_some()) == Ok(true)
+    CURRENT
+        .try_with(|current| match &*current.borrow() {
+            Some(parent) => {
+                parent.record_call();
+                true
+            }
+            None => false,
+        })
+        .unwrap_or(false)
 }
 
 pin_project! {
@@ -113,7 +125,10 @@ impl<F: Future> Future for Scoped<F> {
 
 #[inline]
 fn enter(span: &Span) -> Option<(Entered<'_>, PanicGuard<'_>)> {
-    (!span.is_disabled()).then(|| (span.enter(), PanicGuard(span)))
+    if span.is_disabled() {
+        return None;
+    }
+    Some((span.enter(), PanicGuard(span)))
 }
 
 /// A guard that marks a span as failed if its handler panics.
@@ -155,7 +170,7 @@ impl Future for ParentCancelled {
     }
 }
 
-debug_fields!(ParentCancelled, |it| (it.0.is_some()));
+debug_fields!(ParentCancelled, |cancelled| (cancelled.0.is_some()));
 
 #[cfg(test)]
 mod tests {
@@ -194,6 +209,7 @@ mod tests {
     #[test]
     fn parent_is_restored_after_nesting_and_panics() {
         assert_eq!(is_abandoned(), None);
+
         let inner = serving(0, async { is_abandoned() });
         let outer = serving(1, async {
             let before = is_abandoned();
@@ -202,6 +218,7 @@ mod tests {
         let seen = outer.now_or_never().expect("ready");
         assert_eq!(seen, (Some(false), Some(true), Some(false)));
         assert_eq!(is_abandoned(), None);
+
         let panicking = serving(1, async { panic!("asked to panic") });
         let panicked = std::panic::AssertUnwindSafe(panicking).catch_unwind();
         assert!(panicked.now_or_never().expect("no wait").is_err());

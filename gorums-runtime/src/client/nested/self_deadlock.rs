@@ -111,6 +111,7 @@ impl Waiter {
         let Some(waiting) = self.0 else {
             return call.await;
         };
+
         let mut call = pin!(call);
         poll_fn(|cx| {
             waiting.task.register(cx.waker());

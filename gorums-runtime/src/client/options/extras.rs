@@ -31,12 +31,10 @@ impl Extras {
     /// Adds a check that runs after those that were added before.
     pub(crate) fn add_verifier<R: 'static>(&mut self, check: impl for<'a> Verify<'a, R>) {
         self.verifiers.push(Arc::new(move |node, reply| {
-            let reply = reply.downcast_ref();
-            run(
-                check.clone(),
-                node,
-                reply.expect("a call's setter fixes its reply type"),
-            )
+            let reply = reply
+                .downcast_ref()
+                .expect("a call's setter fixes its reply type");
+            run(check.clone(), node, reply)
         }));
     }
 

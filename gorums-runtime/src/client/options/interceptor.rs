@@ -129,9 +129,9 @@ impl ClientCall<'_> {
     }
 }
 
-debug_fields!(ClientCall<'_>, |it| {
-    method: it.method.full_name(),
-    nodes: it.nodes,
+debug_fields!(ClientCall<'_>, |call| {
+    method: call.method.full_name(),
+    nodes: call.nodes,
 });
 
 /// The outcome of a call at one node: a reply, an error, or a one-way request handed to the
@@ -139,6 +139,7 @@ debug_fields!(ClientCall<'_>, |it| {
 pub struct NodeOutcome<'a> {
     pub(crate) node: NodeId,
     pub(crate) elapsed: Duration,
+    /// `Ok(None)` for a one-way request, which has no reply.
     pub(crate) result: Result<Option<&'a mut (dyn Any + Send)>, &'a Status>,
     pub(crate) rejected: Option<Status>,
 }
@@ -186,9 +187,9 @@ impl NodeOutcome<'_> {
     }
 }
 
-debug_fields!(NodeOutcome<'_>, |it| {
-    node: it.node,
-    error: it.error(),
+debug_fields!(NodeOutcome<'_>, |outcome| {
+    node: outcome.node,
+    error: outcome.error(),
 });
 
 /// Interceptors, the outermost first.
@@ -215,8 +216,11 @@ impl ClientInterceptors {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &dyn ClientInterceptor> {
-        self.0.iter().flat_map(|all| all.iter()).map(|one| &**one)
+        self.0
+            .iter()
+            .flat_map(|all| all.iter())
+            .map(|interceptor| &**interceptor)
     }
 }
 
-debug_fields!(ClientInterceptors, |it| (it.iter().count()));
+debug_fields!(ClientInterceptors, |chain| (chain.iter().count()));

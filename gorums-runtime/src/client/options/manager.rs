@@ -68,17 +68,17 @@ impl ManagerOptions {
     }
 }
 
-debug_fields!(ManagerOptions, |it| {
-    metadata_keys: metadata_keys(&it.metadata),
-    default_timeout: it.default_timeout,
-    max_header_size: it.max_header_size,
-    max_message_size: it.max_message_size,
-    reply_limit: it.reply_limit,
-    stream_keep_alive: it.stream_keep_alive,
-    is_legacy: it.is_legacy,
-    send_compressed: it.send_compressed,
-    accept_compressed: it.accept_compressed,
-    interceptors: it.interceptors,
+debug_fields!(ManagerOptions, |options| {
+    metadata_keys: metadata_keys(&options.metadata),
+    default_timeout: options.default_timeout,
+    max_header_size: options.max_header_size,
+    max_message_size: options.max_message_size,
+    reply_limit: options.reply_limit,
+    stream_keep_alive: options.stream_keep_alive,
+    is_legacy: options.is_legacy,
+    send_compressed: options.send_compressed,
+    accept_compressed: options.accept_compressed,
+    interceptors: options.interceptors,
 });
 
 /// The default limit on the streamed replies that a call buffers per node.
@@ -124,12 +124,15 @@ mod tests {
         };
         let mut held = BufferedReplies::default();
         assert!(held.has_capacity(limit, 1000));
+
         held.add(60);
         assert!(held.has_capacity(limit, 40));
         assert!(!held.has_capacity(limit, 41));
+
         held.add(20);
         held.add(20);
         assert!(!held.has_capacity(limit, 0));
+
         held.remove(60);
         assert!(held.has_capacity(limit, 60));
     }

@@ -30,7 +30,11 @@ impl StragglerPolicy {
     /// clock if nothing needs it.
     #[inline]
     pub(crate) fn since(&self, decided_at: Option<Instant>) -> Option<Instant> {
-        decided_at.or_else(|| (self.reports_lag || self.max_lag.is_some()).then(Instant::now))
+        let tracks_lag = self.reports_lag || self.max_lag.is_some();
+        match decided_at {
+            None if tracks_lag => Some(Instant::now()),
+            _ => decided_at,
+        }
     }
 
     /// Returns when a straggler expires: at its call's `deadline`, or after the maximum lag.
