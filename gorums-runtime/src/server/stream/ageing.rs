@@ -46,7 +46,7 @@ pub(super) enum Verdict {
 impl Ageing {
     pub(super) fn new(hop: Option<&Hop>, is_extended: bool, will_move: bool) -> Self {
         Self {
-            drain_expired: hop.map(|it| it.drain_expired.clone()).unwrap_or_default(),
+            drain_expired: hop.map(|hop| hop.drain_expired.clone()).unwrap_or_default(),
             is_extended,
             will_move,
             is_checked: Flag::default(),
@@ -67,6 +67,7 @@ impl Ageing {
     /// answer them.
     pub(super) fn check(&self, departure: Departure, is_busy: bool) -> Verdict {
         self.is_checked.set();
+
         match departure {
             _ if self.will_move => Verdict::Leave,
             Departure::Staying if !is_busy => Verdict::End,

@@ -25,6 +25,15 @@ const MIN_GRANT_BYTES: u64 = 64 * 1024;
 /// The time between two checks for unused credit.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 
+/// A client may start a batch with its last byte of credit, so it may exceed its credit by the cost
+/// of one batch. A batch of 12-byte requests costs almost 12 times its size, and one of large
+/// requests less than twice.
+const MAX_SMALL_BATCH_COST_BYTES: usize = 12 * MAX_BATCH_BYTES;
+const MAX_LARGE_BATCH_COST_BYTES: usize = 2 * MAX_BATCH_BYTES;
+
+/// The cost from which a request counts as large. Its fixed cost then adds little to its size.
+const MIN_LARGE_REQUEST_COST_BYTES: usize = 16 * REQUEST_COST_BYTES;
+
 /// The credit of one stream, at the end that handles its requests.
 pub(super) struct Grantor {
     sizer: WindowSizer,
@@ -39,14 +48,22 @@ pub(super) struct Grantor {
     is_overrun: bool,
     /// Charges the unused credit beyond the smallest window.
     reservation: Reservation,
-    /// The timer of the next check for unused credit, and the usage at its start.
-    idle: Option<(Pin<Box<Sleep>>, u64)>,
+    idle_check: Option<IdleCheck>,
+}
+
+/// The next check for unused credit.
+struct IdleCheck {
+    timer: Pin<Box<Sleep>>,
+    /// The credit that the client had used when the timer started.
+    used: u64,
 }
 
 impl Grantor {
     pub(super) fn new(memory: &Arc<MemoryBudget>, link: LinkInfo, max_overflow: usize) -> Self {
-        let (base, is_long) = (memory.base_window(), link.is_long());
+        let base = memory.base_window();
+        let is_long = link.is_long();
         let period = link.round_trip.unwrap_or(MAX_PERIOD);
+
         Self {
             sizer: WindowSizer::new(base, period.clamp(MIN_PERIOD, MAX_PERIOD)),
             max_window: link.window.max(base),
@@ -56,7 +73,7 @@ impl Grantor {
             expected: INITIAL_CREDIT_BYTES as i64,
             is_overrun: false,
             reservation: Reservation::new(&memory.account(Purpose::Window { is_long }), 0),
-            idle: None,
+            idle_check: None,
         }
     }
 
@@ -79,20 +96,20 @@ impl Grantor {
     /// Records a request. Its `cost` must not exceed the one that the client counts.
     #[inline]
     pub(super) fn record_request(&mut self, cost: usize) {
-        // A client may start a batch with its last byte of credit. A batch of 12-byte requests
-        // costs almost 12 times its size, and one of large requests less than twice.
-        let batches = if cost < 16 * REQUEST_COST_BYTES {
-            12
+        let max_batch_cost = if cost < MIN_LARGE_REQUEST_COST_BYTES {
+            MAX_SMALL_BATCH_COST_BYTES
         } else {
-            2
+            MAX_LARGE_BATCH_COST_BYTES
         };
-        self.is_overrun = self.expected < -((batches * MAX_BATCH_BYTES) as i64);
+
+        self.is_overrun = self.expected < -(max_batch_cost as i64);
         self.expected = self.expected.saturating_sub_unsigned(cost as u64);
     }
 
     pub(super) fn record_usage(&mut self, usage: Usage) {
         let sent = usage.used.saturating_sub(self.usage.used);
         self.sizer.record(sent.min(self.max_window as u64) as usize);
+
         self.usage = usage;
         self.charge();
     }
@@ -113,6 +130,7 @@ impl Grantor {
             _ => self.max_overflow.saturating_sub(overflow),
         };
         let window = self.sizer.window().min(affordable).min(room);
+
         self.granted = self.limit_for(window)?;
         self.expected = self.expected.max(window as i64);
         self.is_overrun = false;
@@ -132,22 +150,30 @@ impl Grantor {
     #[inline]
     pub(super) fn poll_idle(&mut self, cx: &mut Context<'_>) -> Option<Grant> {
         // A timer that has not elapsed was polled by this task before, and will wake it.
-        let expired = self.idle.take_if(|(timer, _)| timer.is_elapsed());
-        if self.idle.is_some() || self.reservation.bytes() == 0 {
+        let due_check = self.idle_check.take_if(|check| check.timer.is_elapsed());
+        if self.idle_check.is_some() || self.reservation.bytes() == 0 {
             return None;
         }
-        let is_short = self.reservation.budget().max_bytes() < self.max_window;
-        if is_short && expired.is_some_and(|(_, used)| used == self.usage.used) {
+
+        let is_memory_short = self.reservation.budget().max_bytes() < self.max_window;
+        let is_idle = due_check
+            .as_ref()
+            .is_some_and(|check| check.used == self.usage.used);
+        if is_memory_short && is_idle {
             self.sizer.reset();
             self.granted = self.usage.used.saturating_add(self.uncharged());
             self.expected = self.expected.min(self.uncharged() as i64);
             self.charge();
             return Some(Grant(self.granted));
         }
+
         let mut timer = Box::pin(sleep(IDLE_INTERVAL));
         // Registers the waker.
         let _ = timer.as_mut().poll(cx);
-        self.idle = Some((timer, self.usage.used));
+        self.idle_check = Some(IdleCheck {
+            timer,
+            used: self.usage.used,
+        });
         None
     }
 
@@ -229,6 +255,7 @@ mod tests {
                 Some(Sent::Usage(usage)) => self.server.record_usage(usage),
                 None => {}
             }
+
             if self.server.is_due() {
                 let overflow = self.backlog.saturating_sub(MAX_BACKLOG);
                 self.grants.extend(self.server.grant(overflow));
@@ -255,8 +282,11 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn honest_client_is_always_read_bounded_and_never_starved() {
         for seed in 0..200 {
-            let (mut rng, mut model) = (fastrand::Rng::with_seed(seed), Model::new());
-            let (max_cost, handles) = (MAX_COST >> rng.u8(..8), rng.u8(..4));
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let mut model = Model::new();
+            let max_cost = MAX_COST >> rng.u8(..8);
+            let handles = rng.u8(..4);
+
             for _ in 0..2000 {
                 match rng.u8(..10 + handles) {
                     0..4 => model.send(rng.usize(128..max_cost)),
@@ -268,6 +298,7 @@ mod tests {
                 let max_backlog = MAX_BACKLOG + MAX_WINDOW + MAX_COST;
                 assert!(model.backlog <= max_backlog, "seed {seed}");
             }
+
             model.settle();
             model.backlog = 0;
             model.settle();
@@ -278,8 +309,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn lying_client_cannot_grow_the_backlog_without_bound() {
         for seed in 0..200 {
-            let (mut rng, mut model) = (fastrand::Rng::with_seed(seed), Model::new());
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let mut model = Model::new();
             let mut used = 0_u64;
+
             for _ in 0..1000 {
                 if !model.server.is_honoured() {
                     break;
@@ -294,6 +327,7 @@ mod tests {
                 });
                 model.read();
             }
+
             assert!(!model.server.is_honoured(), "seed {seed}");
             let max_backlog = MAX_BACKLOG + MAX_WINDOW + 3 * MAX_COST;
             assert!(model.backlog <= max_backlog, "seed {seed}");
@@ -308,8 +342,10 @@ mod tests {
         let mut cx = Context::from_waker(Waker::noop());
         assert_eq!(model.server.poll_idle(&mut cx), None);
         assert!(model.server.reservation.bytes() > 0);
+
         sleep(2 * IDLE_INTERVAL).await;
         assert_eq!(model.server.poll_idle(&mut cx), None, "memory is plentiful");
+
         let _others = Reservation::new(model.server.reservation.budget(), 30 << 20);
         sleep(2 * IDLE_INTERVAL).await;
         model.grants.extend(model.server.poll_idle(&mut cx));
@@ -332,12 +368,14 @@ mod tests {
         let mut server = Model::new().server;
         server.max_overflow = 1 << 20;
         assert!(!server.is_due());
+
         assert_eq!(
             window_after(&mut server, 10 << 20, 0),
             Some(server.max_window())
         );
         assert_eq!(window_after(&mut server, (10 << 20) + 4096, 0), None);
         assert_eq!(window_after(&mut server, 20 << 20, 1 << 19), Some(1 << 19));
+
         let _others = Reservation::new(server.reservation.budget(), 128 << 20);
         assert_eq!(window_after(&mut server, 30 << 20, 0), Some(256 << 10));
     }
@@ -353,6 +391,7 @@ mod tests {
                 }
                 server.is_honoured()
             };
+
             assert!(send_batches(1), "{size}");
             assert!(!send_batches(max_batches - 1), "{size}");
         }
@@ -372,6 +411,7 @@ mod tests {
         let mut server = Model::new().server;
         window_after(&mut server, 10 << 20, 0);
         let _others = Reservation::new(server.reservation.budget(), 30 << 20);
+
         let mut cx = Context::from_waker(Waker::noop());
         for _ in 0..2 {
             assert_eq!(server.poll_idle(&mut cx), None);

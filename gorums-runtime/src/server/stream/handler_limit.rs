@@ -25,9 +25,12 @@ impl HandlerLimit {
     /// waiting.
     #[inline]
     pub(super) fn max(&self, has_nested: bool) -> usize {
-        match has_nested {
-            true => (self.base.saturating_mul(NESTED_FACTOR)).saturating_add(self.extra),
-            false => self.base,
+        if has_nested {
+            self.base
+                .saturating_mul(NESTED_FACTOR)
+                .saturating_add(self.extra)
+        } else {
+            self.base
         }
     }
 

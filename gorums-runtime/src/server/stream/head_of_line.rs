@@ -9,8 +9,11 @@ use tokio::time::{Sleep, sleep};
 use crate::observe::telemetry;
 use crate::server::handler::Context;
 
-/// Time between checks while requests are queued. The client is notified from the second check on.
+/// Time between checks while requests are queued.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The check from which the client is notified. The first one runs as soon as a request waits.
+const CHECKS_BEFORE_NOTICE: u32 = 2;
 
 /// The check from which the stream counts as stalled.
 const CHECKS_BEFORE_STALL: u32 = 3;
@@ -36,8 +39,8 @@ pub(super) struct BlockingDetector {
 /// The result of a check.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Blocking {
-    /// Whether to notify the client.
-    pub(super) is_news: bool,
+    /// Whether a notice for the client is due.
+    pub(super) should_notify: bool,
     /// Whether no handler has started for several checks.
     pub(super) is_stalled: bool,
 }
@@ -46,7 +49,8 @@ impl BlockingDetector {
     /// Resets the counters when a new handler starts.
     #[inline]
     pub(super) fn reset(&mut self) {
-        (self.checks, self.notified) = (0, 0);
+        self.checks = 0;
+        self.notified = 0;
     }
 
     /// Returns whether the handler has blocked the stream long enough to be logged.
@@ -82,18 +86,21 @@ impl BlockingDetector {
                 let next = self.next.insert(Box::pin(sleep(CHECK_INTERVAL)));
                 // Registers the waker.
                 let _ = next.as_mut().poll(cx);
+
                 self.checks = self.checks.saturating_add(1);
                 if self.checks == CHECKS_BEFORE_LOG {
                     report(holder, waiting, cx);
                 }
+
                 // Notify again only if the backlog has grown.
-                let is_news = self.checks > 1 && waiting > self.notified;
-                if is_news {
+                let should_notify = self.checks >= CHECKS_BEFORE_NOTICE && waiting > self.notified;
+                if should_notify {
                     self.notified = waiting;
                 }
+
                 let is_stalled = self.checks >= CHECKS_BEFORE_STALL;
                 Blocking {
-                    is_news,
+                    should_notify,
                     is_stalled,
                 }
             }
@@ -108,6 +115,8 @@ fn report(holder: &Context, waiting: usize, cx: &mut task::Context<'_>) {
     } else {
         "call ctx.release() before the handler waits for others"
     };
-    let (caller, address) = (holder.peer(), holder.peer_address());
+
+    let caller = holder.peer();
+    let address = holder.peer_address();
     telemetry::handler_blocks_stream(holder.method(), caller, address, waiting, hint);
 }

@@ -77,14 +77,21 @@ impl Intake {
             Some(credit) => backlog.overflow() < credit.max_window(),
             None => backlog.ensure_capacity(),
         };
-        fits && self.has_memory(backlog, cx)
+        if !fits {
+            return false;
+        }
+
+        self.has_memory(backlog, cx)
     }
 
+    /// Returns whether the stream's account has room, after purging cancelled requests if
+    /// necessary. If it has none, the task is woken when that changes.
     #[inline]
     fn has_memory(&mut self, backlog: &mut Backlog, cx: &mut Context<'_>) -> bool {
         if !self.memory.is_full() {
             return true;
         }
+
         // The handler that fills the account may depend on a nested call, so allow one more
         // message.
         let account = self.memory.budget();
@@ -93,10 +100,12 @@ impl Intake {
         {
             return true;
         }
+
         let before = backlog.bytes();
         backlog.reclaim();
         let freed = before - backlog.bytes();
         self.memory.set(self.memory.bytes().saturating_sub(freed));
+
         let has_memory = self.memory_freed.poll(self.memory.budget(), cx).is_ready();
         if !has_memory {
             telemetry::memory_budget_reached(self.memory.budget());
@@ -116,13 +125,23 @@ impl Intake {
         awaits_peer: bool,
         cx: &mut Context<'_>,
     ) -> Option<Grant> {
-        let has_room = self.credit.as_ref()?.is_due() && self.has_memory(backlog, cx);
+        let may_raise = if self.credit.as_ref()?.is_due() {
+            self.has_memory(backlog, cx)
+        } else {
+            false
+        };
+
         let credit = self.credit.as_mut()?;
-        let may_deadlock = awaits_peer && credit.has_nested();
-        let raised = has_room
-            .then(|| credit.grant(if may_deadlock { 0 } else { backlog.overflow() }))
-            .flatten();
-        credit.poll_idle(cx).or(raised)
+        let raised = if may_raise {
+            let may_deadlock = awaits_peer && credit.has_nested();
+            let overflow = if may_deadlock { 0 } else { backlog.overflow() };
+            credit.grant(overflow)
+        } else {
+            None
+        };
+
+        let lowered = credit.poll_idle(cx);
+        lowered.or(raised)
     }
 }
 
@@ -208,10 +227,12 @@ mod tests {
             let mut stream = Stream::new(uses_credit);
             assert_eq!(stream.intake.is_within_credit(), uses_credit);
             assert!(stream.has_room());
+
             for call_id in 1..=2 {
                 stream.receive(call_id, MIB / 2);
                 assert_eq!(stream.has_room(), uses_credit);
             }
+
             stream.receive(3, MIB / 2);
             assert!(!stream.has_room());
         }
@@ -245,6 +266,7 @@ mod tests {
         stream.receive(1, LIMIT);
         stream.report(Waiting::Requests);
         assert!(!stream.grants(false));
+
         let _handlers = Reservation::new(stream.intake.account(), MIB);
         stream.backlog.cancel(1);
         assert!(stream.grants(false));

@@ -14,9 +14,9 @@ const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Parses and clamps the interval that the client requests. Returns `None` if it is malformed.
 pub(super) fn interval(interval: &str) -> Option<Duration> {
-    let asked = parse_grpc_timeout(interval)?;
-    let whole = Duration::from_millis(u64::try_from(asked.as_millis()).unwrap_or(u64::MAX));
-    Some(whole.clamp(MIN_INTERVAL, MAX_KEEP_ALIVE))
+    let requested = parse_grpc_timeout(interval)?;
+    let millis = u64::try_from(requested.as_millis()).unwrap_or(u64::MAX);
+    Some(Duration::from_millis(millis).clamp(MIN_INTERVAL, MAX_KEEP_ALIVE))
 }
 
 /// A timer that yields a keepalive message when the stream has been idle for an interval.
@@ -48,10 +48,12 @@ impl KeepAlive {
     pub(super) fn poll_message(&mut self, cx: &mut Context<'_>) -> Poll<Bytes> {
         loop {
             ready!(Pin::new(&mut self.alarm).poll(cx));
+
             let is_due = self.sent.elapsed() >= self.interval;
             if is_due {
                 self.record_sent();
             }
+
             // Set here, once per interval, rather than for each message that is sent.
             self.alarm = Deadline::at(self.sent + self.interval).timer();
             if is_due {

@@ -27,6 +27,7 @@ mod credit;
 mod dispatch;
 mod handler_limit;
 mod head_of_line;
+mod headers;
 mod intake;
 mod keepalive;
 mod ordering;

@@ -40,7 +40,7 @@ struct Registered {
     end: CancellationToken,
     /// Cancelled once the stream starts no more handlers.
     released: CancellationToken,
-    /// Whether a nested call has waited on the stream before the stream had its turn.
+    /// Whether a nested call has waited on the stream before the stream had its [`OrderingGuard`].
     has_nested: bool,
 }
 
@@ -71,15 +71,20 @@ impl NamedClients {
         let StreamName { client, number } = stream;
         let mut clients = self.0.lock();
         let entry = clients.entry(client).or_default();
+
         if let Some(newest) = entry.newest.filter(|&newest| number <= newest) {
             return Err(Status::aborted(format!(
                 "the stream {number} of this client is not newer than its stream {newest}; open one with a higher number"
             )));
         }
         entry.newest = Some(number);
+
         if !follows {
-            entry.streams.iter().for_each(|older| older.end.cancel());
+            for older in &entry.streams {
+                older.end.cancel();
+            }
         }
+
         let released = CancellationToken::new();
         entry.streams.push(Registered {
             number,
@@ -109,31 +114,36 @@ impl StreamEntry {
         let clients = self.clients.0.lock();
         let streams = clients.get(&self.stream.client)?.streams.iter();
         streams
-            .take_while(|it| it.number < self.stream.number)
-            .find(|it| !it.released.is_cancelled())
-            .map(|it| it.released.clone())
+            .take_while(|stream| stream.number < self.stream.number)
+            .find(|older| !older.released.is_cancelled())
+            .map(|older| older.released.clone())
     }
 
     /// Records that a nested call is waiting for the client's older streams.
     pub(super) fn mark_nested(&self) {
         let mut clients = self.clients.0.lock();
-        let streams = clients
-            .get_mut(&self.stream.client)
-            .into_iter()
-            .flat_map(|it| &mut it.streams);
-        for own in streams.filter(|it| it.number == self.stream.number) {
-            own.has_nested = true;
+        let Some(client) = clients.get_mut(&self.stream.client) else {
+            return;
+        };
+
+        for stream in &mut client.streams {
+            if stream.number == self.stream.number {
+                stream.has_nested = true;
+            }
         }
     }
 
     /// Returns whether a nested call on a newer stream of the client is waiting for this stream.
     pub(super) fn holds_up_nested(&self) -> bool {
         let clients = self.clients.0.lock();
-        let mut streams = clients
-            .get(&self.stream.client)
-            .into_iter()
-            .flat_map(|it| &it.streams);
-        streams.any(|it| it.number > self.stream.number && it.has_nested)
+        let Some(client) = clients.get(&self.stream.client) else {
+            return false;
+        };
+
+        client
+            .streams
+            .iter()
+            .any(|stream| stream.number > self.stream.number && stream.has_nested)
     }
 
     /// Returns whether the client has opened a newer stream.
@@ -153,9 +163,10 @@ impl Drop for OrderingGuard {
 impl Drop for StreamEntry {
     fn drop(&mut self) {
         self.released.cancel();
+
         if let Entry::Occupied(mut entry) = self.clients.0.lock().entry(self.stream.client) {
             let streams = &mut entry.get_mut().streams;
-            streams.retain(|it| it.number != self.stream.number);
+            streams.retain(|stream| stream.number != self.stream.number);
             if streams.is_empty() {
                 entry.remove();
             }
@@ -194,9 +205,11 @@ mod tests {
         let clients = NamedClients::default();
         let ends = [0; 3].map(|_| CancellationToken::new());
         let ended = || ends.each_ref().map(CancellationToken::is_cancelled);
+
         let first = enter_with(&clients, 1, 4, &ends[0]).expect("it is the first");
         let other = enter_with(&clients, 2, 1, &ends[1]).expect("it is another client's");
         assert_eq!(ended(), [false; 3]);
+
         let second = enter_with(&clients, 1, 9, &ends[2]).expect("it is newer");
         for number in [0, 4, 8, 9] {
             let refused = register(&clients, 1, number).map(drop);
@@ -212,12 +225,15 @@ mod tests {
         let [first, second, third] =
             [1, 2, 3].map(|number| register(&clients, 1, number).expect("it is newer"));
         let guard = first.acquire().now_or_never().expect("it is the first");
+
         let mut waiting = Box::pin(second.acquire());
         assert!((&mut waiting).now_or_never().is_none());
         let mut newest = Box::pin(third.acquire());
         assert!((&mut newest).now_or_never().is_none());
+
         drop(waiting);
         assert!((&mut newest).now_or_never().is_none());
+
         drop(guard);
         assert!(newest.now_or_never().is_some());
     }
@@ -229,8 +245,10 @@ mod tests {
             [1, 2].map(|number| register(&clients, 1, number).expect("it is newer"));
         let mut waiting = Box::pin(newer.acquire());
         assert!((&mut waiting).now_or_never().is_none());
+
         let guard = Arc::clone(&older).acquire().now_or_never();
         assert!(guard.is_some() && (&mut waiting).now_or_never().is_none());
+
         drop(guard);
         assert!(waiting.now_or_never().is_some());
     }
@@ -243,10 +261,12 @@ mod tests {
             .acquire()
             .now_or_never()
             .expect("it is free");
+
         drop(first);
         drop(register(&clients, 1, 2).expect("it is newer"));
         assert_eq!(register(&clients, 1, 2).map(drop), Err(Code::Aborted));
         assert_eq!(clients.0.lock().len(), 1);
+
         drop(guard);
         assert!(clients.0.lock().is_empty());
     }

@@ -42,10 +42,13 @@ pub(super) struct Proxied {
 impl Proxied {
     /// Returns `None` if the connection is direct.
     pub(super) fn new(hop: &Hop) -> Option<Self> {
-        (!hop.is_direct.is_set()).then(|| Self {
-            goaway: Some(PollOnWake::new(Box::pin(
-                hop.goaway.clone().cancelled_owned(),
-            ))),
+        if hop.is_direct.is_set() {
+            return None;
+        }
+
+        let goaway = Box::pin(hop.goaway.clone().cancelled_owned());
+        Some(Self {
+            goaway: Some(PollOnWake::new(goaway)),
             silence_timeout: hop.silence_timeout,
             progress: Arc::new(Progress {
                 connection: Arc::clone(&hop.progress),
@@ -74,7 +77,11 @@ impl Proxied {
 
     /// Returns the GOAWAY notice when it is due.
     pub(super) fn poll_notice(&mut self, cx: &mut Context<'_>) -> Option<Bytes> {
-        self.goaway.take_if(|sent| sent.poll_unpin(cx).is_ready())?;
+        if self.goaway.as_mut()?.poll_unpin(cx).is_pending() {
+            return None;
+        }
+
+        self.goaway = None;
         Some(Control::GoAway.encode().share())
     }
 }
@@ -136,6 +143,7 @@ impl http_body::Body for MonitoredBody {
             this.received_at = Instant::now();
             return frame;
         }
+
         ready!(this.timer.poll(this.received_at, cx));
         let message = format!("the client sent nothing for {:?}", this.timer.timeout());
         // With this code, the session also drops the queued replies.

@@ -58,6 +58,7 @@ impl ReleasedHandlers {
         state.next += 1;
         state.contexts.insert(id, context);
         self.0.running.fetch_add(1, Ordering::Release);
+
         ReleasedHandler {
             shared: Arc::clone(&self.0),
             id,
@@ -73,16 +74,23 @@ impl ReleasedHandlers {
             .range((call_id, 0)..=(call_id, u64::MAX))
             .map(|(id, _)| *id)
             .collect();
-        let contexts = ids.iter().filter_map(|id| state.contexts.remove(id));
-        let contexts: Vec<Context> = contexts.collect();
+        let contexts: Vec<Context> = ids
+            .iter()
+            .filter_map(|id| state.contexts.remove(id))
+            .collect();
         drop(state);
+
         contexts.iter().for_each(Context::cancel);
     }
 
     /// Returns the number of handlers that are not cancelled and satisfy `predicate`.
     pub(super) fn count(&self, predicate: impl Fn(&Context) -> bool) -> usize {
         let state = self.0.state.lock();
-        state.contexts.values().filter(|it| predicate(it)).count()
+        state
+            .contexts
+            .values()
+            .filter(|context| predicate(context))
+            .count()
     }
 
     /// Disconnects the contexts of all handlers.
@@ -105,9 +113,11 @@ impl ReleasedHandlers {
             self.0.running.fetch_sub(1, Ordering::Release);
             return Poll::Ready(Err(failure));
         }
+
         if self.len() < max {
             return Poll::Ready(Ok(()));
         }
+
         state.awaited = max;
         match &mut state.stream {
             Some(stream) => stream.clone_from(cx.waker()),
@@ -119,21 +129,26 @@ impl ReleasedHandlers {
 
 impl Drop for ReleasedHandler {
     fn drop(&mut self) {
-        let failure = std::thread::panicking();
-        let failure = failure.then(|| Status::internal("a handler's reply panicked"));
+        let failure =
+            std::thread::panicking().then(|| Status::internal("a handler's reply panicked"));
+
         let mut state = self.shared.state.lock();
         let context = state.contexts.remove(&self.id);
         // One failure is enough to end the stream.
-        let failure = failure.filter(|_| state.failure.is_none());
-        let is_awaited = match failure {
-            None => self.shared.running.fetch_sub(1, Ordering::Release) <= state.awaited,
-            Some(_) => {
-                state.failure = failure;
-                true
-            }
+        let is_awaited = if failure.is_some() && state.failure.is_none() {
+            state.failure = failure;
+            true
+        } else {
+            let running_before = self.shared.running.fetch_sub(1, Ordering::Release);
+            running_before <= state.awaited
         };
-        let stream = state.stream.take_if(|_| is_awaited);
+        let stream = if is_awaited {
+            state.stream.take()
+        } else {
+            None
+        };
         drop(state);
+
         // Dropped outside the lock, because request extensions may have user-defined destructors.
         drop(context);
         if let Some(stream) = stream {
@@ -176,16 +191,20 @@ mod tests {
 
     #[test]
     fn stream_is_woken_only_below_awaited_handler_count() {
-        let (handlers, woken) = (ReleasedHandlers::default(), Arc::<Woken>::default());
+        let handlers = ReleasedHandlers::default();
+        let woken = Arc::<Woken>::default();
         let waker = Waker::from(Arc::clone(&woken));
         let cx = task::Context::from_waker(&waker);
         let [first, second, third, _fourth] = [1, 2, 3, 4].map(|call_id| add(&handlers, call_id));
+
         assert!(handlers.poll_fewer(0, &cx).is_pending());
         drop(first);
         assert_eq!((handlers.len(), woken.count()), (3, 0));
+
         assert!(handlers.poll_fewer(2, &cx).is_pending());
         drop(second);
         assert_eq!((handlers.len(), woken.count()), (2, 0));
+
         drop(third);
         assert_eq!((handlers.len(), woken.count()), (1, 1));
         assert!(matches!(handlers.poll_fewer(2, &cx), Poll::Ready(Ok(()))));
@@ -201,6 +220,7 @@ mod tests {
         });
         assert!(task.join().is_err());
         assert_eq!(handlers.len(), 1);
+
         let seen = handlers.poll_fewer(0, &task::Context::from_waker(Waker::noop()));
         let Poll::Ready(Err(status)) = seen else {
             panic!("the stream has to end: {seen:?}");

@@ -64,13 +64,14 @@ impl StreamResponse {
 
     fn poll_data(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         let proxied = self.outgoing.proxied.as_mut();
-        let data = match proxied.and_then(|it| it.poll_notice(cx)) {
+        let data = match proxied.and_then(|proxied| proxied.poll_notice(cx)) {
             Some(notice) => Poll::Ready(Some(notice)),
             None => self
                 .outgoing
                 .poll_messages(cx)
-                .map(|it| it.map(WholeMessages::into_bytes)),
+                .map(|messages| messages.map(WholeMessages::into_bytes)),
         };
+
         let Some(keep_alive) = &mut self.keep_alive else {
             return data;
         };
@@ -89,9 +90,12 @@ impl ResponseSource for StreamResponse {
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
         let data = ready!(self.poll_data(cx));
-        if let Some((proxied, data)) = self.outgoing.proxied.as_ref().zip(data.as_ref()) {
+        if let Some(proxied) = &self.outgoing.proxied
+            && let Some(data) = &data
+        {
             proxied.progress.record_sent(data.len());
         }
+
         let frame = match data {
             Some(data) if self.is_legacy => Frame::data(legacy::encode(&data)?),
             Some(data) => Frame::data(data),
@@ -102,7 +106,7 @@ impl ResponseSource for StreamResponse {
 
     fn take_progress(&mut self) -> bool {
         let proxied = self.outgoing.proxied.as_ref();
-        proxied.is_some_and(|it| it.progress.take())
+        proxied.is_some_and(|proxied| proxied.progress.take())
     }
 
     fn abort(&mut self, status: &Status) {

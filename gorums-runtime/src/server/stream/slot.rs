@@ -112,6 +112,7 @@ impl HandlerSlot {
                 queue: Arc::clone(call.queue),
             }));
         }
+
         let handler = match handler {
             StreamHandler::TwoWay(handler) => handler,
             StreamHandler::OneWay(handler) => {
@@ -119,17 +120,24 @@ impl HandlerSlot {
                 self.answer = Answer::OnlyFailure;
                 handler
             }
-            StreamHandler::Streaming(handler) => return self.start_streaming(handler, call),
-            StreamHandler::Unknown => return self.start_unknown(call),
+            StreamHandler::Streaming(handler) => {
+                self.start_streaming(handler, call);
+                return;
+            }
+            StreamHandler::Unknown => {
+                self.start_unknown(call);
+                return;
+            }
         };
+
         if call.interceptors.is_some() {
-            self.boxed = Some(
-                handler
-                    .any
-                    .run(call.interceptors, call.context, call.request, ()),
-            );
+            let future = handler
+                .any
+                .run(call.interceptors, call.context, call.request, ());
+            self.boxed = Some(future);
             return;
         }
+
         let direct = self.direct.get_or_insert_with(&handler.make_direct);
         if let Err(status) = direct.as_mut().start(call.context, call.request) {
             self.boxed = Some(failed(status));
@@ -137,10 +145,12 @@ impl HandlerSlot {
     }
 
     fn start_streaming(&mut self, handler: &Arc<AnyHandler<AnySink>>, call: Call<'_>) {
-        let (context, queue) = (call.context.clone(), Arc::clone(call.queue));
+        let context = call.context.clone();
+        let queue = Arc::clone(call.queue);
         let (sink, sink_finished) = StreamSink::new(context, *call.encoder, queue);
         let sink = AnySink::Stream(sink);
         let future = handler.run(call.interceptors, call.context, call.request, sink);
+
         self.answer = Answer::EndOfStream;
         self.boxed = Some(Box::pin(async move {
             let output = future.await?;
@@ -152,6 +162,7 @@ impl HandlerSlot {
     #[cold]
     fn start_unknown(&mut self, call: Call<'_>) {
         const MAX_SHOWN_NAME_BYTES: usize = 256;
+
         let name = call.request.bytes();
         // Truncate first, because lossy conversion expands invalid UTF-8.
         let shown = String::from_utf8_lossy(name.get(..MAX_SHOWN_NAME_BYTES).unwrap_or(name));
@@ -160,6 +171,7 @@ impl HandlerSlot {
             Some((service, method)) => format!("{service}/{method}"),
             None => shown.into_owned(),
         };
+
         let interceptors = call.interceptors.cloned();
         let refused = Interceptors::refuse(interceptors, call.context, full_name, rejection);
         self.answer = Answer::Unknown(name.into());
@@ -184,9 +196,12 @@ impl HandlerSlot {
             (None, Some(direct)) => direct.as_mut().poll(cx, &self.answer, encoder, frame),
             (None, None) => Poll::Ready(Ok(())),
         });
+
         match polled {
-            // An interceptor may have taken the handler's place.
-            Ok(Poll::Ready(Ok(()))) => _ = context.settle(Receipt::STARTED),
+            Ok(Poll::Ready(Ok(()))) => {
+                // The handler settles the call itself, unless an interceptor has taken its place.
+                context.settle(Receipt::STARTED);
+            }
             Ok(Poll::Ready(Err(status))) => {
                 context.settle(Receipt::REFUSED);
                 *frame = self.answer.failure(&status, encoder);
@@ -198,17 +213,23 @@ impl HandlerSlot {
                 return Poll::Pending;
             }
             Err(panic) => {
-                if !context.settle(Receipt::REFUSED) && CallId::is_one_way(encoder.call_id) {
+                let had_started = !context.settle(Receipt::REFUSED);
+                if had_started && CallId::is_one_way(encoder.call_id) {
                     context.add_receipt(Receipt::PANICKED);
                 }
-                *frame = self
-                    .answer
-                    .failure(&panicked(encoder.method, &panic), encoder);
+
+                let status = panicked(encoder.method, &panic);
+                *frame = self.answer.failure(&status, encoder);
                 self.direct = None;
             }
         }
+
         self.boxed = None;
-        if self.limit.take().is_some_and(|it| it.time.has_expired()) {
+        let has_timed_out = self
+            .limit
+            .take()
+            .is_some_and(|limit| limit.time.has_expired());
+        if has_timed_out {
             // The timeout error was already sent.
             frame.clear();
         }
@@ -219,9 +240,11 @@ impl HandlerSlot {
 impl TimeoutState {
     /// Fails the call if its timeout has just expired.
     fn check(&mut self, cx: &mut task::Context<'_>, encoder: &ReplyEncoder) {
-        if let Poll::Ready(status) = self.time.poll_expired(cx)
-            && !self.context.is_abandoned()
-        {
+        let Poll::Ready(status) = self.time.poll_expired(cx) else {
+            return;
+        };
+
+        if !self.context.is_abandoned() {
             encoder.refuse(&status, &self.queue);
         }
     }
@@ -307,6 +330,7 @@ where
         let Some(future) = running.as_mut().as_pin_mut() else {
             return Poll::Ready(Ok(()));
         };
+
         let encoded = match ready!(future.poll(cx)) {
             Ok(output) => answer.encode(&output, encoder, frame),
             Err(status) => Err(status),

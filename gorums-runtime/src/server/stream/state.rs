@@ -128,7 +128,7 @@ mod tests {
 
     /// Returns the events after the last `event`.
     fn since(history: &[Event], event: Event) -> &[Event] {
-        let start = history.iter().rposition(|it| *it == event);
+        let start = history.iter().rposition(|earlier| *earlier == event);
         &history[start.map_or(0, |at| at + 1)..]
     }
 
@@ -136,13 +136,16 @@ mod tests {
     fn state_follows_from_the_history_of_events() {
         for seed in 0..2000 {
             let mut rng = fastrand::Rng::with_seed(seed);
-            let (mut state, mut history) = (SessionState::default(), Vec::new());
+            let mut state = SessionState::default();
+            let mut history = Vec::new();
             for _ in 0..20 {
                 history.push(EVENTS[rng.usize(..EVENTS.len())]);
                 state.apply(history[history.len() - 1]);
+
                 let has = |event| history.contains(&event);
                 let is_flushed = since(&history, OneWayMessage).contains(&Barrier);
-                let mut while_full = (since(&history, ReplyRoom).iter())
+                let mut while_full = since(&history, ReplyRoom)
+                    .iter()
                     .skip_while(|event| **event != NoReplyRoom)
                     .peekable();
                 let expected = [
@@ -151,8 +154,9 @@ mod tests {
                     has(LastRequest) || is_flushed,
                     has(LastRequest) || is_flushed || has(HalfClose),
                     while_full.peek().is_none(),
-                    while_full.all(|it| *it != Rejection),
+                    while_full.all(|event| *event != Rejection),
                 ];
+
                 let actual = [
                     state.has_all_requests(),
                     state.is_ending(),
