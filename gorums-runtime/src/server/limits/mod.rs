@@ -24,22 +24,37 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 /// subject to the limits per peer.
 ///
 /// The server buffers replies until the client reads them, on both transports. There is room for
-/// more while a node stream's [queue](Self::replies) and its peer's
-/// [share](Self::peer_reply_bytes) are not full. A stream or connection without unread replies
-/// always has room for one.
+/// more while a node stream's [queue](Self::replies) is not full, and its peer is below its
+/// [limit](Self::peer_reply_bytes). A stream or connection without unread replies always has room
+/// for one.
 ///
-/// * Without room, handlers wait to start and [sinks](crate::ReplySink) wait to send, and they take
-///   turns. Over plain gRPC, a method with one reply does not wait if its recent replies had up to
+/// * Without room, handlers wait to start and [sinks](crate::ReplySink) wait to send, in a round
+///   robin. Over plain gRPC, a method with one reply does not wait if its recent replies had up to
 ///   16 KiB. Nor does a reply stream that has no unread replies, or its replies of up to 1 KiB.
-/// * A handler that runs beside others reserves the size of its method's recent replies, for twice
-///   their time, between 0.1 and 1 s. If they took over 0.1 s, the peer has a second share for
-///   these reservations. Long polls that fill both shares delay their client's other calls.
-/// * A reply that has no reservation, or is over twice as large, may exceed the limits. It fails
-///   with `ResourceExhausted` if the unread replies of its stream or connection take twice the free
-///   memory, and at least a 32nd of the budget. Above the peer's share, all of that peer's replies
-///   count. That can happen in a method's first burst, or with slower handlers.
 /// * If a client reads nothing for the [`stall_timeout`](Self::stall_timeout), the server closes
 ///   its stream and drops its replies.
+///
+/// The server cannot hold back a handler that has started. If a method's recent replies had over
+/// 16 KiB, its handlers therefore reserve that size in advance: at their start over plain gRPC, and
+/// at their [release](crate::Context::release) on a node stream. For example, take the default
+/// budget of 1024 MiB, one client, and a method that has been returning 1 MiB after 80 ms:
+///
+/// * Each handler reserves 1 MiB. With 256 of them running, the peer is at its limit of 256 MiB,
+///   and the next one waits.
+/// * A handler loses its reservation after 160 ms, because it may be a long poll that waits for a
+///   later request. That time is twice the method's usual one, but between 0.1 and 1 s.
+/// * If the method usually took over 0.1 s, its reservations would first fill a separate 256 MiB.
+///   Long polls that fill both delay their client's other calls.
+/// * While the reservation lasts, a reply of up to twice its size, 2 MiB, is always accepted.
+/// * A reply of 3 MiB may exceed the limits. It fails with `ResourceExhausted` if the unread
+///   replies and reservations already take twice the free memory: here 683 MiB, with 341 MiB free.
+///
+/// The last rule also applies to a reply of over 16 KiB that has no reservation, as in a method's
+/// first burst or after an unusually slow handler. It counts the replies of the same stream or
+/// connection, or all those of a peer that is at its limit. However little memory is free, they may
+/// take a 32nd of the budget, or a 64th once the server exceeds its budget by a quarter.
+///
+/// # Examples
 ///
 /// ```
 /// use gorums_runtime::server::{Router, StreamLimits};

@@ -54,10 +54,15 @@ impl Orphans {
         cancel: impl FnOnce() + Send + 'static,
     ) -> Option<OrphanPermit> {
         let runtime = Handle::try_current().ok()?;
-        let address = address.map(|address| address.ip());
-        if self.closed.is_cancelled() || !self.add(address) {
+        if self.closed.is_cancelled() {
             return None;
         }
+
+        let address = address.map(|address| address.ip());
+        if !self.try_add(address) {
+            return None;
+        }
+
         let (mut watcher, watched) = oneshot::channel();
         let closed = self.closed.clone();
         runtime.spawn(async move {
@@ -67,6 +72,7 @@ impl Orphans {
                 () = closed.cancelled() => cancel(),
             }
         });
+
         Some(OrphanPermit {
             counts: Arc::clone(&self.counts),
             address,
@@ -74,8 +80,8 @@ impl Orphans {
         })
     }
 
-    /// Counts another orphan of `address`, and returns whether the limits allow it.
-    fn add(&self, address: Option<IpAddr>) -> bool {
+    /// Counts another orphan of `address` if the limits allow it. Returns whether they do.
+    fn try_add(&self, address: Option<IpAddr>) -> bool {
         let mut counts = self.counts.lock();
         let of_address = counts.by_address.get(&address).copied().unwrap_or(0);
         if of_address < MAX_ORPHANS_PER_ADDRESS && counts.total < MAX_ORPHANS {
@@ -83,6 +89,7 @@ impl Orphans {
             counts.total += 1;
             return true;
         }
+
         let refusals = counts.refusals.record();
         drop(counts);
         if let Some(count) = refusals {

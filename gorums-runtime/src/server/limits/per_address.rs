@@ -76,11 +76,11 @@ impl AddressQuotas {
     ) -> Result<QuotaGuard, Status> {
         let mut quota = self.quota(address, limits);
         if let Some(address) = address
-            && let Some(peer) = self.entries.lock().get_mut(&address.ip())
+            && let Some(entry) = self.entries.lock().get_mut(&address.ip())
         {
             let client = name.map_or(Client::At(address.port()), Client::Named);
-            peer.check(client, address.ip(), limits)?;
-            peer.streams.push(client);
+            entry.check(client, address.ip(), limits)?;
+            entry.streams.push(client);
             quota.usage = Usage::Stream(client);
         }
         Ok(quota)
@@ -88,30 +88,29 @@ impl AddressQuotas {
 
     /// Returns the budgets of `address`. A client without an IP address gets new, unshared budgets.
     pub(crate) fn quota(&self, address: Option<SocketAddr>, limits: &StreamLimits) -> QuotaGuard {
-        let new = || AddressEntry {
-            streams: Vec::new(),
-            cancelled_handlers: 0,
-            guards: 0,
-            unread: AddressReplies::new(limits.peer_reply_bytes, &self.memory),
-            connections: HashMap::new(),
-            backlog: Arc::new(ByteBudget::new(limits.peer_backlog_bytes)),
-        };
-        let (mut quotas, mut own);
-        let entry = match address {
+        match address {
             Some(peer) => {
-                quotas = self.entries.lock();
-                quotas.entry(peer.ip()).or_insert_with(new)
+                let mut entries = self.entries.lock();
+                let entry = entries
+                    .entry(peer.ip())
+                    .or_insert_with(|| AddressEntry::new(limits, &self.memory));
+                self.guard(entry, address)
             }
-            None => {
-                own = new();
-                &mut own
-            }
-        };
+            None => self.guard(&mut AddressEntry::new(limits, &self.memory), None),
+        }
+    }
+
+    /// Creates a guard of `entry` for a call from `address`.
+    fn guard(&self, entry: &mut AddressEntry, address: Option<SocketAddr>) -> QuotaGuard {
         entry.guards += 1;
-        let port = address.map_or(0, |it| it.port());
+
+        let port = address.map_or(0, |address| address.port());
         let connection = entry.connections.entry(port).or_default();
-        let replies = (connection.upgrade()).unwrap_or_else(|| ReplyBudget::new(&entry.unread));
+        let replies = connection
+            .upgrade()
+            .unwrap_or_else(|| ReplyBudget::new(&entry.unread));
         *connection = Arc::downgrade(&replies);
+
         QuotaGuard {
             quotas: self.clone(),
             peer: address,
@@ -146,6 +145,7 @@ impl AddressQuotas {
         if entry.is_none_or(|entry| entry.cancelled_handlers < MAX_CANCELLED_HANDLERS) {
             return Ok(());
         }
+
         Err(Status::resource_exhausted(format!(
             "{MAX_CANCELLED_HANDLERS} handlers are still running for cancelled calls from this address; \
              let handlers end when their context is cancelled"
@@ -158,15 +158,30 @@ impl AddressQuotas {
         self.entries
             .lock()
             .values()
-            .map(|peer| peer.unread.bytes())
+            .map(|entry| entry.unread.bytes())
             .sum()
     }
 }
 
 impl AddressEntry {
+    fn new(limits: &StreamLimits, memory: &Arc<MemoryBudget>) -> Self {
+        Self {
+            streams: Vec::new(),
+            cancelled_handlers: 0,
+            guards: 0,
+            unread: AddressReplies::new(limits.peer_reply_bytes, memory),
+            connections: HashMap::new(),
+            backlog: Arc::new(ByteBudget::new(limits.peer_backlog_bytes)),
+        }
+    }
+
     /// Checks that `client` may open another stream.
     fn check(&self, client: Client, address: IpAddr, limits: &StreamLimits) -> Result<(), Status> {
-        let of_client = self.streams.iter().filter(|it| **it == client).count();
+        let of_client = self
+            .streams
+            .iter()
+            .filter(|owner| **owner == client)
+            .count();
         let (whose, max, option) = if of_client >= limits.streams_per_peer {
             let whose = "this client has".to_owned();
             (whose, limits.streams_per_peer, "streams_per_peer")
@@ -176,6 +191,7 @@ impl AddressEntry {
         } else {
             return Ok(());
         };
+
         Err(Status::resource_exhausted(format!(
             "{whose} {max} streams open, which is the limit; close some, or raise StreamLimits::{option} at the server"
         )))
@@ -187,24 +203,28 @@ impl Drop for QuotaGuard {
         let Some(peer) = self.peer else {
             return;
         };
-        let mut quotas = self.quotas.entries.lock();
-        if let Some(entry) = quotas.get_mut(&peer.ip()) {
-            if Arc::strong_count(&self.replies) == 1 {
-                entry.connections.remove(&peer.port());
-            }
-            match self.usage {
-                Usage::Call => {}
-                Usage::Stream(client) => {
-                    if let Some(stream) = entry.streams.iter().position(|it| *it == client) {
-                        entry.streams.swap_remove(stream);
-                    }
+        let mut entries = self.quotas.entries.lock();
+        let Some(entry) = entries.get_mut(&peer.ip()) else {
+            return;
+        };
+
+        if Arc::strong_count(&self.replies) == 1 {
+            entry.connections.remove(&peer.port());
+        }
+
+        match self.usage {
+            Usage::Call => {}
+            Usage::Stream(client) => {
+                if let Some(index) = entry.streams.iter().position(|owner| *owner == client) {
+                    entry.streams.swap_remove(index);
                 }
-                Usage::CancelledHandler => entry.cancelled_handlers -= 1,
             }
-            entry.guards -= 1;
-            if entry.guards == 0 {
-                quotas.remove(&peer.ip());
-            }
+            Usage::CancelledHandler => entry.cancelled_handlers -= 1,
+        }
+
+        entry.guards -= 1;
+        if entry.guards == 0 {
+            entries.remove(&peer.ip());
         }
     }
 }
@@ -231,11 +251,13 @@ mod tests {
                 refused.message().contains("StreamLimits::streams_per_peer"),
                 "{refused}"
             );
+
             let other = quotas.admit(Some(ADDRESS), Some(8), &limits);
             other.expect("another client's");
             let elsewhere = SocketAddr::from(([10, 0, 0, 2], 1000));
             let elsewhere = quotas.admit(Some(elsewhere), None, &limits);
             elsewhere.expect("another address");
+
             drop(first);
             admit().expect("one has ended");
             drop(second);
@@ -250,6 +272,7 @@ mod tests {
         let admit = |name| quotas.admit(Some(ADDRESS), Some(name), &limits);
         let streams: Vec<_> = (0..10).map(admit).collect();
         assert!(streams.iter().all(Result::is_ok));
+
         let refused = admit(10).expect_err("it has ten");
         assert!(
             refused

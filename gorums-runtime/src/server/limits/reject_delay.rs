@@ -38,6 +38,7 @@ impl RejectDelay {
             }
             _ => Duration::ZERO,
         };
+
         let send_at = now + delay;
         *last = Some(Rejection { delay, send_at });
         send_at

@@ -16,6 +16,9 @@ use crate::util::{Mutex, Reservation, Unwritten};
 /// Consecutive checks without progress after which a client counts as stalled.
 const STALL_CHECKS: u32 = 4;
 
+/// The shortest time between two checks, which is the resolution of tokio's timers.
+const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(1);
+
 /// The result of polling a response body.
 pub(crate) type PolledFrame = Poll<Option<Result<Frame<Bytes>, Status>>>;
 
@@ -95,7 +98,9 @@ impl<S: ResponseSource> Body for ChunkedBody<S> {
         let mut state = self.state.lock();
         state.is_polled = true;
         let frame = ready!(state.poll_frame(cx));
-        (state.is_polled, state.checks_without_progress) = (false, 0);
+
+        state.is_polled = false;
+        state.checks_without_progress = 0;
         Poll::Ready(frame)
     }
 }
@@ -106,6 +111,7 @@ impl<S: ResponseSource> State<S> {
             return Poll::Ready(None);
         }
         ready!(self.unwritten.poll_room(cx));
+
         if self.unsent.is_empty() && self.trailers.is_none() {
             match ready!(self.source.poll_frame(cx)?).map(Frame::into_data) {
                 None => return Poll::Ready(None),
@@ -117,11 +123,13 @@ impl<S: ResponseSource> State<S> {
                 }
             }
         }
+
         if self.trailers.is_some() {
             ready!(self.unwritten.poll_at_most(0, cx));
             self.has_ended = true;
             return Poll::Ready(self.trailers.take().map(Ok));
         }
+
         // A slice would let HTTP/2 keep the whole buffer alive.
         let len = self.unsent.len().min(S::MAX_CHUNK_BYTES);
         let chunk = Bytes::copy_from_slice(&self.unsent[..len]);
@@ -148,11 +156,12 @@ impl<S: ResponseSource> State<S> {
 /// Aborts the response once the client has accepted nothing for `timeout`, or up to a quarter
 /// longer.
 async fn abort_on_stall<S: ResponseSource>(state: Weak<Mutex<State<S>>>, timeout: Duration) {
-    let interval = (timeout / STALL_CHECKS).max(Duration::from_millis(1));
+    let interval = (timeout / STALL_CHECKS).max(MIN_CHECK_INTERVAL);
     loop {
         tokio::time::sleep(interval).await;
         let Some(state) = state.upgrade() else { return };
         let mut state = state.lock();
+
         if state.source.take_progress() {
             state.checks_without_progress = 0;
         }
@@ -166,7 +175,8 @@ async fn abort_on_stall<S: ResponseSource>(state: Weak<Mutex<State<S>>>, timeout
             let status = Status::resource_exhausted(message);
             state.free_unsent();
             state.trailers = Some(trailers(&status));
-            return state.source.abort(&status);
+            state.source.abort(&status);
+            return;
         }
     }
 }
@@ -213,7 +223,8 @@ mod tests {
     /// Returns a body of `len` bytes, its buffer, and a budget that is full while any byte is
     /// charged to it.
     fn body(len: usize) -> (ChunkedBody<OneFrame>, Bytes, Arc<ByteBudget>) {
-        let (data, budget) = (Bytes::from(vec![7; len]), Arc::new(ByteBudget::new(1)));
+        let data = Bytes::from(vec![7; len]);
+        let budget = Arc::new(ByteBudget::new(1));
         let source = OneFrame(Some(Frame::data(data.clone())));
         (
             ChunkedBody::new(source, Reservation::new(&budget, 0), TIMEOUT),
@@ -239,6 +250,7 @@ mod tests {
         }
         assert_eq!(chunks, [CHUNK, CHUNK, 10]);
         assert!(data.is_unique() && !budget.is_full());
+
         sleep(10 * TIMEOUT).await;
         assert!(next(&mut body).is_none(), "an idle body does not stall");
     }
@@ -248,8 +260,10 @@ mod tests {
         let (mut body, data, budget) = body(3 * CHUNK);
         let held_by_http2 = next(&mut body);
         assert!(budget.is_full());
+
         sleep(TIMEOUT * 4 / 3).await;
         assert!(data.is_unique() && !budget.is_full());
+
         drop(held_by_http2);
         assert!(next(&mut body).is_some_and(|frame| frame.is_trailers()));
     }
