@@ -40,6 +40,8 @@ pub(crate) async fn raise_limits(
     let mut transport = transport
         .initial_connection_window_size(MAX_WINDOW_BYTES)
         .http2_adaptive_window(None);
+
+    // The settings are known unless the user has configured `transport`.
     let frame = match window {
         Some(_) => Vec::new(),
         None => first_frame(transport.clone(), policy)
@@ -48,11 +50,13 @@ pub(crate) async fn raise_limits(
     };
     let configured = Setting::InitialWindow
         .get(&frame)
-        .map(|it| it.min(Window::MAX.stream()));
+        .map(|bytes| bytes.min(Window::MAX.stream()));
     let window = configured.unwrap_or(window.unwrap_or(Window::NODE_STREAM).stream());
+
     // A limit of 0 asks for refusals.
-    let is_low = |limit: &u32| (1..MIN_ENFORCED_STREAMS).contains(limit);
-    let max_streams = Setting::MaxConcurrentStreams.get(&frame).filter(is_low);
+    let max_streams = Setting::MaxConcurrentStreams
+        .get(&frame)
+        .filter(|limit| (1..MIN_ENFORCED_STREAMS).contains(limit));
     if max_streams.is_some() {
         transport = transport.max_concurrent_streams(MIN_ENFORCED_STREAMS);
     }
@@ -60,8 +64,10 @@ pub(crate) async fn raise_limits(
         window,
         max_streams,
     });
-    let max_header_bytes = Setting::MaxHeaderListSize.get(&frame);
-    let max_header_bytes = max_header_bytes.unwrap_or(DEFAULT_MAX_HEADER_BYTES);
+
+    let max_header_bytes = Setting::MaxHeaderListSize
+        .get(&frame)
+        .unwrap_or(DEFAULT_MAX_HEADER_BYTES);
     transport
         .http2_max_header_list_size(max_header_bytes.saturating_add(TAG_HEADER_BYTES))
         .initial_stream_window_size(MAX_WINDOW_BYTES)
@@ -70,16 +76,19 @@ pub(crate) async fn raise_limits(
 /// Returns the SETTINGS frame of `transport`. tonic 0.14 does not expose its settings, so they are
 /// read from a handshake in memory.
 async fn first_frame(mut transport: Server, policy: &ClosePolicy) -> Option<Vec<u8>> {
-    let (mut near, far) = duplex(PIPE_BYTES);
-    near.write_all(PREFACE).await.ok()?;
+    let (mut client_end, server_end) = duplex(PIPE_BYTES);
+    client_end.write_all(PREFACE).await.ok()?;
+
     // With this type of connection, hyper's server is compiled only once.
-    let far = ServerConnection::new(AcceptedConnection::new(far, |_| {}), None, policy.clone());
-    let incoming = stream::iter([io::Result::Ok(far)]);
+    let accepted = AcceptedConnection::new(server_end, |_| {});
+    let connection = ServerConnection::new(accepted, None, policy.clone());
+    let incoming = stream::iter([io::Result::Ok(connection)]);
     let router = transport.add_routes(Routes::default());
     router.serve_with_incoming(incoming).await.ok()?;
+
     let mut output = Vec::with_capacity(PIPE_BYTES);
     while frame_len(&output).is_none_or(|len| output.len() < len) {
-        if near.read_buf(&mut output).await.ok()? == 0 {
+        if client_end.read_buf(&mut output).await.ok()? == 0 {
             return None;
         }
     }
