@@ -88,17 +88,18 @@ impl PlainHandler {
             meter: shared.meter.method(method.full_name()),
             shared: Arc::clone(shared),
         };
-        if let Err(status) = shared
-            .quotas
-            .check_cancelled_handlers(address(request.extensions()))
-        {
+
+        let peer = address(request.extensions());
+        if let Err(status) = shared.quotas.check_cancelled_handlers(peer) {
             call.meter.refuse(&status);
             return ready(status.into_http()).boxed();
         }
+
         let mut grpc = Grpc::new(AnyCodec::for_requests(call.request_limit()))
             .apply_compression_config(options.accept_compressed, options.send_compressed)
             // The size of a reply is checked separately, before it is encoded.
             .apply_max_message_size_config(Some(call.request_limit().max_frame_bytes()), None);
+
         match self.clone() {
             Self::Unary(handle) | Self::OneWay(handle) => {
                 let is_one_way = matches!(self, Self::OneWay(_));
@@ -144,16 +145,7 @@ impl PlainHandler {
                 async move { grpc.streaming(service, request).await }.boxed()
             }
             Self::OneWayStream(handle) if request.headers().contains_key(FAILURES) => {
-                let reporting =
-                    Self::Bidirectional(Arc::new(move |context, requests, interceptors, sink| {
-                        context.mark_one_way(options.timeout);
-                        handle(
-                            context,
-                            requests,
-                            interceptors,
-                            Some(AnySink::Response(sink.for_failures()).into()),
-                        )
-                    }));
+                let reporting = Self::reporting_failures(handle, options.timeout);
                 let response = reporting.answer(method, reply_size, request, options, shared);
                 Box::pin(response.map(|mut response| {
                     response
@@ -163,14 +155,27 @@ impl PlainHandler {
                 }))
             }
             Self::OneWayStream(handle) => {
-                let standard =
-                    Self::ClientStreaming(Arc::new(move |context, requests, interceptors| {
-                        context.mark_one_way(options.timeout);
-                        handle(context, requests, interceptors, None)
-                    }));
+                let standard = Self::ignoring_failures(handle, options.timeout);
                 standard.answer(method, reply_size, request, options, shared)
             }
         }
+    }
+
+    /// Serves a stream of one-way messages as a call whose replies are the failures.
+    fn reporting_failures(handle: WithFailures, timeout: Option<Duration>) -> Self {
+        Self::Bidirectional(Arc::new(move |context, requests, interceptors, sink| {
+            context.mark_one_way(timeout);
+            let failures = AnySink::Response(sink.for_failures()).into();
+            handle(context, requests, interceptors, Some(failures))
+        }))
+    }
+
+    /// Serves a stream of one-way messages as a call with one reply, as any gRPC client expects.
+    fn ignoring_failures(handle: WithFailures, timeout: Option<Duration>) -> Self {
+        Self::ClientStreaming(Arc::new(move |context, requests, interceptors| {
+            context.mark_one_way(timeout);
+            handle(context, requests, interceptors, None)
+        }))
     }
 }
 
@@ -208,13 +213,8 @@ impl PlainCall {
     /// Splits a request that has gone through [`assemble`](Self::assemble).
     fn single_request(&self, request: Request<Bytes>) -> (Context, Bytes) {
         let (context, message) = self.context(request, None);
-        (
-            context,
-            self.memory
-                .as_ref()
-                .and_then(CallMemory::take_message)
-                .unwrap_or(message),
-        )
+        let assembled = self.memory.as_ref().and_then(CallMemory::take_message);
+        (context, assembled.unwrap_or(message))
     }
 
     /// Keeps the request charged until `handler` ends.
@@ -236,6 +236,7 @@ impl PlainCall {
     /// Takes the body of a client-streaming `request`.
     fn take_requests(&self, request: &mut http::Request<Body>) -> RequestStream {
         mark_bulk(request.extensions_mut());
+
         let ServerShared { quotas, limits, .. } = &*self.shared;
         let quota = quotas.quota(address(request.extensions()), limits);
         let ahead = ReadAhead::new(*limits, quota, self.memory.as_ref().map(CallMemory::unread));
@@ -248,29 +249,33 @@ impl PlainCall {
         context: Context,
         handler: HandlerFuture,
     ) -> impl Future<Output = Result<Response<AnyMessage>, Status>> + Send + use<> {
-        let (shared, reply_size) = (Arc::clone(&self.shared), Arc::clone(&self.reply_size));
-        let (max, timeout) = (
-            shared.max_message_size.for_replies(self.method),
-            self.timeout,
-        );
-        let (peer, handler) = (context.peer_address(), self.charged(handler));
+        let shared = Arc::clone(&self.shared);
+        let reply_size = Arc::clone(&self.reply_size);
+        let size_limit = shared.max_message_size.for_replies(self.method);
+        let timeout = self.timeout;
+        let peer = context.peer_address();
+        let handler = self.charged(handler);
+
         async move {
-            let quota = || shared.quotas.quota(peer, &shared.limits);
-            let (quota_in_use, mut reserved) = (reply_size.get().map(|_| quota()), None);
+            // The guard keeps the address's accounts alive for as long as the reservation.
+            let expects_large = reply_size.get().is_some();
+            let quota_in_use = expects_large.then(|| shared.quotas.quota(peer, &shared.limits));
+            let mut reserved = None;
             if let Some(quota) = &quota_in_use {
                 // The expected size may change while the call waits.
                 let _room = quota.replies.reserve(reply_size.get().unwrap_or(0)).await;
                 reserved = quota.replies.charge_expected(&reply_size);
             }
+
             let handler = shared.count_if_cancelled(&context, handler);
             let handler = RunToCompletion::new(context, timeout, handler, &shared);
-            let len =
-                |reply: &Result<AnyMessage, _>| reply.as_ref().map_or(0, AnyMessage::encoded_len);
-            let (reply, bytes) = reply_size.observe(handler, len, &mut reserved).await;
+            let (reply, bytes) = reply_size.observe(handler, reply_len, &mut reserved).await;
+
             let reply = reply.map_err(sendable)?;
-            max.check("reply", bytes)?;
+            size_limit.check("reply", bytes)?;
             if bytes > MAX_SMALL_REPLY_BYTES {
-                quota().replies.admit(bytes, reserved)?;
+                let quota = shared.quotas.quota(peer, &shared.limits);
+                quota.replies.admit(bytes, reserved)?;
             }
             Ok(Response::new(reply))
         }
@@ -282,8 +287,13 @@ impl PlainCall {
         context: Context,
         start: impl FnOnce(ResponseSink) -> HandlerFuture,
     ) -> Ready<Result<Detached, Status>> {
-        let start = |sink| self.charged(start(sink));
-        let replies = ReplyStream::start(context, &self.shared, self.timeout, start);
+        let replies = ReplyStream::start(context, &self.shared, self.timeout, |sink| {
+            self.charged(start(sink))
+        });
         ready(Ok(detach(replies)))
     }
+}
+
+fn reply_len(reply: &Result<AnyMessage, Status>) -> usize {
+    reply.as_ref().map_or(0, AnyMessage::encoded_len)
 }

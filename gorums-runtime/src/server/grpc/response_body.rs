@@ -48,6 +48,7 @@ pub(crate) fn limit_response(
 ) -> http::Response<Body> {
     let (mut head, body) = response.into_parts();
     let stall_timeout = shared.limits.stall_timeout;
+
     let replies: Option<Arc<ReplyStream>> = head.extensions.remove();
     if let Some(replies) = replies.and_then(Arc::into_inner) {
         let reservation = replies.charge();
@@ -60,11 +61,13 @@ pub(crate) fn limit_response(
         let body = ChunkedBody::new(source, reservation, stall_timeout);
         return http::Response::from_parts(head, Body::new(body));
     }
+
     let frames = Frames::of(body);
     let bytes = frames.data_len();
     if bytes <= MAX_SMALL_REPLY_BYTES {
         return http::Response::from_parts(head, Body::new(frames));
     }
+
     let quota = shared.quotas.quota(peer, &shared.limits);
     let reservation = quota.replies.charge(0);
     let source = Unary {
@@ -82,12 +85,12 @@ struct Frames(SmallVec<[Result<Frame<Bytes>, Status>; 2]>);
 impl Frames {
     fn of(mut body: Body) -> Self {
         let mut frames = SmallVec::new();
-        // The body is ready, unless the handler has used up the task's budget.
-        let mut next =
-            || unconstrained(poll_fn(|cx| Pin::new(&mut body).poll_frame(cx))).now_or_never();
-        while frames.len() < frames.inline_size()
-            && let Some(Some(frame)) = next()
-        {
+        while frames.len() < frames.inline_size() {
+            // The body is ready, unless the handler has used up the task's budget.
+            let next = unconstrained(poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)));
+            let Some(Some(frame)) = next.now_or_never() else {
+                break;
+            };
             frames.push(frame);
         }
         Self(frames)
@@ -99,7 +102,10 @@ impl Frames {
     }
 
     fn pop(&mut self) -> PolledFrame {
-        Poll::Ready((!self.0.is_empty()).then(|| self.0.remove(0)))
+        if self.0.is_empty() {
+            return Poll::Ready(None);
+        }
+        Poll::Ready(Some(self.0.remove(0)))
     }
 }
 
@@ -156,27 +162,37 @@ impl ResponseSource for Streamed {
         let Some(replies) = &mut self.replies else {
             return Poll::Ready(None);
         };
+
         // The encoder lasts for one batch, so it must not be left with an error to report.
-        let ready = stream::poll_fn(|cx| {
-            if self.status.is_none()
-                && let Some(reply) = ready!(replies.poll_next_unpin(cx))
-            {
-                return Poll::Ready(reply.map_err(|it| self.status = Some(it)).ok().map(Ok));
+        let until_error = stream::poll_fn(|cx| {
+            if self.status.is_some() {
+                return Poll::Ready(None);
             }
-            Poll::Ready(None)
+            match ready!(replies.poll_next_unpin(cx)) {
+                Some(Err(status)) => {
+                    self.status = Some(status);
+                    Poll::Ready(None)
+                }
+                reply => Poll::Ready(reply),
+            }
         });
-        let batch = EncodeBody::new_server(self.codec, ready, self.encoding, <_>::default(), None);
-        let frame = match ready!({ pin!(batch).poll_frame(cx) }?).map(Frame::into_data) {
-            Some(Ok(data)) if data.len() < MIN_UNCOPIED_BYTES => Frame::data(data.to_vec().into()),
-            Some(Ok(data)) => Frame::data(data),
-            end => {
-                let end = self
-                    .status
-                    .as_ref()
-                    .map(trailers)
-                    .or(end.and_then(Result::err));
-                return Poll::Ready(end.map(Ok));
+        let batch = EncodeBody::new_server(
+            self.codec,
+            until_error,
+            self.encoding,
+            Default::default(),
+            None,
+        );
+        let polled = pin!(batch).poll_frame(cx);
+
+        let frame = match (ready!(polled?).map(Frame::into_data), &self.status) {
+            (Some(Ok(data)), _) if data.len() < MIN_UNCOPIED_BYTES => {
+                Frame::data(data.to_vec().into())
             }
+            (Some(Ok(data)), _) => Frame::data(data),
+            (_, Some(status)) => trailers(status),
+            (Some(Err(encoder_trailers)), None) => encoder_trailers,
+            (None, None) => return Poll::Ready(None),
         };
         Poll::Ready(Some(Ok(frame)))
     }
