@@ -18,6 +18,8 @@ const ONSET_PERIODS: u32 = 3;
 const EXPIRED_DIVISOR: u64 = 5;
 /// A queue that gets shorter by this fraction of the timeout (1/n) per period is draining.
 const DRAIN_DIVISOR: u32 = 32;
+/// A request is delayed once no more than this fraction (1/n) of its timeout is left.
+const DELAYED_DIVISOR: u32 = 2;
 /// A queue is to blame for a request only if it has held the request for this fraction of its
 /// timeout (1/n).
 const BLAME_DIVISOR: u32 = 10;
@@ -43,8 +45,8 @@ pub(crate) struct Waiter {
 pub(crate) struct Turn {
     waiter: Waiter,
     started_at: Instant,
-    /// Whether the reply was sent before the turn ended. Such a turn is no expiry, however long it
-    /// lasts.
+    /// Whether the reply was sent before the resource was released. Such a request has not expired,
+    /// however long it keeps the resource.
     pub(crate) is_answered: bool,
 }
 
@@ -60,11 +62,14 @@ pub(crate) struct OverloadRule {
 #[derive(Debug)]
 enum State {
     Suspected(Period),
-    Overloaded {
-        since: Instant,
-        /// The time and the timeout of the latest expiry.
-        expiry: (Instant, Duration),
-    },
+    Overloaded { since: Instant, expiry: Expiry },
+}
+
+/// The latest request of a class that has missed its deadline because of the queue.
+#[derive(Clone, Copy, Debug)]
+struct Expiry {
+    at: Instant,
+    timeout: Duration,
 }
 
 /// The requests that ended during one timeout.
@@ -89,7 +94,7 @@ impl Waiter {
 
     /// Returns whether half of the timeout is over, and this queue has had a share in that.
     fn is_delayed(&self, now: Instant) -> bool {
-        self.deadline - now <= self.timeout / 2
+        self.deadline - now <= self.timeout / DELAYED_DIVISOR
             && now - self.queued_at >= self.timeout / BLAME_DIVISOR
     }
 }
@@ -101,6 +106,12 @@ impl Turn {
             started_at,
             is_answered: false,
         }
+    }
+}
+
+impl Expiry {
+    fn is_recent(self, now: Instant) -> bool {
+        now - self.at < self.timeout.saturating_mul(SKIP_TIMEOUTS)
     }
 }
 
@@ -119,7 +130,12 @@ impl Period {
     /// Returns the period that follows this one, or `None` if this one was not bad.
     fn next(&self, timeout: Duration, now: Instant) -> Option<Self> {
         let is_draining = self.overdue + timeout / DRAIN_DIVISOR < self.overdue_before;
-        (self.expired * EXPIRED_DIVISOR >= self.requests && !is_draining).then(|| Self {
+        let has_many_expiries = self.expired * EXPIRED_DIVISOR >= self.requests;
+        if is_draining || !has_many_expiries {
+            return None;
+        }
+
+        Some(Self {
             bad_before: self.bad_before + 1,
             overdue_before: self.overdue,
             ..Self::first(now)
@@ -128,38 +144,47 @@ impl Period {
 }
 
 impl OverloadRule {
-    /// Starts the turn of the request at the head of the queue, or returns the error with which it
-    /// is skipped.
+    /// Admits the request at the head of the queue to the resource, or returns the error with which
+    /// it is skipped.
     pub(crate) fn admit(&mut self, waiter: Waiter, now: Instant) -> Result<Turn, Status> {
         // If this request arrived after its predecessor had left, the queue was empty in between.
-        if self.advanced_at.replace(now) < Some(waiter.queued_at) {
+        let predecessor_left_at = self.advanced_at.replace(now);
+        if predecessor_left_at.is_none_or(|left_at| left_at < waiter.queued_at) {
             self.classes.clear();
         }
-        match self.classes.get(&waiter.class()) {
-            Some(State::Overloaded { expiry, .. })
-                if waiter.is_delayed(now)
-                    && is_recent(*expiry, now)
-                    && is_at_most(waiter.timeout, expiry.1) =>
-            {
-                Err(Status::resource_exhausted(format!(
-                    "the replica is overloaded, and skipped the request with {:.0?} of its timeout left",
-                    waiter.deadline - now
-                )))
-            }
-            _ => Ok(Turn::new(waiter, now)),
+
+        if let Some(State::Overloaded { expiry, .. }) = self.classes.get(&waiter.class())
+            && waiter.is_delayed(now)
+            && expiry.is_recent(now)
+            && is_at_most(waiter.timeout, expiry.timeout)
+        {
+            return Err(Status::resource_exhausted(format!(
+                "the replica is overloaded, and skipped the request with {:.0?} of its timeout left",
+                waiter.deadline - now
+            )));
         }
+
+        Ok(Turn::new(waiter, now))
     }
 
-    /// Ends a turn. A request that reaches its deadline in the queue has a turn of no length.
+    /// Records that a request has released the resource. One that reaches its deadline in the queue
+    /// counts as if it had started at that deadline.
     pub(crate) fn finish(&mut self, turn: Turn, now: Instant) {
-        let (waiter, started_at) = (turn.waiter, turn.started_at);
-        let (class, timeout) = (waiter.class(), waiter.timeout);
-        let is_expired =
-            !turn.is_answered && waiter.deadline <= now && waiter.is_delayed(started_at);
+        let Turn {
+            waiter,
+            started_at,
+            is_answered,
+        } = turn;
+        let class = waiter.class();
+        let timeout = waiter.timeout;
+
+        let is_expired = !is_answered && waiter.deadline <= now && waiter.is_delayed(started_at);
         if is_expired {
-            let suspected = || State::Suspected(Period::first(now));
-            self.classes.entry(class).or_insert_with(suspected);
+            self.classes
+                .entry(class)
+                .or_insert_with(|| State::Suspected(Period::first(now)));
         }
+
         let Some(state) = self.classes.get_mut(&class) else {
             return;
         };
@@ -172,30 +197,34 @@ impl OverloadRule {
                     };
                     *period = next;
                 }
+
                 period.requests += 1;
-                period.expired += u64::from(is_expired);
+                if is_expired {
+                    period.expired += 1;
+                }
                 period.overdue = period.overdue.max(started_at - waiter.deadline);
+
                 if is_expired && period.bad_before >= ONSET_PERIODS {
                     *state = State::Overloaded {
                         since: now,
-                        expiry: (now, timeout),
+                        expiry: Expiry { at: now, timeout },
                     };
                 }
             }
             State::Overloaded { since, expiry } => {
                 if now - *since > timeout.saturating_mul(MAX_OVERLOAD_TIMEOUTS) {
                     self.classes.remove(&class);
-                } else if is_expired && (is_at_most(expiry.1, timeout) || !is_recent(*expiry, now))
-                {
-                    *expiry = (now, timeout);
+                    return;
+                }
+
+                // An expiry covers all shorter timeouts too, so one with a shorter timeout must not
+                // replace it while it is recent.
+                if is_expired && (is_at_most(expiry.timeout, timeout) || !expiry.is_recent(now)) {
+                    *expiry = Expiry { at: now, timeout };
                 }
             }
         }
     }
-}
-
-fn is_recent((expired_at, timeout): (Instant, Duration), now: Instant) -> bool {
-    now - expired_at < timeout.saturating_mul(SKIP_TIMEOUTS)
 }
 
 /// Returns whether `timeout` is shorter than `other`, or similar to it.
@@ -256,7 +285,8 @@ mod tests {
 
     #[test]
     fn few_expiries_are_no_overload() {
-        let waits = |period| (0..1000).map(move |it| if it % period == 0 { 995 } else { 900 });
+        let waits =
+            |period| (0..1000).map(move |index| if index % period == 0 { 995 } else { 900 });
         assert_eq!(Queue::new().serve(waits(6)), 1000);
         assert_eq!(Queue::new().serve(waits(4)), 301);
     }
