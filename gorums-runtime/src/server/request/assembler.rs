@@ -84,7 +84,10 @@ impl Assembler {
     /// Reads the `body` of a call with one request, which stays charged until the [`CallMemory`] is
     /// dropped.
     pub(crate) fn single(self, body: Body) -> Body {
-        Body::new(SingleRequest(self, body))
+        Body::new(SingleRequest {
+            assembler: self,
+            body,
+        })
     }
 
     /// Returns the next whole message, or the trailers. `next` polls the body.
@@ -99,24 +102,31 @@ impl Assembler {
                 self.admission = None;
                 admitted.map_err(|_| Status::unavailable("the server is shutting down"))??;
             }
+
             let len = match self.stage {
                 Stage::Prefix => PREFIX_BYTES,
                 Stage::Payload(len) => len,
                 Stage::Decompression => {
-                    return Poll::Ready(Some(self.decompress().map(|it| self.deliver(it))));
+                    let message = self.decompress()?;
+                    return Poll::Ready(Some(Ok(self.deliver(message))));
                 }
                 Stage::Delivered => {
-                    (self.stage, self.is_first) = (Stage::Prefix, false);
-                    (self.memory.iter()).for_each(|it| it.release(self.rest.len()));
+                    self.stage = Stage::Prefix;
+                    self.is_first = false;
+                    if let Some(memory) = &self.memory {
+                        memory.release(self.rest.len());
+                    }
                     continue;
                 }
             };
+
             if self.fill(len) {
                 if let Some(message) = self.advance() {
                     return Poll::Ready(Some(Ok(self.deliver(message))));
                 }
                 continue;
             }
+
             match ready!(next(cx)?).map(Frame::into_data) {
                 Some(Ok(data)) => {
                     self.offset += data.len() as u64;
@@ -147,6 +157,7 @@ impl Assembler {
         if self.message.capacity() < len {
             self.message.reserve_exact(missing);
         }
+
         let moved = missing.min(self.rest.len());
         self.message.extend_from_slice(&self.rest[..moved]);
         self.rest.advance(moved);
@@ -154,6 +165,7 @@ impl Assembler {
             // An exhausted `Bytes` still owns its buffer.
             self.rest = Bytes::new();
         }
+
         if moved < missing
             && self.stage != Stage::Prefix
             && let Some(memory) = &self.memory
@@ -166,50 +178,66 @@ impl Assembler {
     /// Ends the current stage, whose bytes have arrived. Returns the message if it is ready.
     fn advance(&mut self) -> Option<Bytes> {
         let (flag, len) = decode_prefix(&self.message).unwrap_or_default();
+        let is_uncompressed = flag == 0;
+
         match self.stage {
-            // tonic words the error.
+            // tonic's decoder rejects the oversized message, with its usual error.
             Stage::Prefix if len > self.limit.max_frame_bytes() => {
                 self.stage = Stage::Decompression
             }
             Stage::Prefix => {
                 self.stage = Stage::Payload(PREFIX_BYTES + len);
-                if let Some(memory) = &self.memory {
-                    memory.charge(self.rest.len());
-                    if len > self.rest.len() && memory.has_arrived() {
-                        memory.charge(len);
-                    } else if len > self.rest.len() {
-                        self.admission = memory.reserve(len, self.is_first);
-                    }
-                }
+                self.reserve_payload(len);
             }
-            _ if flag == 0 && len <= self.limit.max_bytes() => {
-                return Some(Bytes::from(std::mem::take(&mut self.message)).slice(PREFIX_BYTES..));
+            _ if is_uncompressed && len <= self.limit.max_bytes() => {
+                let message = Bytes::from(std::mem::take(&mut self.message));
+                return Some(message.slice(PREFIX_BYTES..));
             }
             _ => {
                 self.stage = Stage::Decompression;
                 let bytes = len.max(PROVISIONAL_BYTES).min(self.limit.max_frame_bytes());
-                self.admission =
-                    (self.memory.as_ref()).and_then(|it| it.reserve(bytes, self.is_first));
+                if let Some(memory) = &self.memory {
+                    self.admission = memory.reserve(bytes, self.is_first);
+                }
             }
         }
         None
     }
 
+    /// Charges a payload of `len` bytes. It waits for memory only if it has yet to arrive.
+    fn reserve_payload(&mut self, len: usize) {
+        let Some(memory) = &self.memory else {
+            return;
+        };
+
+        memory.charge(self.rest.len());
+        if len <= self.rest.len() {
+            return;
+        }
+
+        if memory.has_arrived() {
+            memory.charge(len);
+        } else {
+            self.admission = memory.reserve(len, self.is_first);
+        }
+    }
+
     /// Decodes the message with a tonic decoder of its own, so that no buffer outlives it.
     fn decompress(&mut self) -> Result<Bytes, Status> {
         let body = Full::new(Bytes::from(std::mem::take(&mut self.message)));
-        let (codec, max_bytes) = (
-            AnyCodec::for_requests(self.limit),
-            self.limit.max_frame_bytes(),
-        );
+        let codec = AnyCodec::for_requests(self.limit);
+        let max_bytes = self.limit.max_frame_bytes();
         let mut decoder = Streaming::new_request(codec, body, self.encoding, Some(max_bytes));
+
         let message = decoder.message().now_or_never().transpose()?;
         message.flatten().ok_or_else(truncated)
     }
 
     fn deliver(&mut self, message: Bytes) -> Frame<Bytes> {
         self.stage = Stage::Delivered;
-        (self.memory.iter()).for_each(|it| it.charge(message.len() + self.rest.len()));
+        if let Some(memory) = &self.memory {
+            memory.charge(message.len() + self.rest.len());
+        }
         Frame::data(message)
     }
 }
@@ -230,27 +258,35 @@ pub(crate) fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
 }
 
 /// The body of a call with one request. It ignores any data after that.
-struct SingleRequest(Assembler, Body);
+struct SingleRequest {
+    assembler: Assembler,
+    body: Body,
+}
 
 impl http_body::Body for SingleRequest {
     type Data = Bytes;
     type Error = Status;
 
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> PolledFrame {
-        let Self(assembler, body) = self.get_mut();
-        let mut next = |cx: &mut Context<'_>| Pin::new(&mut *body).poll_frame(cx);
+        let Self { assembler, body } = self.get_mut();
         if assembler.stage == Stage::Delivered {
-            let frame = ready!(next(cx)?);
-            return Poll::Ready(frame.map(|it| Ok(it.map_data(|_| Bytes::new()))));
+            let frame = ready!(Pin::new(body).poll_frame(cx)?);
+            let emptied = frame.map(|frame| frame.map_data(|_| Bytes::new()));
+            return Poll::Ready(emptied.map(Ok));
         }
-        let Some(frame) = ready!(assembler.poll_frame(cx, next)?) else {
-            return Poll::Ready(assembler.check_end().err().map(Err));
+
+        let polled = assembler.poll_frame(cx, |cx| Pin::new(&mut *body).poll_frame(cx));
+        let Some(frame) = ready!(polled?) else {
+            assembler.check_end()?;
+            return Poll::Ready(None);
         };
-        Poll::Ready(Some(Ok(frame.map_data(|message| {
+
+        let placeholder = frame.map_data(|message| {
             if let Some(memory) = &assembler.memory {
                 memory.put_message(message);
             }
             Bytes::from_static(EMPTY_MESSAGE)
-        }))))
+        });
+        Poll::Ready(Some(Ok(placeholder)))
     }
 }

@@ -27,9 +27,11 @@ pub(crate) struct MemoryQueues {
     account: Arc<ByteBudget>,
     unread: Arc<ByteBudget>,
     inbound: InboundStreams,
-    /// The queue for the first message of each call, and that for later ones. The handlers of new
-    /// uploads may be waiting for an upload that has begun.
-    queues: [Queue; 2],
+    /// The queue for the first message of each call.
+    first_messages: Queue,
+    /// The queue for later messages. It is separate, because the handlers of new uploads may be
+    /// waiting for an upload that has begun.
+    later_messages: Queue,
 }
 
 #[derive(Debug)]
@@ -41,6 +43,19 @@ struct Queue {
     overdraft: Arc<Semaphore>,
 }
 
+impl Queue {
+    fn new() -> Self {
+        Self {
+            head: Semaphore::new(1),
+            overdraft: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.head.available_permits() > 0
+    }
+}
+
 impl MemoryQueues {
     pub(crate) fn new(inbound: &InboundStreams) -> Self {
         let (unread, account) = inbound.accounts();
@@ -48,11 +63,22 @@ impl MemoryQueues {
             account,
             unread,
             inbound: inbound.clone(),
-            queues: [(); 2].map(|()| Queue {
-                head: Semaphore::new(1),
-                overdraft: Arc::new(Semaphore::new(1)),
-            }),
+            first_messages: Queue::new(),
+            later_messages: Queue::new(),
         }
+    }
+
+    fn queue(&self, is_first: bool) -> &Queue {
+        if is_first {
+            &self.first_messages
+        } else {
+            &self.later_messages
+        }
+    }
+
+    /// Returns whether a message fits without overtaking another in its queue.
+    fn has_room(&self, is_first: bool) -> bool {
+        self.queue(is_first).is_empty() && !self.account.is_full()
     }
 
     /// Waits until the admitted messages have stopped arriving. HAProxy stops reading all streams
@@ -114,7 +140,9 @@ impl CallMemory {
 
     /// Lets the client send the body up to the offset `end` at once.
     pub(super) fn expect(&self, end: u64) {
-        self.0.window.iter().for_each(|it| it.expect(end));
+        if let Some(window) = &self.0.window {
+            window.expect(end);
+        }
     }
 
     /// Sets the charge, without waiting.
@@ -129,30 +157,35 @@ impl CallMemory {
 
     /// Sets the charge to `bytes` once there is room. Returns `None` if there is room now.
     pub(super) fn reserve(&self, bytes: usize, is_first: bool) -> Option<Admission> {
-        let (queues, index) = (&self.0.queues, usize::from(!is_first));
-        let has_room =
-            || queues.queues[index].head.available_permits() > 0 && !queues.account.is_full();
-        if bytes <= MAX_UNCHARGED_BYTES || has_room() || self.0.state.lock().overdraft.is_some() {
+        if bytes <= MAX_UNCHARGED_BYTES
+            || self.0.queues.has_room(is_first)
+            || self.0.state.lock().overdraft.is_some()
+        {
             self.charge(bytes);
             return None;
         }
-        let admission = delayable(self.clone().wait_in(index, bytes));
+
+        let admission = delayable(self.clone().wait_for_room(bytes, is_first));
         Some(AbortOnDropHandle::new(tokio::spawn(admission)))
     }
 
-    async fn wait_in(self, index: usize, bytes: usize) -> Result<(), Status> {
+    async fn wait_for_room(self, bytes: usize, is_first: bool) -> Result<(), Status> {
         let queues = &self.0.queues;
-        let Queue { head, overdraft } = &queues.queues[index];
+        let Queue { head, overdraft } = queues.queue(is_first);
         let _head = head.acquire().await;
+
         tokio::select! {
             biased;
             () = queues.account.wait_for_capacity() => {}
-            permit = Arc::clone(overdraft).acquire_owned() => self.0.state.lock().overdraft = permit.ok(),
+            permit = Arc::clone(overdraft).acquire_owned() => {
+                self.0.state.lock().overdraft = permit.ok();
+            }
             () = queues.until_stalled() => return Err(Status::resource_exhausted(
                 "the request was waiting for memory at the server, and held up the others of its connection; \
                  make fewer large calls at once, or raise Server::memory_budget",
             )),
         }
+
         self.charge(bytes);
         Ok(())
     }

@@ -50,11 +50,13 @@ impl http_body::Body for RelayBody {
         if self.relay.lock().has_failed {
             return Poll::Ready(Some(Err(Status::cancelled("an earlier request failed"))));
         }
+
         let item = match ready!(self.input.poll_frame(cx)) {
             Some(Ok(frame)) if frame.is_data() => frame.into_data().ok().map(Ok),
             Some(Err(status)) => Some(Err(status)),
             end => return Poll::Ready(end),
         };
+
         self.relay.lock().item = item;
         Poll::Ready(Some(Ok(Frame::data(Bytes::from_static(EMPTY_MESSAGE)))))
     }
@@ -75,6 +77,7 @@ impl<M: Method> Decoder for RelayDecoder<M> {
             // tonic is asking for the failed message again. `None` makes it poll the body.
             None => return Ok(None),
         };
+
         if request.is_err() {
             self.0.lock().has_failed = true;
         }

@@ -6,23 +6,22 @@ use std::mem;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
-use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use http::HeaderMap;
 use http_body::{Body as _, Frame};
-use tokio::time::{Sleep, sleep};
 use tonic::body::Body;
 use tonic::codec::CompressionEncoding;
 use tonic::{Status, Streaming};
 
 use super::assembler::{Assembler, encoding_of};
 use super::memory::CallMemory;
+use super::read_ahead::{Overflow, ReadAhead};
 use super::relay;
 use crate::rpc::status::is_transport_error;
 use crate::rpc::{Deadline, DeadlineTimer, MessageSize, Method};
-use crate::server::limits::{QuotaGuard, StreamLimits};
-use crate::util::{ByteBudget, Mutex, Reservation, debug_fields};
+use crate::server::limits::PolledFrame;
+use crate::util::{Mutex, debug_fields};
 
 /// The request body of a client-streaming call. Clones share the body.
 ///
@@ -62,7 +61,9 @@ impl RequestStream {
     ) -> Self {
         let encoding = request.headers().get("grpc-encoding");
         let deadline = Deadline::received(request.headers());
-        let assembler = memory.map(|it| Assembler::new(it, request.headers(), max_message_size));
+        let assembler =
+            memory.map(|memory| Assembler::new(memory, request.headers(), max_message_size));
+
         Self {
             encoding: encoding.and_then(encoding_of),
             max_message_size,
@@ -121,28 +122,43 @@ impl RequestStream {
         else {
             return;
         };
-        let read = ahead.read(body, cx);
-        if let Ok(false) = read {
-            return;
-        }
+
+        let has_overflowed = match ahead.read(body, cx) {
+            Ok(has_read) if !has_read => return,
+            Ok(_) => false,
+            Err(Overflow) => true,
+        };
+
         let reader = reader.take();
-        let overflow = read.is_err();
-        let dropped = overflow.then(|| mem::replace(&mut *shared, RequestBody::Overflow));
+        let discarded = if has_overflowed {
+            Some(mem::replace(&mut *shared, RequestBody::Overflow))
+        } else {
+            None
+        };
         drop(shared);
-        drop(dropped);
+        drop(discarded);
+
         // Polling the body replaced the reader's waker, so wake the reader here.
-        reader.inspect(Waker::wake_by_ref);
+        if let Some(reader) = reader {
+            reader.wake_by_ref();
+        }
     }
 
     /// Drops the body of a cancelled call. HTTP/2 then tells the client to stop sending.
     pub(crate) fn abort(&self) {
         let mut body = self.body.lock();
-        if let RequestBody::Open { .. } = *body {
-            let broken = mem::replace(&mut *body, RequestBody::Aborted);
-            drop(body);
-            if let RequestBody::Open { reader, .. } = broken {
-                reader.inspect(Waker::wake_by_ref);
-            }
+        if !matches!(*body, RequestBody::Open { .. }) {
+            return;
+        }
+        let aborted = mem::replace(&mut *body, RequestBody::Aborted);
+        drop(body);
+
+        if let RequestBody::Open {
+            reader: Some(reader),
+            ..
+        } = aborted
+        {
+            reader.wake_by_ref();
         }
     }
 }
@@ -159,15 +175,17 @@ impl RequestBody {
         else {
             return Poll::Ready(self.end(HeaderMap::new()));
         };
-        let mut next = |cx: &mut Context<'_>| match ahead.take() {
-            Some(next) => Poll::Ready(next),
+
+        let mut poll_input = |cx: &mut Context<'_>| match ahead.take() {
+            Some(buffered) => Poll::Ready(buffered),
             None => Pin::new(&mut *body).poll_frame(cx),
         };
         let polled = match assembler {
-            Some(assembler) => assembler.poll_frame(cx, next),
-            None => next(cx),
+            Some(assembler) => assembler.poll_frame(cx, poll_input),
+            None => poll_input(cx),
         };
-        let (next, trailers) = match polled {
+
+        let (final_state, trailers) = match polled {
             Poll::Pending => {
                 *reader = Some(cx.waker().clone());
                 ready!(Pin::new(timer).poll(cx));
@@ -178,7 +196,9 @@ impl RequestBody {
                 Err(frame) => return Poll::Ready(Ok(frame)),
             },
             Poll::Ready(None) => {
-                assembler.as_deref().map_or(Ok(()), Assembler::check_end)?;
+                if let Some(assembler) = assembler {
+                    assembler.check_end()?;
+                }
                 (Self::Complete, HeaderMap::new())
             }
             Poll::Ready(Some(Err(status))) => match status.source() {
@@ -186,7 +206,8 @@ impl RequestBody {
                 _ => return Poll::Ready(Err(status)),
             },
         };
-        *self = next;
+
+        *self = final_state;
         Poll::Ready(self.end(trailers))
     }
 
@@ -216,157 +237,11 @@ pub(super) struct Messages {
 
 impl Messages {
     /// Polls for the next whole message, or for the trailers of a complete stream.
-    pub(super) fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Next> {
-        let next = |cx: &mut Context<'_>| self.body.lock().poll_frame(cx).map(Some);
+    pub(super) fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
+        let poll_input = |cx: &mut Context<'_>| self.body.lock().poll_frame(cx).map(Some);
         match &mut self.assembler {
-            Some(assembler) => assembler.poll_frame(cx, next),
-            None => next(cx),
+            Some(assembler) => assembler.poll_frame(cx, poll_input),
+            None => poll_input(cx),
         }
-    }
-}
-
-/// h2 0.4 charges `256 - len` bytes for each unread DATA frame shorter than this, and closes the
-/// whole connection when the total is too high.
-const SMALL_FRAME_BYTES: usize = 256;
-
-/// Bytes of large frames to read ahead in one step, to reach any small frames behind them. Beyond
-/// that, HTTP/2 flow control applies backpressure.
-const READ_AHEAD_STEP_BYTES: usize = 1024 * 1024;
-
-/// Time that the handler must be idle before the next read-ahead step.
-const READ_AHEAD_INTERVAL: Duration = Duration::from_millis(100);
-
-/// Max bytes passed to the assembler at once.
-const MAX_CHUNK_BYTES: usize = 64 * 1024;
-
-/// Max frames read before yielding.
-const MAX_FRAMES_PER_POLL: usize = 1024;
-
-type Next = Option<Result<Frame<Bytes>, Status>>;
-
-/// A buffer that moves request data out of h2 before the handler asks for it.
-pub(crate) struct ReadAhead {
-    bytes: BytesMut,
-    /// Buffered bytes that arrived in large frames.
-    large: usize,
-    /// The current limit on `large`.
-    max_large: usize,
-    /// Expires when `max_large` may be raised.
-    pause: Option<Pin<Box<Sleep>>>,
-    /// The trailers, error or end that followed the buffered bytes.
-    end: Option<Next>,
-    limits: StreamLimits,
-    /// Charges the buffer to the address's backlog budget.
-    reservation: Reservation,
-    /// Charges the buffer to the account of its connection, if that can be throttled.
-    memory: Reservation,
-    _quota: QuotaGuard,
-}
-
-/// The read-ahead buffer exceeded the backlog limit.
-pub(crate) struct Overflow;
-
-impl ReadAhead {
-    pub(crate) fn new(
-        limits: StreamLimits,
-        quota: QuotaGuard,
-        account: Option<&Arc<ByteBudget>>,
-    ) -> Self {
-        Self {
-            bytes: BytesMut::new(),
-            large: 0,
-            max_large: READ_AHEAD_STEP_BYTES,
-            pause: None,
-            end: None,
-            limits,
-            reservation: Reservation::new(&quota.backlog, 0),
-            memory: account
-                .map(|it| Reservation::new(it, 0))
-                .unwrap_or_default(),
-            _quota: quota,
-        }
-    }
-
-    /// Buffers the available frames of `body`, and returns whether there were any.
-    pub(crate) fn read(&mut self, body: &mut Body, cx: &mut Context<'_>) -> Result<bool, Overflow> {
-        for read in 0..MAX_FRAMES_PER_POLL {
-            // Read small frames even if that overflows this stream. Left in h2, they would close
-            // the whole connection.
-            let has_only_small = !self.bytes.is_empty() && self.large == 0;
-            // A throttled connection brings no further frames.
-            let may_read =
-                (has_only_small || !self.reservation.is_full()) && !self.memory.is_full();
-            if self.end.is_some() || !may_read || !self.may_read_large(cx) {
-                return Ok(read > 0);
-            }
-            let Poll::Ready(next) = Pin::new(&mut *body).poll_frame(cx) else {
-                return Ok(read > 0);
-            };
-            match next.map(|next| next.map(Frame::into_data)) {
-                Some(Ok(Ok(data))) => self.push(&data)?,
-                Some(Ok(Err(frame))) => self.end = Some(Some(Ok(frame))),
-                Some(Err(status)) => self.end = Some(Some(Err(status))),
-                None => self.end = Some(None),
-            }
-        }
-        cx.waker().wake_by_ref();
-        Ok(true)
-    }
-
-    /// Returns the next buffered item, if any.
-    pub(crate) fn take(&mut self) -> Option<Next> {
-        if self.bytes.is_empty() {
-            return self.end.take();
-        }
-        let chunk = self
-            .bytes
-            .split_to(self.bytes.len().min(MAX_CHUNK_BYTES))
-            .freeze();
-        self.reservation.set(self.bytes.len());
-        if self.bytes.is_empty() {
-            self.bytes = BytesMut::new();
-            self.memory.set(0);
-            self.large = 0;
-            self.max_large = READ_AHEAD_STEP_BYTES;
-        }
-        self.pause = None;
-        Some(Some(Ok(Frame::data(chunk))))
-    }
-
-    /// Returns whether there is allowance for another large frame.
-    fn may_read_large(&mut self, cx: &mut Context<'_>) -> bool {
-        if self.large < self.max_large {
-            return true;
-        }
-        if self.bytes.len() + READ_AHEAD_STEP_BYTES > self.limits.backlog_bytes {
-            return false;
-        }
-        let pause = self
-            .pause
-            .get_or_insert_with(|| Box::pin(sleep(READ_AHEAD_INTERVAL)));
-        let is_over = pause.as_mut().poll(cx).is_ready();
-        if is_over {
-            self.pause = None;
-            self.max_large += READ_AHEAD_STEP_BYTES;
-        }
-        is_over
-    }
-
-    fn push(&mut self, data: &[u8]) -> Result<(), Overflow> {
-        let is_full = self.bytes.len() + data.len() > self.limits.backlog_bytes;
-        if !self.bytes.is_empty() && (is_full || self.reservation.is_full()) {
-            return Err(Overflow);
-        }
-        let capacity = self.bytes.capacity();
-        self.bytes.extend_from_slice(data);
-        if data.len() >= SMALL_FRAME_BYTES {
-            self.large += data.len();
-        }
-        self.reservation.set(self.bytes.len());
-        // The part that the handler has read is freed only when the buffer moves.
-        if self.bytes.capacity() != capacity {
-            self.memory.set(self.bytes.capacity());
-        }
-        Ok(())
     }
 }
