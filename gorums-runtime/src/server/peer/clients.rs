@@ -114,6 +114,7 @@ impl Clients {
             .transport(Transport::NodeStream)
             .keep_connected();
         let tasks = Tasks::new();
+
         Self(Arc::new(ClientPool {
             shared: Shared {
                 connections: Connections::of_clients(),
@@ -164,14 +165,16 @@ impl Clients {
         let id = NodeId::new(state.next);
         let node = self.node(id, address, carrier)?;
         state.next = state.next.checked_add(1)?;
-        state
-            .clients
-            .retain(|client| name.is_none() || client.name != name);
+
+        if name.is_some() {
+            state.clients.retain(|client| client.name != name);
+        }
         state.clients.push(Connected {
             name,
             node: node.clone(),
         });
         drop(state);
+
         node.join();
         let clients = self.clone();
         Some(ConnectedClient { clients, node })
@@ -187,23 +190,24 @@ impl Clients {
             Some(address) => address.to_string(),
             None => "a client without an address".to_owned(),
         };
-        let pool = &*self.0;
         let address = NodeAddress {
             id,
             name: name.into(),
             address: Address::Socket(address.unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into())),
         };
+
+        let pool = &*self.0;
         let tasks = pool.tasks.child();
-        let endpoint = Endpoint::new(&address, &pool.connection, tasks.clone());
-        let channels = endpoint.ok()?.connect_lazy();
-        let (shared, watch) = (&pool.shared, pool.runtime_watch.clone());
+        let endpoint = Endpoint::new(&address, &pool.connection, tasks.clone()).ok()?;
+        let channels = endpoint.connect_lazy();
+
         Some(Node::new(
             address,
             channels,
             Some(carrier),
-            shared,
+            &pool.shared,
             tasks,
-            watch,
+            pool.runtime_watch.clone(),
         ))
     }
 

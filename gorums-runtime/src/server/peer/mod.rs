@@ -60,6 +60,7 @@ impl Peer {
         let address = address(request.extensions());
         let (metadata, extensions, message) = request.into_parts();
         let member = extensions.get().map(|&Member(id)| id);
+
         let peer = Self {
             metadata,
             extensions,
@@ -90,6 +91,7 @@ impl Peer {
             if let Some(PeerCertificates(certificates)) = self.extensions.get() {
                 return Arc::clone(certificates);
             }
+
             // TLS was terminated by the user's own tonic server.
             let tls: Option<&TlsConnectInfo<TcpConnectInfo>> = self.extensions.get();
             let chain = tls.and_then(TlsConnectInfo::peer_certs);
