@@ -12,6 +12,7 @@ use super::context::Context;
 use super::future::{HandlerFuture, erase, failed};
 use super::interceptor::{Interceptors, ServerCall, wrong_type};
 use super::per_identity::acquire;
+use super::semaphore::Semaphore;
 use crate::rpc::AnyMessage;
 use crate::server::request::decode_request;
 use crate::wire::Payload;
@@ -54,12 +55,30 @@ impl<S: Send + 'static> AnyHandler<S> {
         sink: S,
     ) -> HandlerFuture {
         let admitted = Interceptors::admit(interceptors, &context);
-        let limited = interceptors.and_then(|it| Some((it.semaphore(&context)?, it.clone())));
-        let (Ok(()), Some((semaphore, interceptors))) = (&admitted, limited) else {
-            let request = admitted.and_then(|()| self.decode(request, &context));
-            return self.run_chain(interceptors, context, request, sink);
-        };
-        let (this, bytes) = (Arc::clone(self), request.share());
+        let semaphore = interceptors.and_then(|chain| chain.semaphore(&context));
+        if admitted.is_ok()
+            && let Some(interceptors) = interceptors
+            && let Some(semaphore) = semaphore
+        {
+            return self.run_limited(interceptors.clone(), semaphore, context, request, sink);
+        }
+
+        let request = admitted.and_then(|()| self.decode(request, &context));
+        self.run_chain(interceptors, context, request, sink)
+    }
+
+    /// Runs an admitted call while it holds a permit of its identity's `semaphore`.
+    fn run_limited(
+        self: &Arc<Self>,
+        interceptors: Interceptors,
+        semaphore: Arc<Semaphore>,
+        context: Context,
+        request: Payload<'_>,
+        sink: S,
+    ) -> HandlerFuture {
+        let this = Arc::clone(self);
+        let bytes = request.share();
+
         Box::pin(async move {
             let permit = acquire(semaphore, &context).await;
             let request = match &permit {
@@ -67,6 +86,7 @@ impl<S: Send + 'static> AnyHandler<S> {
                 Err(status) => Err(status.clone()),
             };
             drop(bytes);
+
             this.run_chain(Some(&interceptors), context, request, sink)
                 .await
         })
@@ -85,8 +105,12 @@ impl<S: Send + 'static> AnyHandler<S> {
         sink: S,
     ) -> HandlerFuture {
         let Some(interceptors) = interceptors.cloned() else {
-            return request.map_or_else(failed, |request| (self.call)(context, request, sink));
+            return match request {
+                Ok(request) => (self.call)(context, request, sink),
+                Err(status) => failed(status),
+            };
         };
+
         let this = Arc::clone(self);
         let handler = move |context, request| match request {
             Some(request) => (this.call)(context, request, sink),
@@ -105,7 +129,7 @@ impl AnyHandler {
         context: Context,
         request: Result<AnyMessage, Status>,
     ) -> Result<AnyMessage, Status> {
-        let _permit = match interceptors.and_then(|it| it.semaphore(&context)) {
+        let _permit = match interceptors.and_then(|chain| chain.semaphore(&context)) {
             Some(semaphore) if request.is_ok() => Some(acquire(semaphore, &context).await?),
             _ => None,
         };
@@ -128,13 +152,20 @@ pub(crate) fn run_streaming(
     let Some(interceptors) = interceptors.cloned() else {
         return handler(context);
     };
+
     let admitted = Interceptors::admit(Some(&interceptors), &context);
     Box::pin(async move {
         let permit = match (admitted, interceptors.semaphore(&context)) {
             (Ok(()), Some(semaphore)) => acquire(semaphore, &context).await.map(Some),
-            (admitted, _) => admitted.map(|()| None),
+            (Ok(()), None) => Ok(None),
+            (Err(status), _) => Err(status),
         };
-        let request = permit.as_ref().map(|_| None).map_err(Status::clone);
+
+        let request = match &permit {
+            // Interceptors do not see the requests of a stream.
+            Ok(_) => Ok(None),
+            Err(status) => Err(status.clone()),
+        };
         let call = ServerCall::new(context, request);
         interceptors
             .around(call, output, |context, _| handler(context))

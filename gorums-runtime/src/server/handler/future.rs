@@ -37,6 +37,7 @@ impl<T: Message + 'static, F: Future<Output = Result<T, Status>>> Future for Era
     type Output = Result<AnyMessage, Status>;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        Poll::Ready(Ok(AnyMessage::new(ready!(self.project().future.poll(cx))?)))
+        let output = ready!(self.project().future.poll(cx))?;
+        Poll::Ready(Ok(AnyMessage::new(output)))
     }
 }

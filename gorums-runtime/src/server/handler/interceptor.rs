@@ -176,7 +176,8 @@ impl Interceptors {
 
     /// Returns the semaphore that limits the handlers of a call's identity, if there is one.
     pub(super) fn semaphore(&self, context: &Context) -> Option<Arc<Semaphore>> {
-        self.0.quota.as_ref()?(context)
+        let semaphore_of = self.0.quota.as_ref()?;
+        semaphore_of(context)
     }
 
     /// Asks the chain, if there is one, whether the request of a call may be decoded.
@@ -184,13 +185,14 @@ impl Interceptors {
         let Some(Self(chain)) = chain else {
             return Ok(());
         };
-        catch_panic(|| {
-            chain
-                .interceptors
-                .iter()
-                .try_for_each(|it| it.admit(context))
-        })
-        .unwrap_or_else(|it| Err(panicked_before_handler(context.method(), &it)))
+
+        let outcome = catch_panic(|| {
+            for interceptor in &chain.interceptors {
+                interceptor.admit(context)?;
+            }
+            Ok(())
+        });
+        outcome.unwrap_or_else(|panic| Err(panicked_before_handler(context.method(), &panic)))
     }
 
     /// Runs `call` through the chain and then `handler`, whose request is `None` for a
@@ -202,13 +204,15 @@ impl Interceptors {
         handler: impl FnOnce(Context, Option<AnyMessage>) -> HandlerFuture + Send + 'static,
     ) -> Result<AnyMessage, Status> {
         let context = call.context().clone();
-        let handler = |call: ServerCall| match call.into_parts() {
+        let innermost: Handler = Box::new(|call| match call.into_parts() {
             Ok((context, request)) => handler(context, request),
             Err(status) => failed(status),
-        };
-        let reply = context.scope(self.run(call, Box::new(handler))).await?;
-        let reply = reply.check_type(output);
-        reply.map_err(|_| wrong_type("reply", context.method()))
+        });
+
+        let reply = context.scope(self.run(call, innermost)).await?;
+        reply
+            .check_type(output)
+            .map_err(|_| wrong_type("reply", context.method()))
     }
 
     /// Runs a call to the unknown method `name` through the chain. Returns `rejection`, unless an
@@ -222,9 +226,12 @@ impl Interceptors {
         let Some(interceptors) = interceptors else {
             return rejection;
         };
+
         let call = ServerCall::unknown(context, name.clone(), rejection.clone());
-        let handler = |call: ServerCall| async { call.into_parts().and(Err(rejection)) }.boxed();
-        match catch_panic_async(interceptors.run(call, Box::new(handler))).await {
+        let handler: Handler =
+            Box::new(|call| async { call.into_parts().and(Err(rejection)) }.boxed());
+
+        match catch_panic_async(interceptors.run(call, handler)).await {
             Ok(Err(status)) => status,
             Ok(Ok(_)) => Status::internal(format!(
                 "an interceptor replied to {name:?}, which is not a method of this server"
@@ -249,7 +256,7 @@ pub(super) fn wrong_type(what: &str, method: &MethodDescriptor) -> Status {
     ))
 }
 
-debug_fields!(Interceptors, |it| (it.0.interceptors.len()));
+debug_fields!(Interceptors, |chain| (chain.0.interceptors.len()));
 
 /// An incoming call, as passed to a [`ServerInterceptor`].
 pub struct ServerCall {
@@ -331,7 +338,7 @@ impl ServerCall {
     }
 }
 
-debug_fields!(ServerCall, |it| {
-    name: it.name,
-    peer: it.context.peer(),
+debug_fields!(ServerCall, |call| {
+    name: call.name,
+    peer: call.context.peer(),
 });

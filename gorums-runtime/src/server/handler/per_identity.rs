@@ -21,9 +21,12 @@ pub(super) async fn acquire(
         biased;
         permit = semaphore.acquire(context) => permit?,
         // A one-way message outlasts its timeout, but not the loss of its connection.
-        () = context.abandoned(), if context.is_one_way() => return Err(Status::resource_exhausted(
-            "the call ended while it waited for the caller's other handlers (max_handlers_per_identity)",
-        )),
+        () = context.abandoned(), if context.is_one_way() => {
+            return Err(Status::resource_exhausted(
+                "the call ended while it waited for the caller's other handlers (max_handlers_per_identity)",
+            ));
+        }
     };
+
     Ok((permit.around_handler(), semaphore))
 }

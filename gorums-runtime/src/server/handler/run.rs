@@ -56,14 +56,16 @@ pub(crate) async fn guarded<T>(
 ) -> Result<T, Status> {
     // Unwind safety is left to the replica's own locks.
     let outcome = util::catch_panic_async(handler).await;
-    outcome.unwrap_or_else(|it| Err(panicked(method, &it)))
+    outcome.unwrap_or_else(|panic| Err(panicked(method, &panic)))
 }
 
 /// Logs a handler's panic, and returns the status of its call.
 #[cold]
 pub(crate) fn panicked(method: &MethodDescriptor, panicked: &Panicked) -> Status {
-    telemetry::handler_panicked(method, &panicked.0);
-    let (method, message) = (method.full_name(), &panicked.0);
+    let Panicked(message) = panicked;
+    telemetry::handler_panicked(method, message);
+
+    let method = method.full_name();
     Status::internal(format!("the handler of {method} panicked: {message}"))
 }
 
@@ -80,14 +82,16 @@ impl Future for RunToCompletion {
         else {
             panic!("a handler was polled after it ended");
         };
+
         let warnings = &shared.slow_poll_warnings;
         // Unwind safety is left to the replica's own locks.
         let polled = catch_panic(|| timed_poll(warnings, method, || handler.poll_unpin(cx)));
-        let polled = polled.unwrap_or_else(|it| Poll::Ready(Err(panicked(method, &it))));
+        let polled = polled.unwrap_or_else(|panic| Poll::Ready(Err(panicked(method, &panic))));
         if polled.is_ready() {
             self.handler = None;
             return polled;
         }
+
         match &mut self.limit {
             Some(limit) => limit.poll_expired(cx).map(Err),
             None => Poll::Pending,
@@ -100,7 +104,10 @@ impl Drop for RunToCompletion {
         let Some(handler) = self.handler.take() else {
             return;
         };
-        self.context.disconnect(&self.shared.orphans, false);
+
+        let has_departed = false;
+        self.context.disconnect(&self.shared.orphans, has_departed);
+
         // Without a runtime, the server is gone and the handler cannot continue.
         if let Ok(runtime) = Handle::try_current() {
             let handler = delayable(guarded(self.context.method(), handler));

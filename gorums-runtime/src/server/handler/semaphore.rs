@@ -51,8 +51,8 @@ pub struct Semaphore {
     rule: Arc<Mutex<OverloadRule>>,
 }
 
-debug_fields!(Semaphore, |it| {
-    available_permits: it.permits.available_permits(),
+debug_fields!(Semaphore, |semaphore| {
+    available_permits: semaphore.permits.available_permits(),
 });
 
 /// A permit of a [`Semaphore`]. Dropping it admits the next request.
@@ -62,15 +62,19 @@ debug_fields!(Semaphore, |it| {
 #[must_use = "the permit is released when it is dropped"]
 pub struct SemaphorePermit {
     rule: Arc<Mutex<OverloadRule>>,
-    /// The context is absent if the reply waits for the permit's release.
-    turn: Option<(Turn, Option<Context>)>,
+    /// `None` if the request did not wait, or is exempt from the overload rule.
+    usage: Option<Usage>,
     _permit: OwnedSemaphorePermit,
 }
 
-debug_fields!(SemaphorePermit, |it| (it
-    .turn
-    .as_ref()
-    .map(|(turn, _)| turn)));
+debug_fields!(SemaphorePermit, |permit| (permit.turn()));
+
+/// The use of a permit, which is reported to the overload rule when it ends.
+struct Usage {
+    turn: Turn,
+    /// `None` if the reply waits for the permit's release.
+    context: Option<Context>,
+}
 
 impl Semaphore {
     /// Creates a semaphore that lets `permits` handlers use the resource at a time. A value of 0
@@ -104,33 +108,41 @@ impl Semaphore {
         if let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() {
             return Ok(self.grant(permit, None));
         }
+
         let time_limit = context.time_limit().filter(|_| !context.is_one_way());
         let waiter = time_limit.map(|(deadline, timeout)| Waiter {
             queued_at: Instant::now(),
             deadline,
             timeout,
         });
+
         let permit = tokio::select! {
             biased;
-            () = context.cancelled(), if !context.is_one_way() => return Err(self.abandon(context, waiter)),
-            permit = Arc::clone(&self.permits).acquire_owned() => permit.expect("it is never closed"),
+            () = context.cancelled(), if !context.is_one_way() => {
+                return Err(self.abandon(context, waiter));
+            }
+            permit = Arc::clone(&self.permits).acquire_owned() => {
+                permit.expect("it is never closed")
+            }
         };
-        let waiter = waiter.filter(|_| !context.has_returned());
-        let turn = waiter.map(|waiter| self.rule.lock().admit(waiter, Instant::now()));
-        Ok(self.grant(
-            permit,
-            turn.transpose()?.map(|turn| (turn, Some(context.clone()))),
-        ))
+
+        let usage = match waiter {
+            Some(waiter) if !context.has_returned() => {
+                let turn = self.rule.lock().admit(waiter, Instant::now())?;
+                Some(Usage {
+                    turn,
+                    context: Some(context.clone()),
+                })
+            }
+            _ => None,
+        };
+        Ok(self.grant(permit, usage))
     }
 
-    fn grant(
-        &self,
-        permit: OwnedSemaphorePermit,
-        turn: Option<(Turn, Option<Context>)>,
-    ) -> SemaphorePermit {
+    fn grant(&self, permit: OwnedSemaphorePermit, usage: Option<Usage>) -> SemaphorePermit {
         SemaphorePermit {
             rule: Arc::clone(&self.rule),
-            turn,
+            usage,
             _permit: permit,
         }
     }
@@ -138,11 +150,14 @@ impl Semaphore {
     /// Records that a call was cancelled in the queue, and returns its status.
     fn abandon(&self, context: &Context, waiter: Option<Waiter>) -> Status {
         let now = Instant::now();
-        if let Some(waiter) = waiter.filter(|it| it.deadline <= now && !context.has_returned()) {
-            self.rule
-                .lock()
-                .finish(Turn::new(waiter, waiter.deadline), now);
+        if let Some(waiter) = waiter
+            && waiter.deadline <= now
+            && !context.has_returned()
+        {
+            let turn = Turn::new(waiter, waiter.deadline);
+            self.rule.lock().finish(turn, now);
         }
+
         if context.is_abandoned() {
             Status::cancelled("the call was cancelled while it was queued at the replica")
         } else {
@@ -156,15 +171,21 @@ impl Semaphore {
 impl SemaphorePermit {
     /// Marks a permit that is held around the handler, and released before the reply is sent.
     pub(crate) fn around_handler(mut self) -> Self {
-        self.turn = self.turn.take().map(|(turn, _)| (turn, None));
+        if let Some(usage) = &mut self.usage {
+            usage.context = None;
+        }
         self
+    }
+
+    fn turn(&self) -> Option<&Turn> {
+        self.usage.as_ref().map(|usage| &usage.turn)
     }
 }
 
 impl Drop for SemaphorePermit {
     fn drop(&mut self) {
-        if let Some((mut turn, context)) = self.turn.take() {
-            turn.is_answered = context.is_some_and(|it| it.has_returned());
+        if let Some(Usage { mut turn, context }) = self.usage.take() {
+            turn.is_answered = context.is_some_and(|context| context.has_returned());
             self.rule.lock().finish(turn, Instant::now());
         }
     }

@@ -77,6 +77,7 @@ impl SlowPollDetector {
             Polled::One(other) if ptr::eq(other, method) => return,
             _ => Polled::Several,
         };
+
         if self.measures_each {
             self.stop();
             self.start();
@@ -86,7 +87,11 @@ impl SlowPollDetector {
     /// Ends the batch, and logs its method if the batch was slow.
     #[inline]
     pub(crate) fn stop(&mut self) {
-        let time = self.since.take().map_or(Duration::ZERO, |it| it.elapsed());
+        let time = self
+            .since
+            .take()
+            .map_or(Duration::ZERO, |since| since.elapsed());
+
         match self.polled {
             Polled::One(method) => report(&self.warnings, method, time),
             Polled::Several => self.measures_each |= time >= SLOW_POLL_THRESHOLD,

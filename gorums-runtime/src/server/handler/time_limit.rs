@@ -36,6 +36,7 @@ impl HandlerTimeout {
             return Poll::Pending;
         };
         ready!(Pin::new(alarm).poll(cx));
+
         self.alarm = None;
         Poll::Ready(Status::deadline_exceeded(format!(
             "the handler exceeded the replica's timeout of {:?}",

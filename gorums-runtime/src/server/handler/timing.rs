@@ -83,6 +83,7 @@ impl<T, F: Future<Output = Result<T, Status>>> Future for Timed<F> {
         if let State::Idle(began) = *this.state {
             *this.state = State::Polling(began);
         }
+
         let polled = this.handler.as_mut().poll(cx);
         match &polled {
             Poll::Pending => this.state.suspend(),
