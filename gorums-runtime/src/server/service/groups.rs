@@ -67,6 +67,7 @@ impl<T> Groups<T> {
         let group = named.ok_or_else(|| {
             Status::invalid_argument("the call has no group; set one with CallOptions::group")
         })?;
+
         let replica = self.get(group);
         replica.ok_or_else(|| Status::not_found(format!("there is no group {group} here")))
     }
@@ -84,7 +85,7 @@ impl<T> Clone for Groups<T> {
     }
 }
 
-debug_fields!([T] Groups<T>, |it| (it.0.read().keys()));
+debug_fields!([T] Groups<T>, |groups| (groups.0.read().keys()));
 
 /// The target of a service's calls: a single replica, or one per group.
 pub(super) enum Replicas<T> {

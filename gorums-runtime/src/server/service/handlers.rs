@@ -13,7 +13,6 @@ use crate::observe::telemetry::handler_failed;
 use crate::rpc::{AnyMessage, Method};
 use crate::server::grpc::PlainHandler;
 use crate::server::handler::{AnyHandler, AnySink, Context, ReplySink, erase, run_streaming};
-use crate::server::request::RequestStream;
 use crate::server::stream::UnaryHandler;
 use crate::util::debug_fields;
 use crate::wire::Receipt;
@@ -61,8 +60,8 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
     {
         let handler = self.unary_handler(function, Ok);
-        let reply = || AnyMessage::new(M::Reply::default());
-        self.table.one_way(&M::DESCRIPTOR, handler, reply);
+        self.table
+            .one_way(&M::DESCRIPTOR, handler, empty_reply::<M>);
         self
     }
 
@@ -74,10 +73,12 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
     {
         let handler = self.unary_handler(function, Ok);
-        let reply = || AnyMessage::new(M::Reply::default());
-        let decode = |it: RequestStream| it.decode::<M>().map_ok(AnyMessage::new).boxed();
-        self.table
-            .one_way_stream(&M::DESCRIPTOR, handler, decode, reply);
+        self.table.one_way_stream(
+            &M::DESCRIPTOR,
+            handler,
+            |input| input.decode::<M>().map_ok(AnyMessage::new).boxed(),
+            empty_reply::<M>,
+        );
         self
     }
 
@@ -92,6 +93,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
             let arguments = (request, sink.into());
             handle(replicas.clone(), context, function, arguments, log_failure)
         });
+
         self.table.server_streaming(&M::DESCRIPTOR, handler);
         self
     }
@@ -105,10 +107,14 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         let replicas = self.replicas.clone();
         let handler = PlainHandler::ClientStreaming(Arc::new(move |context, input, chain| {
             let requests = input.decode::<M>();
-            let (replicas, arguments) = (replicas.clone(), (requests,));
-            let handler = move |it| erase(handle(replicas, it, function, arguments, log_failure));
-            run_streaming(chain, context, TypeId::of::<M::Reply>(), Box::new(handler))
+            let replicas = replicas.clone();
+            let arguments = (requests,);
+            let start = Box::new(move |context| {
+                erase(handle(replicas, context, function, arguments, log_failure))
+            });
+            run_streaming(chain, context, TypeId::of::<M::Reply>(), start)
         }));
+
         self.table.add_plain(&M::DESCRIPTOR, handler);
         self
     }
@@ -127,11 +133,14 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         let replicas = self.replicas.clone();
         let handler = PlainHandler::Bidirectional(Arc::new(move |context, input, chain, sink| {
             let requests = input.decode::<M>();
-            let (replicas, arguments) =
-                (replicas.clone(), (requests, AnySink::Response(sink).into()));
-            let handler = move |it| erase(handle(replicas, it, function, arguments, log_failure));
-            run_streaming(chain, context, TypeId::of::<()>(), Box::new(handler))
+            let replicas = replicas.clone();
+            let arguments = (requests, AnySink::Response(sink).into());
+            let start = Box::new(move |context| {
+                erase(handle(replicas, context, function, arguments, log_failure))
+            });
+            run_streaming(chain, context, TypeId::of::<()>(), start)
         }));
+
         self.table.add_plain(&M::DESCRIPTOR, handler);
         self
     }
@@ -172,6 +181,11 @@ where
     })
 }
 
+/// Returns the reply that gRPC requires of a one-way method.
+fn empty_reply<M: Method>() -> AnyMessage {
+    AnyMessage::new(M::Reply::default())
+}
+
 /// Logs the error, if `outcome` is one.
 #[inline]
 fn log_failure<R>(outcome: Result<R, Status>) -> Result<R, Status> {
@@ -181,7 +195,7 @@ fn log_failure<R>(outcome: Result<R, Status>) -> Result<R, Status> {
     outcome
 }
 
-debug_fields!([T] Handlers<T>, |it| (it.table.plain.keys()));
+debug_fields!([T] Handlers<T>, |handlers| (handlers.table.plain.keys()));
 
 /// An async method of a replica trait. It takes the context and `Arguments`, which is `(request,)`
 /// or `(request, sink)`.

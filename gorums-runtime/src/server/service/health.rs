@@ -155,18 +155,19 @@ impl health_server::Health for Checks {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let name = request.into_inner().service;
         let initial = (self.0.state.subscribe(), None);
-        let changes = unfold(initial, move |(mut states, mut last)| {
+        let changes = unfold(initial, move |(mut states, last_sent)| {
             let name = name.clone();
             async move {
                 loop {
-                    let (now, is_last) = {
+                    let (status, is_stopped) = {
                         let state = states.borrow_and_update();
                         (state.of(&name), state.stopped)
                     };
-                    if last.replace(now) != Some(now) {
-                        return Some((Ok(response(now)), (states, last)));
+
+                    if last_sent != Some(status) {
+                        return Some((Ok(response(status)), (states, Some(status))));
                     }
-                    if is_last {
+                    if is_stopped {
                         return None;
                     }
                     states.changed().await.ok()?;
@@ -211,11 +212,13 @@ impl tower::Service<http::Request<Body>> for HealthService {
                 .max_decoding_message_size(MAX_REQUEST_BYTES)
                 .call(request);
         }
+
         let list = tower::service_fn(move |_: Request<HealthListRequest>| {
             let state = health.state.borrow();
             let names = std::iter::once("").chain(state.names.iter().copied());
-            let statuses = names.map(|name| (name.to_owned(), response(state.of(name))));
-            let statuses = statuses.collect();
+            let statuses = names
+                .map(|name| (name.to_owned(), response(state.of(name))))
+                .collect();
             std::future::ready(Ok(Response::new(HealthListResponse { statuses })))
         });
         async move { Ok(Grpc::new(ProstCodec::default()).unary(list, request).await) }.boxed()

@@ -107,6 +107,7 @@ impl<S> ReplicaServer<S> {
     {
         S::add_handlers(&mut handlers);
         let HandlerTable { plain, on_stream } = handlers.table;
+
         let inner = Replica {
             plain: Arc::new(plain),
             on_stream: on_stream.into(),
@@ -178,14 +179,17 @@ impl Replica {
         if let Err(status) = members.identify(&head.headers, &mut head.extensions) {
             return ready(Ok(status.into_http())).boxed();
         }
+
         let peer = address(&head.extensions);
         let request = http::Request::from_parts(head, body);
         let Some((method, handler, reply_size)) = self.plain.get(request.uri().path()) else {
             return self.refuse(request).map(Ok).boxed();
         };
+
         let shared = Arc::clone(&self.shared);
         let answer = handler.answer(method, reply_size, request, self.options, &shared);
         let limit = shared.max_message_size.for_requests(method);
+
         Box::pin(async move {
             let answer = name_limit(answer.await, limit);
             let mut response = limit_response(&shared, peer, answer);
@@ -201,11 +205,13 @@ impl Replica {
         request: http::Request<Body>,
     ) -> impl Future<Output = http::Response<Body>> + use<> {
         self.shared.meter.refuse_unknown();
+
         let name = request.uri().path().trim_start_matches('/').to_owned();
         let rejection = Status::unimplemented(format!("there is no method {name} here"));
         let request = tonic::Request::from_http(request);
         // The call was counted above, so the context records no metrics.
         let (context, _) = Context::of(&UNKNOWN, request, None, None, &HandlerMeter::default());
+
         let interceptors = self.shared.interceptors.clone();
         Interceptors::refuse(interceptors, context, name, rejection)
             .map(|status| status::sendable(status).into_http())
@@ -249,7 +255,7 @@ impl<S> Clone for ReplicaServer<S> {
     }
 }
 
-debug_fields!([S: ServiceName] ReplicaServer<S>, |it| {
+debug_fields!([S: ServiceName] ReplicaServer<S>, |server| {
     service: S::NAME,
-    options: it.inner.options,
+    options: server.inner.options,
 });

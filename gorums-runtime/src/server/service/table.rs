@@ -15,6 +15,9 @@ use crate::server::request::RequestStream;
 use crate::server::stream::{StreamHandler, UnaryHandler};
 use crate::wire::{FAILURES, Payload, RECEIPT_DELAY, ReplySize, RpcStatus};
 
+/// The value of the [`FAILURES`] header with which a client asks for receipts too.
+const FAILURES_AND_RECEIPTS: &str = "2";
+
 /// The handlers of plain gRPC calls, by path.
 pub(super) type PlainHandlers =
     HashMap<&'static str, (&'static MethodDescriptor, PlainHandler, Arc<ReplySize>)>;
@@ -63,7 +66,8 @@ impl HandlerTable {
     ) {
         let any = Arc::clone(&handler.any);
         let plain = PlainHandler::OneWayStream(Arc::new(move |context, input, chain, failures| {
-            let (handler, requests) = (Arc::clone(&any), decode(input));
+            let handler = Arc::clone(&any);
+            let requests = decode(input);
             let handled = handle_all(handler, context, requests, chain.cloned(), failures);
             handled.map_ok(move |()| reply()).boxed()
         }));
@@ -107,23 +111,31 @@ async fn handle_all(
     interceptors: Option<Interceptors>,
     failures: Option<ReplySink<RpcStatus>>,
 ) -> Result<(), Status> {
-    let (method, interceptors) = (context.method(), interceptors.as_ref());
+    let method = context.method();
+    let interceptors = interceptors.as_ref();
     if let Err(refusal) = Interceptors::admit(interceptors, &context) {
         // The interceptors see the refusal as one call.
         let refused = handler.run_decoded(interceptors, context, Err(refusal.clone()));
         return Err(refused.await.err().unwrap_or(refusal));
     }
-    let wants_receipts = context.metadata().get(FAILURES).is_some_and(|it| it == "2");
+
+    let wants_receipts = context
+        .metadata()
+        .get(FAILURES)
+        .is_some_and(|value| value == FAILURES_AND_RECEIPTS);
     let mut reports = Reports {
         sink: failures,
         handled: 0,
         receipt: None,
     };
+
     let end = loop {
         let request = match reports.during(requests.try_next()).await {
             Ok(Some(request)) => request,
-            end => break end.map(drop),
+            Ok(None) => break Ok(()),
+            Err(status) => break Err(status),
         };
+
         let handling = handler.run_decoded(interceptors, context.clone(), Ok(request));
         // A panic or rejection must not lose the following requests.
         match reports.during(guarded(method, handling)).await {
@@ -132,6 +144,7 @@ async fn handle_all(
             Err(status) => reports.send(&status).await,
         }
     };
+
     reports.send_receipt().await;
     end
 }
@@ -147,7 +160,9 @@ struct Reports {
 impl Reports {
     fn record_handled(&mut self) {
         self.handled += 1;
-        (self.receipt).get_or_insert_with(|| Deadline::after(Some(RECEIPT_DELAY)).timer());
+        if self.receipt.is_none() {
+            self.receipt = Some(Deadline::after(Some(RECEIPT_DELAY)).timer());
+        }
     }
 
     /// Awaits `future`, and sends a receipt that becomes due meanwhile.
@@ -157,6 +172,7 @@ impl Reports {
             self.send_receipt().await;
             pending().await
         };
+
         tokio::select! {
             biased;
             never = receipt => never,
