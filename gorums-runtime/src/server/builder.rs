@@ -6,10 +6,6 @@ use std::time::Duration;
 
 use tokio::io::DuplexStream;
 use tokio::sync::mpsc;
-#[cfg(feature = "reflection")]
-use tonic::server::NamedService;
-#[cfg(feature = "reflection")]
-use tonic_reflection::server::{Builder, v1, v1alpha};
 
 use super::error::ServerError;
 use super::handler::ServerInterceptor;
@@ -20,6 +16,7 @@ use super::serve::BoundServer;
 #[cfg(feature = "health")]
 use super::service::Health;
 use super::service::{ReplicaServer, Router, Servable, ServiceName};
+use super::standard_services::StandardServices;
 use super::tonic_options::{PING_INTERVAL, PING_TIMEOUT, recommended_server, with_window};
 use crate::net::io::{PingSettings, Window};
 #[cfg(feature = "_tls-any")]
@@ -202,6 +199,7 @@ impl Server {
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         let interval = timer_or(interval, PING_INTERVAL);
         let timeout = timer_or(timeout, PING_TIMEOUT);
+
         self.transport = self
             .transport
             .http2_keepalive_interval(Some(interval))
@@ -406,10 +404,8 @@ impl Server {
     ///
     /// If the address is not valid or already in use.
     pub async fn bind(self, address: impl Into<String>) -> Result<BoundServer, ServerError> {
-        Ok(BoundServer::new(
-            self,
-            Listener::bind(address.into()).await?,
-        ))
+        let listener = Listener::bind(address.into()).await?;
+        Ok(BoundServer::new(self, listener))
     }
 
     /// Serves on `address` (see [`bind`](Self::bind)) while the returned future is polled.
@@ -432,73 +428,4 @@ impl<S: ServiceName> From<ReplicaServer<S>> for Server {
     fn from(replica: ReplicaServer<S>) -> Self {
         Self::new(replica)
     }
-}
-
-/// The standard gRPC services that are enabled: health and reflection.
-#[derive(Debug, Default)]
-pub(super) struct StandardServices {
-    #[cfg(feature = "health")]
-    health: Option<Health>,
-    /// The services that the reflection service describes.
-    #[cfg(feature = "reflection")]
-    descriptor_sets: Vec<Vec<u8>>,
-}
-
-impl StandardServices {
-    /// Adds the enabled services to `router`.
-    pub(super) fn add_to(&self, router: Router) -> Result<Router, ServerError> {
-        #[cfg(feature = "health")]
-        let router = match &self.health {
-            Some(health) => {
-                health.serve(router.names());
-                router.add_service(health.service())
-            }
-            None => router,
-        };
-        #[cfg(feature = "reflection")]
-        let router = with_reflection(router, &self.descriptor_sets)?;
-        Ok(router)
-    }
-
-    /// Makes the health service report `NOT_SERVING` for all services.
-    pub(super) fn stop(&self) {
-        #[cfg(feature = "health")]
-        if let Some(health) = &self.health {
-            health.stop();
-        }
-    }
-}
-
-#[cfg(feature = "reflection")]
-fn with_reflection(router: Router, descriptor_sets: &[Vec<u8>]) -> Result<Router, ServerError> {
-    if descriptor_sets.is_empty() {
-        return Ok(router);
-    }
-    let served = [
-        v1::ServerReflectionServer::<()>::NAME,
-        v1alpha::ServerReflectionServer::<()>::NAME,
-    ];
-    let served: Vec<&str> = router.names().chain(served).collect();
-    let builder = || {
-        // Each version would describe only itself.
-        let builder = Builder::configure()
-            .register_encoded_file_descriptor_set(tonic_reflection::pb::v1::FILE_DESCRIPTOR_SET)
-            .register_encoded_file_descriptor_set(
-                tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
-            );
-        #[cfg(feature = "health")]
-        let builder =
-            builder.register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET);
-        let sets = descriptor_sets
-            .iter()
-            .map(Vec::as_slice)
-            .chain(router.descriptor_sets());
-        let builder = sets.fold(builder, Builder::register_encoded_file_descriptor_set);
-        // A descriptor set may have services that are not served.
-        let names = served.iter().copied();
-        names.fold(builder, Builder::with_service_name)
-    };
-    // Clients of both versions are in use.
-    let (v1, v1alpha) = (builder().build_v1()?, builder().build_v1alpha()?);
-    Ok(router.add_service(v1).add_service(v1alpha))
 }

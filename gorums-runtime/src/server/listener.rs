@@ -29,8 +29,10 @@ impl Listener {
         if let Some(path) = Address::unix_path(address)? {
             return Ok(Self::Unix(unix::bind(path).await?, address.to_owned()));
         }
+
         let address = &*Address::without_needless_brackets(address);
         Address::split(address)?;
+
         let listener = TcpListener::bind(address).await?;
         let local = listener.local_addr()?;
         Ok(Self::Tcp(listener, local))
@@ -81,11 +83,13 @@ mod unix {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse => error,
             bound => return bound,
         };
+
         // Connecting to a regular file is refused just like connecting to a stale socket.
         if !fs::symlink_metadata(path)?.file_type().is_socket() {
             let why = "the path exists and is not a socket";
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, why));
         }
+
         match UnixStream::connect(path).await {
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                 fs::remove_file(path)?;

@@ -12,6 +12,7 @@ pub(crate) mod peer;
 mod request;
 mod serve;
 pub(crate) mod service;
+mod standard_services;
 mod stream;
 mod tonic_options;
 
