@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use super::reply_channel::{Event, EventBatch, ReplyChannel};
-use super::state::Request;
+use super::request::Request;
 use crate::client::options::DEFAULT_REPLY_LIMIT;
 use crate::wire::{CallId, FLUSH, GrpcFrame, MessageHeader, MethodName};
 

@@ -43,9 +43,8 @@ impl CallIds {
 
     /// Allocates the id of a one-way call.
     pub(crate) fn one_way(&self) -> CallId {
-        self.marked(CallId::one_way(
-            self.0.one_way.fetch_add(1, Ordering::Relaxed),
-        ))
+        let call_id = CallId::one_way(self.0.one_way.fetch_add(1, Ordering::Relaxed));
+        self.marked(call_id)
     }
 
     /// Returns the call id bit that marks these calls and their control messages.

@@ -8,6 +8,9 @@ use crate::wire::{CallId, HashCallId};
 const MIN_SLOTS: usize = 8;
 const MAX_SLOTS: usize = 1024;
 
+/// The slots double when the overflow holds more than one value for this many slots.
+const SLOTS_PER_OVERFLOW_VALUE: usize = 16;
+
 /// A map from locally assigned call ids to values.
 ///
 /// The calls in flight have nearly consecutive ids, so the low bits of an id select a slot that is
@@ -37,6 +40,7 @@ impl<T> CallMap<T> {
     #[inline]
     pub(super) fn insert(&mut self, call_id: CallId, value: T) {
         debug_assert!(!self.contains(call_id), "call ids are never reused");
+
         let index = self.index(call_id);
         match self.slots.get_mut(index) {
             Some(slot @ None) => _ = slot.get_or_insert((call_id, value)),
@@ -48,15 +52,23 @@ impl<T> CallMap<T> {
     #[inline(never)]
     fn insert_overflow(&mut self, call_id: CallId, value: T) {
         self.overflow.insert(call_id, value);
+
         let slots = self.slots.len();
-        if slots < MAX_SLOTS && self.overflow.len() > slots / 16 {
-            let old = std::mem::replace(self, Self::new());
-            self.slots.resize_with((2 * slots).max(MIN_SLOTS), || None);
-            for (call_id, value) in old.slots.into_iter().flatten().chain(old.overflow) {
-                let index = self.index(call_id);
-                if let Some((call_id, value)) = self.slots[index].replace((call_id, value)) {
-                    self.overflow.insert(call_id, value);
-                }
+        if slots < MAX_SLOTS && self.overflow.len() > slots / SLOTS_PER_OVERFLOW_VALUE {
+            self.resize((2 * slots).max(MIN_SLOTS));
+        }
+    }
+
+    /// Distributes all values over a new number of `slots`.
+    fn resize(&mut self, slots: usize) {
+        let old = std::mem::replace(self, Self::new());
+        self.slots.resize_with(slots, || None);
+
+        for (call_id, value) in old.slots.into_iter().flatten().chain(old.overflow) {
+            let index = self.index(call_id);
+            let displaced = self.slots[index].replace((call_id, value));
+            if let Some((call_id, value)) = displaced {
+                self.overflow.insert(call_id, value);
             }
         }
     }
@@ -104,10 +116,13 @@ impl<T> CallMap<T> {
 
     /// Removes and returns the entries whose values are `selected`.
     pub(super) fn remove_if(&mut self, selected: impl Fn(&T) -> bool) -> Vec<(CallId, T)> {
-        let slots = self.slots.iter_mut();
-        let in_slots = slots.filter_map(|slot| slot.take_if(|(_, value)| selected(value)));
+        let in_slots = self
+            .slots
+            .iter_mut()
+            .filter_map(|slot| slot.take_if(|(_, value)| selected(value)));
         let in_overflow = self.overflow.extract_if(|_, value| selected(value));
         let removed = in_slots.chain(in_overflow).collect();
+
         if self.iter().next().is_none() {
             *self = Self::new();
         }
@@ -137,9 +152,12 @@ mod tests {
     fn call_map_behaves_like_a_btree_map() {
         for seed in 0..40 {
             let mut rng = fastrand::Rng::with_seed(seed);
-            let (mut map, mut model) = (CallMap::new(), BTreeMap::new());
+            let mut map = CallMap::new();
+            let mut model = BTreeMap::new();
             // A stride that is a power of two makes the ids collide.
-            let (stride, insertions) = (1 << rng.u64(..12), rng.u32(30..90));
+            let stride = 1 << rng.u64(..12);
+            let insertions = rng.u32(30..90);
+
             for step in 1..4000 {
                 let earlier = CallId::call(stride * (step - rng.u64(..step.min(200))));
                 match rng.u32(..100) {
@@ -151,15 +169,18 @@ mod tests {
                     99 if rng.u8(..8) == 0 => {
                         let divisor = rng.u64(1..4);
                         let removed = map.remove_if(|value| value % divisor == 0);
-                        let (expected, kept) = model.iter().partition(|it| it.1 % divisor == 0);
+                        let (expected, kept) =
+                            model.iter().partition(|&(_, value)| value % divisor == 0);
                         assert_eq!(BTreeMap::from_iter(removed), expected, "seed {seed}");
                         model = kept;
                     }
                     _ => assert_eq!(map.remove(earlier), model.remove(&earlier), "seed {seed}"),
                 }
+
                 assert_eq!(map.get(earlier), model.get(&earlier), "seed {seed}");
                 assert_eq!(map.get_mut(earlier), model.get_mut(&earlier), "seed {seed}");
             }
+
             let entries = map.iter().map(|(call_id, value)| (call_id, *value));
             assert_eq!(BTreeMap::from_iter(entries), model, "seed {seed}");
             assert_eq!(map.values_mut().count(), model.len(), "seed {seed}");

@@ -58,7 +58,11 @@ impl DrainingStream {
     /// Records that a request on this stream was answered or cancelled.
     pub(super) fn end_request(&mut self) {
         self.in_flight -= 1;
-        if let Some(closer) = self.closer.take_if(|_| self.in_flight == 0) {
+        if self.in_flight > 0 {
+            return;
+        }
+
+        if let Some(closer) = self.closer.take() {
             closer.wake();
         }
     }
@@ -66,7 +70,7 @@ impl DrainingStream {
     /// Ends the stream's request body. Returns how many one-way messages may be lost.
     pub(super) fn end(mut self) -> u64 {
         self.queue.close();
-        self.unacked.one_way(0)
+        self.unacked.one_way.unconfirmed(0)
     }
 
     /// Returns `Ready` when no request is in flight.

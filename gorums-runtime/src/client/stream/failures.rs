@@ -14,6 +14,10 @@ use crate::util::Mutex;
 /// maximum is longer. Jitter can halve it.
 const MAX_SUPERSEDED_BACKOFF: Duration = Duration::from_secs(120);
 
+/// After the first failure, a superseded process logs only before a delay of at least this length.
+/// It is the shortest delay that jitter makes of the maximum.
+const MIN_LOGGED_DELAY: Duration = Duration::from_secs(MAX_SUPERSEDED_BACKOFF.as_secs() / 2);
+
 /// Back-off state after consecutive failures to open a stream.
 #[derive(Debug)]
 pub(super) struct Failures {
@@ -72,15 +76,17 @@ impl Failures {
     /// other without pause.
     pub(super) fn retry_now(&self) {
         let streak = &mut *self.streak.lock();
-        if !streak.is_superseded && streak.backoff.failures() > 0 {
-            let delay = if streak.was_skipped {
-                self.backoff.initial()
-            } else {
-                Duration::ZERO
-            };
-            streak.backoff.shorten(delay);
-            streak.was_skipped = true;
+        if streak.is_superseded || streak.backoff.failures() == 0 {
+            return;
         }
+
+        let delay = if streak.was_skipped {
+            self.backoff.initial()
+        } else {
+            Duration::ZERO
+        };
+        streak.backoff.shorten(delay);
+        streak.was_skipped = true;
     }
 
     /// Forgets all failures.
@@ -104,12 +110,14 @@ impl Failures {
                 self.backoff.max().max(MAX_SUPERSEDED_BACKOFF),
             ),
         };
+
         let mut streak = self.streak.lock();
         let delay = streak.backoff.fail(end.status.clone(), backoff);
         self.any.store(true, Ordering::Release);
         streak.is_superseded = matches!(end.action, BackoffAction::Superseded);
-        streak.is_superseded
-            && (streak.backoff.failures() == 1 || delay >= MAX_SUPERSEDED_BACKOFF / 2)
+
+        let is_first = streak.backoff.failures() == 1;
+        streak.is_superseded && (is_first || delay >= MIN_LOGGED_DELAY)
     }
 
     /// Chooses the back-off action for an ended stream that was opened at `opened`.
@@ -132,6 +140,11 @@ pub(super) struct StreamEnd {
 impl StreamEnd {
     pub(super) fn new(status: Status, action: BackoffAction) -> Self {
         Self { status, action }
+    }
+
+    /// Creates an end that increases the back-off.
+    pub(super) fn with_backoff(status: Status) -> Self {
+        Self::new(status, BackoffAction::Increase)
     }
 }
 
@@ -193,6 +206,7 @@ mod tests {
             failures.retry_now();
             assert_eq!(failures.check().is_ok(), is_skipped);
         }
+
         tokio::time::advance(Backoff::default().initial()).await;
         assert!(failures.check().is_ok());
     }
@@ -201,14 +215,18 @@ mod tests {
     async fn failure_starts_backoff_and_success_resets_it() {
         let failures = Failures::new(Backoff::default());
         assert!(failures.check().is_ok());
+
         failures.record(&end(BackoffAction::Increase));
         let status = failures.check().expect_err("it is too early");
         assert_eq!(status.message(), "refused");
+
         tokio::time::advance(Duration::from_secs(3600)).await;
         assert!(failures.check().is_ok());
+
         failures.record(&end(BackoffAction::Increase));
         failures.record(&end(BackoffAction::None));
         assert!(failures.check().is_err());
+
         failures.record(&end(BackoffAction::Reset));
         assert!(failures.check().is_ok());
     }
@@ -224,6 +242,7 @@ mod tests {
             }
             failures.until_next_attempt().await;
         }
+
         assert!(start.elapsed() > Duration::from_secs(600));
         assert!(reports.len() > 5, "{reports:?}");
         let apart = reports.windows(2).map(|pair| pair[1] - pair[0]);
@@ -243,6 +262,7 @@ mod tests {
             failures.action(opened, true),
             BackoffAction::Reset
         ));
+
         tokio::time::advance(Duration::from_secs(3600)).await;
         assert!(matches!(
             failures.action(opened, false),

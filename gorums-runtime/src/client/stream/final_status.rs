@@ -43,6 +43,7 @@ impl http_body::Body for CheckedBody {
         if frame.is_some() || self.has_status {
             return Poll::Ready(frame.map(Ok));
         }
+
         let mut status = Status::unavailable(MissingStatus.to_string());
         // The source marks the status as local.
         status.set_source(Arc::new(MissingStatus));

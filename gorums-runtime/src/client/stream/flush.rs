@@ -19,7 +19,7 @@ use tonic::Status;
 
 use super::barrier::Barrier;
 use super::driver::Driver;
-use super::state::Origin;
+use super::request::Origin;
 
 /// The longest wait for a barrier that only announces the shutdown.
 const MAX_FAREWELL_WAIT: Duration = Duration::from_secs(1);
@@ -27,32 +27,58 @@ const MAX_FAREWELL_WAIT: Duration = Duration::from_secs(1);
 impl Driver {
     /// Waits until the node has confirmed all one-way messages, or cannot do so.
     pub(super) async fn flush(self: &Arc<Self>) {
-        let has_sent = || self.state.lock().unacked().has_sent_one_way();
-        let is_confirmed = || self.state.lock().unconfirmed() == 0;
-        if self.info.options.is_legacy && (has_sent() || !is_confirmed()) {
+        if self.info.options.is_legacy && (self.has_sent_one_way() || !self.is_confirmed()) {
             // A Go server drops its unsent replies at a half-close.
             self.info.drain.detached.wait().await;
             self.info.drain.wait_for_calls().await;
         }
-        if has_sent() && is_confirmed() {
-            let has_later_reply = self.state.lock().unacked().has_later_reply();
-            if has_later_reply {
-                let _ = timeout(MAX_FAREWELL_WAIT, self.barrier()).await;
-            } else {
-                let _ = self.barrier().await;
-            }
+
+        if self.has_sent_one_way() && self.is_confirmed() {
+            self.announce_exit().await;
         }
+
+        self.confirm_current_stream().await;
+        self.wait_for_draining_streams().await;
+    }
+
+    fn has_sent_one_way(&self) -> bool {
+        self.state.lock().one_way().has_messages()
+    }
+
+    /// Returns `true` if the current stream has no unconfirmed one-way message.
+    fn is_confirmed(&self) -> bool {
+        self.state.lock().unconfirmed() == 0
+    }
+
+    /// Sends a barrier although all messages are confirmed, so that their handlers may finish.
+    async fn announce_exit(self: &Arc<Self>) {
+        let has_later_reply = self.state.lock().one_way().has_later_reply();
+        if has_later_reply {
+            let _ = timeout(MAX_FAREWELL_WAIT, self.barrier()).await;
+        } else {
+            let _ = self.barrier().await;
+        }
+    }
+
+    /// Sends barriers until the current stream's messages are confirmed, or cannot be.
+    async fn confirm_current_stream(self: &Arc<Self>) {
         // A barrier confirms nothing if GOAWAY moves it to the next stream, or if a message is
         // still in an interceptor.
-        while !is_confirmed() {
+        while !self.is_confirmed() {
             let answered = self.barrier().await;
+
             let settled = self.settled.notified();
-            if self.state.lock().unacked().has_receipts() && !is_confirmed() {
+            let has_receipts = self.state.lock().one_way().has_receipts();
+            if has_receipts && !self.is_confirmed() {
                 settled.await;
             } else if answered.is_err() {
                 break;
             }
         }
+    }
+
+    /// Waits until the messages on draining streams are confirmed or lost.
+    async fn wait_for_draining_streams(&self) {
         loop {
             let settled = self.settled.notified();
             if self.state.lock().unconfirmed_on_draining() == 0 {

@@ -30,6 +30,7 @@ impl BlockedNotice {
         let is_name = method.len() <= MAX_METHOD_NAME_BYTES
             && method.bytes().all(|byte| byte.is_ascii_graphic());
         let method = if is_name { method } else { "a method" };
+
         *self.0.lock() = Some(Blocker {
             call_id: notice.call_id,
             method: method.into(),
@@ -66,13 +67,16 @@ mod tests {
         let held = BlockedNotice::default();
         let sent = Instant::now();
         assert_eq!(notice(&held, sent), None);
+
         held.record(blocked(1, "a.B/C", None), sent);
         assert_eq!(notice(&held, sent), Some((1, "a.B/C".to_owned(), None)));
+
         held.record(blocked(2, "a.B/C", Some(1024)), sent);
         assert_eq!(
             notice(&held, sent),
             Some((2, "a.B/C".to_owned(), Some(1024)))
         );
+
         let later = sent + std::time::Duration::from_secs(1);
         assert_eq!(notice(&held, later), None);
     }

@@ -20,11 +20,10 @@ impl KeepaliveMonitor {
     pub(super) fn negotiated(headers: &HeaderMap) -> Self {
         let interval = headers
             .get(KEEP_ALIVE)
-            .and_then(|header| header.to_str().ok());
-        let interval = interval.and_then(parse_grpc_timeout);
-        // Ignore intervals that the protocol does not allow.
-        let interval =
-            interval.filter(|interval| !interval.is_zero() && *interval <= MAX_KEEP_ALIVE);
+            .and_then(|header| header.to_str().ok())
+            .and_then(parse_grpc_timeout)
+            // Ignore intervals that the protocol does not allow.
+            .filter(|interval| !interval.is_zero() && *interval <= MAX_KEEP_ALIVE);
         Self(interval.map(SilenceTimer::new))
     }
 
@@ -39,7 +38,9 @@ impl KeepaliveMonitor {
             return Poll::Pending;
         };
         ready!(timer.poll(last, cx));
-        let (silence, interval) = (timer.timeout(), timer.interval());
+
+        let silence = timer.timeout();
+        let interval = timer.interval();
         Poll::Ready(Status::unavailable(format!(
             "the node sent nothing for {silence:?}, although it agreed to send something every {interval:?}"
         )))
@@ -53,8 +54,9 @@ pub(super) struct KeepaliveSender(Interval);
 impl KeepaliveSender {
     /// Starts the timer if the server's response `headers` ask for keepalives.
     pub(super) fn negotiated(headers: &HeaderMap) -> Option<Self> {
-        let interval = parse_grpc_timeout(headers.get(PROXIED)?.to_str().ok()?)?;
-        let interval = interval.clamp(MIN_CLIENT_KEEP_ALIVE, MAX_KEEP_ALIVE);
+        let header = headers.get(PROXIED)?.to_str().ok()?;
+        let interval = parse_grpc_timeout(header)?.clamp(MIN_CLIENT_KEEP_ALIVE, MAX_KEEP_ALIVE);
+
         let mut timer = interval_at(Instant::now() + interval, interval);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Some(Self(timer))
@@ -62,6 +64,7 @@ impl KeepaliveSender {
 
     /// Returns a keepalive if one is due. It reports the bytes `received` on the stream.
     pub(super) fn poll(&mut self, received: u64, cx: &mut Context<'_>) -> Option<GrpcFrame> {
+        // Only a pending poll registers the waker for the next tick.
         let mut is_due = false;
         while self.0.poll_tick(cx).is_ready() {
             is_due = true;

@@ -38,6 +38,7 @@ impl Fallback {
         if self.support() != LaneSupport::No || lane.state.lock().is_started() {
             return send(lane);
         }
+
         let sent = send(&self.default);
         *last_used = Some(self.default.state.lock().queue().stream());
         sent
@@ -57,37 +58,46 @@ impl Fallback {
         follows: bool,
     ) -> Result<OpenedStream, StreamEnd> {
         self.barrier().await?;
+
         let mut support = self.default.opener.lanes.subscribe();
         if *support.borrow() == LaneSupport::Yes {
             let opened = lane.opener.open(body, None, stream, follows, None).await;
             return opened.map_err(|end| self.check_support(end));
         }
+
+        // Also open the default stream, whose response headers show whether lanes are supported.
         let mut default_outcome = support.clone();
         let needs_open = self.default.state.lock().begin();
         if let Some(needs_open) = needs_open {
             self.default.open_if(needs_open);
         }
+
         // Go servers answer the default stream only with a reply, but reject the lane at once.
         let (release, held) = oneshot::channel();
         let opening = async {
-            let opened = lane.opener.open(body, None, stream, follows, Some(held));
-            let opened = match opened.await {
+            let opened = lane
+                .opener
+                .open(body, None, stream, follows, Some(held))
+                .await;
+            let max_wait = match &opened {
+                // The lane's handlers find their caller through the default stream.
+                Ok(_) => MAX_DEFAULT_STREAM_WAIT,
+                // The node may allow only one connection, so see how the default stream fares.
                 Err(end)
                     if could_not_connect(&end.status) && self.default.failures.check().is_ok() =>
                 {
-                    // The node may allow only one connection, so see how the default stream fares.
-                    let _ = timeout(ASSUME_ACCEPTED_AFTER, default_outcome.changed()).await;
-                    return Err(end);
+                    ASSUME_ACCEPTED_AFTER
                 }
-                opened => opened?,
+                Err(_) => return opened,
             };
-            // The lane's handlers find their caller through the default stream.
-            let _ = timeout(MAX_DEFAULT_STREAM_WAIT, default_outcome.changed()).await;
-            Ok::<_, StreamEnd>(opened)
+            let _ = timeout(max_wait, default_outcome.changed()).await;
+            opened
         };
+
+        // `None` if the default stream rules out lanes first.
         let opened = tokio::select! {
             biased;
-            _ = support.wait_for(|it| *it == LaneSupport::No) => None,
+            _ = support.wait_for(|support| *support == LaneSupport::No) => None,
             opened = opening => Some(opened),
         };
         match opened {
@@ -120,6 +130,7 @@ impl Fallback {
         let mut last_used = self.last_used.lock();
         default.opener.lanes.send_replace(LaneSupport::No);
         lane.opener.channels.disconnect();
+
         let unsent = lane
             .state
             .lock()
@@ -130,6 +141,7 @@ impl Fallback {
             default.update_timer(timer);
         }
         *last_used = Some(default.state.lock().queue().stream());
+
         let status = Status::unavailable("the node does not support lanes");
         StreamEnd::new(status, BackoffAction::None)
     }
@@ -141,8 +153,11 @@ impl Fallback {
         if *self.last_used.lock() <= *self.default.emptied.lock() {
             return Ok(());
         }
-        let dispatched = self.default.barrier().await;
-        dispatched.map_err(|status| StreamEnd::new(status, BackoffAction::None))?;
+
+        self.default
+            .barrier()
+            .await
+            .map_err(|status| StreamEnd::new(status, BackoffAction::None))?;
         *self.last_used.lock() = None;
         Ok(())
     }
@@ -153,6 +168,7 @@ impl Fallback {
         if end.status.code() != Code::Unimplemented {
             return end;
         }
+
         self.default.opener.lanes.send_replace(LaneSupport::No);
         let status = Status::unavailable("the node no longer supports lanes; retry the call");
         StreamEnd::new(status, BackoffAction::None)

@@ -11,11 +11,14 @@ mod flush;
 mod head_of_line;
 mod keepalive;
 mod lane_fallback;
+mod one_way_ledger;
 mod open;
 mod reader;
 mod reply_channel;
+mod request;
 mod reverse;
 mod shared_state;
+mod small_frames;
 mod state;
 mod stragglers;
 mod unacked;
@@ -24,8 +27,8 @@ pub(crate) use call_ids::CallIds;
 pub(crate) use driver::StreamOptions;
 pub(crate) use open::ReverseStream;
 pub(crate) use reply_channel::{Event, EventBatch, Reply, ReplyChannel};
+pub(crate) use request::{Origin, Request};
 pub(crate) use reverse::{ReverseServer, ReverseService, ReverseSession};
-pub(crate) use state::{Origin, Request};
 
 use std::iter;
 use std::sync::Arc;
@@ -36,9 +39,8 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use self::driver::Driver;
-use self::head_of_line::Blocker;
 use self::open::{LaneSupport, Opener};
-use self::state::Arrival;
+use self::request::Arrival;
 use crate::client::nested::BlockingCall;
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::Channels;
@@ -63,11 +65,13 @@ impl NodeStream {
     ) -> Self {
         let opener = Opener::new(channels, reverse_stream, Arc::clone(&info.options));
         let stream = Self(Arc::new(Driver::new(info, opener, call_ids, options)));
-        stream.0.opener.set_lane_support(if stream.is_to_itself() {
+
+        let support = if stream.is_to_itself() {
             LaneSupport::Yes
         } else {
             LaneSupport::Unknown
-        });
+        };
+        stream.0.opener.set_lane_support(support);
         stream
     }
 
@@ -95,8 +99,10 @@ impl NodeStream {
     #[inline]
     fn drivers(&self) -> impl Iterator<Item = &Arc<Driver>> {
         let fallback = self.0.fallback.as_ref();
-        let guard = fallback.map(|it| it.last_used.lock());
-        let drivers = iter::once(&self.0).chain(fallback.map(|it| &it.default));
+        let guard = fallback.map(|fallback| fallback.last_used.lock());
+        let drivers = iter::once(&self.0).chain(fallback.map(|fallback| &fallback.default));
+
+        // The closure owns the guard, so the iterator holds the lock.
         drivers.inspect(move |_| {
             let _held = &guard;
         })
@@ -108,9 +114,12 @@ impl NodeStream {
         let stream = state.queue().stream();
         let opened = state.queue().opened();
         drop(state);
+
         if let Some(Control::Grant(grant)) = Control::from_callee(reply) {
-            return self.0.state.grant(stream, grant);
+            self.0.state.grant(stream, grant);
+            return;
         }
+
         let at = Instant::now();
         let arrival = Arrival {
             opened: opened.unwrap_or(at),
@@ -119,6 +128,7 @@ impl NodeStream {
             measures_each: false,
             server: None,
         };
+
         let mut woken = Vec::new();
         self.0.deliver(stream, reply, &arrival, &mut woken);
         woken.into_iter().for_each(Waker::wake);
@@ -168,13 +178,19 @@ impl NodeStream {
     pub(crate) fn send_or_wait(&self, frame: GrpcFrame, origin: Origin) -> Result<bool, Status> {
         self.route(|driver| {
             driver.failures.check()?;
-            let sent = driver.state.send(&frame, origin);
-            let had_capacity = sent.is_ok();
-            driver.open_if(sent.unwrap_or_else(|origin| {
-                tracing::trace!(node = %driver.info.id, "parked behind the send queue");
-                driver.state.lock().park(frame, origin)
-            }));
-            Ok(had_capacity)
+
+            match driver.state.send(&frame, origin) {
+                Ok(needs_open) => {
+                    driver.open_if(needs_open);
+                    Ok(true)
+                }
+                Err(origin) => {
+                    tracing::trace!(node = %driver.info.id, "parked behind the send queue");
+                    let needs_open = driver.state.lock().park(frame, origin);
+                    driver.open_if(needs_open);
+                    Ok(false)
+                }
+            }
         })
     }
 
@@ -201,8 +217,9 @@ impl NodeStream {
     pub(crate) async fn flush(&self) {
         let had_unconfirmed = self.unconfirmed() > 0;
         self.0.flush().await;
+
         // The messages may have moved to the default stream since that was flushed.
-        if let Some(fallback) = self.0.fallback.as_ref().filter(|_| had_unconfirmed) {
+        if had_unconfirmed && let Some(fallback) = &self.0.fallback {
             fallback.default.flush().await;
         }
     }
@@ -215,7 +232,7 @@ impl NodeStream {
 
     /// Returns how long the node has started none of its one-way messages, and their number.
     pub(crate) fn stall(&self) -> Option<(Duration, u64)> {
-        self.0.state.lock().unacked().stall()
+        self.0.state.lock().one_way().stall()
     }
 
     /// Removes a one-way message that has not been sent yet.
@@ -231,33 +248,38 @@ impl NodeStream {
         let Some(blocker) = self.0.blocked.since(sent) else {
             return Deadline::exceeded();
         };
+
         let is_ahead = blocker.call_id != call_id.get();
         let exceeded = Deadline::exceeded();
-        let late = exceeded.message();
-        Status::deadline_exceeded(match blocker.limit {
+        let prefix = exceeded.message();
+        let message = match blocker.limit {
             Some(limit) if is_ahead => format!(
-                "{late}: the node reached its limit of {limit} handlers per stream; make fewer calls at once, or raise its StreamLimits::handlers"
+                "{prefix}: the node reached its limit of {limit} handlers per stream; make fewer calls at once, or raise its StreamLimits::handlers"
             ),
             None if is_ahead => format!(
-                "{late}: the handler of an earlier call of {} blocked the node's stream; call ctx.release() in that handler, or reply sooner",
+                "{prefix}: the handler of an earlier call of {} blocked the node's stream; call ctx.release() in that handler, or reply sooner",
                 blocker.method
             ),
             // A process that calls itself can deadlock on its own handler.
             None if self.is_to_itself() => format!(
-                "{late}: the handler blocked other calls from this process to itself; if it made those calls, call ctx.release() first"
+                "{prefix}: the handler blocked other calls from this process to itself; if it made those calls, call ctx.release() first"
             ),
             _ => return exceeded,
-        })
+        };
+        Status::deadline_exceeded(message)
     }
 
     /// Returns `true` if the given handler of this process blocks a call sent to this node at
     /// `sent`. That is a self-deadlock, so the node must be this process.
     pub(crate) fn is_blocked_by(&self, handler: BlockingCall, sent: Instant) -> bool {
-        let is_handler =
-            |blocker: Blocker| blocker.limit.is_none() && blocker.call_id == handler.call_id;
-        handler.caller == self.0.info.id
-            && self.is_to_itself()
-            && self.0.blocked.since(sent).is_some_and(is_handler)
+        if handler.caller != self.0.info.id || !self.is_to_itself() {
+            return false;
+        }
+
+        self.0
+            .blocked
+            .since(sent)
+            .is_some_and(|blocker| blocker.limit.is_none() && blocker.call_id == handler.call_id)
     }
 
     /// Returns `true` if the node is this process.
@@ -305,8 +327,8 @@ impl NodeStream {
 /// Enqueues a message on the stream of `driver`. See [`NodeStream::send`].
 fn send(driver: &Arc<Driver>, frame: &GrpcFrame, origin: Origin) -> Result<(), Status> {
     driver.failures.check()?;
-    let sent = driver.state.send(frame, origin);
-    driver.open_if(sent.map_err(|_| queue_full())?);
+    let needs_open = driver.state.send(frame, origin).map_err(|_| queue_full())?;
+    driver.open_if(needs_open);
     Ok(())
 }
 
@@ -323,7 +345,7 @@ impl Drop for NodeStream {
     }
 }
 
-debug_fields!(NodeStream, |it| (it.0.info.id));
+debug_fields!(NodeStream, |stream| (stream.0.info.id));
 
 #[cfg(test)]
 mod tests {
@@ -343,8 +365,10 @@ mod tests {
         let manager = Manager::builder().address("10.0.0.1:4000").connect_lazy();
         let manager = own.block_on(manager).expect("not connected yet");
         let node = manager.nodes().next().expect("a node");
+
         // Without its runtime, every stream ends immediately.
         drop(own);
+
         let (polled, each_poll) = mpsc::channel();
         thread::spawn(move || {
             let other = Runtime::new().expect("a runtime");
@@ -356,6 +380,7 @@ mod tests {
             }
             polled.send(()).expect("the test waits");
         });
+
         let returned = each_poll.recv_timeout(Duration::from_secs(60));
         returned.expect("each poll returns, so that a runtime can cancel the task");
     }

@@ -68,13 +68,11 @@ impl ReverseService {
     /// handlers. This breaks a reference cycle: replicas can hold nodes, whose streams hold this
     /// slot.
     pub(crate) fn end(&self) -> Option<Arc<dyn ReverseServer>> {
-        let mut server = self.0.write();
-        server.take()
+        self.0.write().take()
     }
 
     fn get(&self) -> Option<Arc<dyn ReverseServer>> {
-        let server = self.0.read();
-        server.clone()
+        self.0.read().clone()
     }
 }
 
@@ -158,6 +156,7 @@ impl ReverseCalls {
                 break;
             }
         }
+
         let ended = match &mut *self.state.lock() {
             SessionState::Open { requests, ended } => {
                 // The marker queues behind the calls that the session has not read yet.
@@ -191,11 +190,13 @@ impl ReverseCalls {
     /// Fails if no server is running or the queue is full.
     pub(super) fn enqueue(&self, message: &[u8]) -> Result<(), Status> {
         self.mark_active();
-        let Self { capacity, .. } = *self;
-        if self.queue()?.push(&GrpcFrame::received(message)) {
+
+        let had_capacity = self.queue()?.push(&GrpcFrame::received(message));
+        if had_capacity {
             return Ok(());
         }
-        let Capacity { messages, bytes } = capacity;
+
+        let Capacity { messages, bytes } = self.capacity;
         Err(Status::resource_exhausted(format!(
             "the client has {messages} requests or {bytes} bytes waiting, which is its limit"
         )))
@@ -221,10 +222,12 @@ impl ReverseCalls {
             }
             _ => return Err(not_served()),
         }
+
         let server = self.service.get().ok_or_else(not_served)?;
         let queue = Arc::new(Queue::new(self.capacity));
         let body = Body::new(QueueBody::new(Arc::clone(&queue), queue.stream()));
         let session = server.open(self.node, self.support, body, self.closed.clone())?;
+
         let open = SessionState::Open {
             requests: Arc::clone(&queue),
             ended: session.ended,

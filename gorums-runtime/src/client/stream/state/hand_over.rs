@@ -56,11 +56,13 @@ impl StreamState {
                 kind,
             });
         }
+
         unsent.extend(self.parked.drain(..).map(|(frame, origin)| Unsent {
             frame,
             origin,
             kind: Kind::Parked,
         }));
+
         self.is_started = false;
         self.reset_negotiation();
         self.unacked = Unacked::default();
@@ -78,9 +80,11 @@ impl StreamState {
         if let Kind::Parked = kind {
             return (self.park(frame, origin), TimerChange::Same);
         }
+
         let call_id = origin.call_id();
         let needs_open = self.send(&frame, origin);
         self.queue.wake();
+
         match kind {
             Kind::Straggler(deadline, decided_at) => {
                 (needs_open, self.detach(call_id, deadline, decided_at))

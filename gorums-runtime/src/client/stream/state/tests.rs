@@ -1,4 +1,5 @@
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,7 +8,7 @@ use fastrand::Rng;
 use super::*;
 use crate::client::options::DEFAULT_REPLY_LIMIT;
 use crate::client::stream::call_ids::CallIds;
-use crate::client::stream::reply_channel::EventBatch;
+use crate::client::stream::reply_channel::{EventBatch, ReplyChannel};
 use crate::rpc::MethodDescriptor;
 use crate::wire::{Deframer, MessageHeader, MethodName, Received, RpcStatus};
 
@@ -81,20 +82,22 @@ impl Call {
     /// Takes the received events as strings: "reply", "end" or an error code.
     fn events(&mut self) -> Vec<String> {
         self.channel.take(&mut self.batch);
-        let events = std::iter::from_fn(|| self.batch.next());
-        let name = |(_, event)| match event {
-            Event::Reply { .. } => "reply".to_string(),
-            Event::End => "end".to_string(),
-            Event::Failed(status, _) => format!("{:?}", Status::code(&status)),
-        };
-        events.map(name).collect()
+        std::iter::from_fn(|| self.batch.next())
+            .map(|(_, event)| match event {
+                Event::Reply { .. } => "reply".to_string(),
+                Event::End => "end".to_string(),
+                Event::Failed(status, _) => format!("{:?}", status.code()),
+            })
+            .collect()
     }
 }
 
 /// Drains the queue and returns the call ids, negated for cancellations.
 fn sent(state: &mut StreamState) -> Vec<i64> {
-    let (mut batch, stream) = (Batch::default(), state.queue().stream());
+    let mut batch = Batch::default();
+    let stream = state.queue().stream();
     let mut cx = Context::from_waker(Waker::noop());
+
     let mut all = Vec::new();
     // The queue may yield once to batch more messages.
     while (0..2).any(|_| state.poll_take(stream, &mut batch, &mut cx) == Poll::Ready(true)) {
@@ -106,6 +109,7 @@ fn sent(state: &mut StreamState) -> Vec<i64> {
 fn call_ids(bytes: Bytes) -> Vec<i64> {
     let mut deframer = Deframer::new(usize::MAX);
     deframer.push(bytes);
+
     let mut call_ids = Vec::new();
     while let Ok(Some(raw)) = deframer.next()
         && let Received::Message(message) = raw.decode()
@@ -133,6 +137,7 @@ fn answer(state: &mut StreamState, call_id: CallId, method: &[u8], kind: &str) -
     let frame = head.encode(&"a reply".to_string()).expect("it is small");
     let bytes = Bytes::copy_from_slice(&frame.as_slice()[5..]);
     let message = StreamMessage::decode(&bytes, &bytes).expect("it is well-formed");
+
     let mut woken = Vec::new();
     match state.answer(&message, &arrival(), &mut woken) {
         Answer::Only(request) => {
@@ -157,6 +162,7 @@ fn a_request_is_answered_once() {
     assert!(state.send(&frame(call.call_id, 1), call.origin()).0);
     assert_eq!(state.waiting().count(), 1);
     assert_eq!(sent(&mut state), [1]);
+
     assert_eq!(reply(&mut state, call_id(1)), "unexpected");
     assert_eq!(reply(&mut state, call.call_id), "delivered");
     assert_eq!(reply(&mut state, call.call_id), "unexpected");
@@ -182,6 +188,7 @@ fn a_node_that_streams_replies_ends_once() {
     for call in &calls {
         let _ = state.send(&frame(call.call_id, 1), call.origin());
     }
+
     let ends = ["end", "fail"];
     let method = b"proto.Storage.Watch";
     for (call, end) in calls.iter().zip(ends) {
@@ -193,6 +200,7 @@ fn a_node_that_streams_replies_ends_once() {
             "unexpected"
         );
     }
+
     assert_eq!(calls[0].events(), ["reply", "reply", "end"]);
     assert_eq!(calls[1].events(), ["reply", "reply", "Aborted"]);
 }
@@ -211,11 +219,13 @@ fn a_call_that_leaves_too_many_replies_unread_fails_on_that_node() {
     };
     let mut state = state(10);
     let _ = state.send(&frame(call.call_id, 1), call.origin());
+
     let method = b"proto.Storage.Watch";
     let mut reply = || answer(&mut state, call_id(0), method, "reply");
     assert_eq!([reply(), reply(), reply()], ["delivered"; 3]);
     assert_eq!(reply(), "unexpected");
     assert_eq!(call.events(), ["reply", "reply", "ResourceExhausted"]);
+
     state.open(true);
     assert_eq!(sent(&mut state), [-1], "the handler is cancelled");
 }
@@ -226,15 +236,13 @@ fn parked_messages_stay_in_order_after_a_cancellation() {
     let calls: Vec<_> = (0..5).map(|index| Call::new(index, &READ)).collect();
     let _ = state.send(&frame(calls[0].call_id, 900), calls[0].origin());
     assert!(!state.has_capacity(500));
-    let mut stand = |call: &Call, payload| {
-        let message = frame(call.call_id, payload);
-        let _ = state.park(message, call.origin());
-    };
-    stand(&calls[1], 500);
-    stand(&calls[2], 900);
-    stand(&calls[3], 100);
+
+    for (call, payload) in calls[1..].iter().zip([500, 900, 100]) {
+        let _ = state.park(frame(call.call_id, payload), call.origin());
+    }
     // It would fit, but must not overtake the parked messages.
     assert!(!state.has_capacity(1));
+
     assert!(state.cancel(calls[2].call_id).is_some());
     assert_eq!(sent(&mut state), [1, 2, 4]);
     assert!(state.has_capacity(1));
@@ -249,20 +257,25 @@ fn goaway_moves_only_unsent_requests_to_the_next_stream() {
     }
     assert_eq!(sent(&mut state), [1, 2]);
     let _ = state.send(&frame(calls[2].call_id, 10), calls[2].origin());
-    let (first, second) = (StreamNumber::FIRST, StreamNumber::FIRST.next());
+
+    let first = StreamNumber::FIRST;
+    let second = first.next();
     assert_eq!(state.start_drain(first, second), NeedsOpen(true));
     assert_eq!(state.start_drain(first, second.next()), NeedsOpen(false));
+
     let needs_open = state.send(&frame(calls[3].call_id, 10), calls[3].origin());
     assert_eq!(needs_open, NeedsOpen(false));
     assert_eq!(sent(&mut state), [3, 4]);
     assert_eq!(reply(&mut state, calls[0].call_id), "delivered");
     assert!(state.has_draining());
+
     let broken = state.fail_stream(first, second.next());
     assert_eq!(
         (broken.requests.len(), broken.needs_open),
         (1, NeedsOpen(false))
     );
     assert!(!state.has_draining());
+
     for request in broken.requests {
         let _ = request.fail(&Status::unavailable("broken"));
     }
@@ -281,15 +294,19 @@ fn cancellations_go_to_the_stream_of_their_request() {
         let _ = state.send(&frame(call.call_id, 10), call.origin());
     }
     assert_eq!(sent(&mut state), [1, 2]);
+
     // Both are still queued when the GOAWAY arrives.
     state.cancel(calls[0].call_id);
     let _ = state.send(&frame(calls[2].call_id, 10), calls[2].origin());
     let first = StreamNumber::FIRST;
     assert_eq!(state.start_drain(first, first.next()), NeedsOpen(true));
+
     state.cancel(calls[1].call_id);
     state.open(true);
     assert_eq!(sent(&mut state), [3]);
-    let (mut batch, mut cx) = (Batch::default(), Context::from_waker(Waker::noop()));
+
+    let mut batch = Batch::default();
+    let mut cx = Context::from_waker(Waker::noop());
     assert!(state.poll_take(first, &mut batch, &mut cx).is_ready());
     // The message with the id 0 marks the last request.
     assert_eq!(call_ids(batch.send()), [-1, 0, -2]);
@@ -307,17 +324,20 @@ fn send_one_way(state: &mut StreamState, count: u64) {
 #[test]
 fn one_way_losses_are_counted_per_stream() {
     let mut state = state(20);
-    let (first, second) = (StreamNumber::FIRST, StreamNumber::FIRST.next());
+    let first = StreamNumber::FIRST;
+    let second = first.next();
     send_one_way(&mut state, 3);
     assert_eq!(sent(&mut state).len(), 3);
     send_one_way(&mut state, 2);
     // Its answer comes on the second stream.
     let mut call = Call::new(0, &READ);
     let _ = state.send(&frame(call.call_id, 10), call.origin());
+
     assert_eq!(state.start_drain(first, second), NeedsOpen(true));
     assert_eq!(sent(&mut state).len(), 3);
     assert_eq!(reply(&mut state, call.call_id), "delivered");
     assert_eq!(call.events(), ["reply"]);
+
     assert_eq!(state.fail_stream(first, second.next()).one_way, 3);
     assert_eq!(state.fail_stream(second, second.next()).one_way, 2);
 }
@@ -325,9 +345,11 @@ fn one_way_losses_are_counted_per_stream() {
 #[test]
 fn completed_drain_confirms_one_way_messages() {
     let mut state = state(20);
-    let (first, second) = (StreamNumber::FIRST, StreamNumber::FIRST.next());
+    let first = StreamNumber::FIRST;
+    let second = first.next();
     send_one_way(&mut state, 3);
     assert_eq!(sent(&mut state).len(), 3);
+
     assert_eq!(state.start_drain(first, second), NeedsOpen(true));
     state.complete(first);
     assert_eq!(state.fail_stream(first, second.next()).one_way, 0);
@@ -341,16 +363,19 @@ fn broken_stream_fails_its_requests_but_not_parked_ones() {
     assert_eq!(sent(&mut state), [1]);
     let _ = state.send(&frame(calls[1].call_id, 900), calls[1].origin());
     let _ = state.detach(calls[0].call_id, Deadline::none(), None);
-    let waits = frame(calls[2].call_id, 500);
-    let _ = state.park(waits, calls[2].origin());
+    let parked = frame(calls[2].call_id, 500);
+    let _ = state.park(parked, calls[2].origin());
+
     let broken = state.fail_stream(StreamNumber::FIRST, StreamNumber::FIRST.next());
     assert_eq!(broken.needs_open, NeedsOpen(true));
+
     let unavailable = Status::unavailable("broken");
     let requests = broken.requests.into_iter();
     let decided = requests.filter_map(|request| request.fail(&unavailable).err());
     assert_eq!(decided.count(), 1);
     assert_eq!(calls[0].events(), [] as [&str; 0]);
     assert_eq!(calls[1].events(), ["Unavailable"]);
+
     assert_eq!(sent(&mut state), [3]);
     assert_eq!(reply(&mut state, calls[1].call_id), "unexpected");
     assert_eq!(reply(&mut state, calls[2].call_id), "delivered");
@@ -366,9 +391,11 @@ fn cancel_dequeues_the_request_and_notifies_extended_nodes() {
         assert_eq!(sent(&mut state), [1]);
         let _ = state.send(&frame(calls[1].call_id, 1), calls[1].origin());
         let _ = state.send(&frame(calls[2].call_id, 1), calls[2].origin());
+
         for call in &calls[..2] {
             assert!(state.cancel(call.call_id).is_some());
         }
+
         state.open(is_extended);
         assert!(state.cancel(calls[3].call_id).is_none());
         let told: &[i64] = if is_extended { &[-1, -2, -4, 3] } else { &[3] };
@@ -386,6 +413,7 @@ fn stragglers_are_bounded_by_limit_and_deadline() {
         let _ = state.send(&frame(call.call_id, 1), call.origin());
     }
     assert_eq!(sent(&mut state), [1, 2, 3]);
+
     let at = |seconds| Deadline::at(begin + Duration::from_secs(seconds));
     assert_eq!(
         state.detach(calls[0].call_id, at(5), None),
@@ -401,9 +429,11 @@ fn stragglers_are_bounded_by_limit_and_deadline() {
     );
     assert_eq!(sent(&mut state), [-1]);
     assert_eq!(reply(&mut state, calls[0].call_id), "unexpected");
+
     assert_eq!(state.expire(begin + Duration::from_secs(4)).len(), 1);
     assert_eq!(state.stragglers().timer, at(6).instant());
     assert_eq!(sent(&mut state), [-2]);
+
     assert_eq!(reply(&mut state, calls[2].call_id), "late");
     assert_eq!((state.late(), state.waiting().count()), (1, 0));
     assert!(state.expire(begin + Duration::from_secs(9)).is_empty());
@@ -424,9 +454,11 @@ fn small_frames_are_padded_when_many_are_unacknowledged() {
         assert_eq!(call_ids(bytes.clone()), [call.call_id.get() as i64]);
         bytes.len()
     };
+
     let small = (0..).take_while(|index| sent(&mut state, *index) < SMALL_FRAME_BYTES);
     let small = small.count() as u64;
     assert!((500..1000).contains(&small), "{small}");
+
     // The answer to a request shows that the node has read what was sent before it.
     assert_eq!(reply(&mut state, call_id(1)), "delivered");
     sent(&mut state, small + 1);
@@ -487,6 +519,7 @@ impl Run {
             channel,
             batch,
         };
+
         let frame = frame(call_id, self.rng.usize(..300));
         let mut ends = Vec::new();
         if self.state.has_capacity(frame.as_slice().len()) {
@@ -494,6 +527,7 @@ impl Run {
         } else {
             ends.push("refused")
         }
+
         let key = call_id.get() as i64;
         self.calls.insert(key, Tracked { call, ends });
     }
@@ -501,7 +535,7 @@ impl Run {
     fn transmit(&mut self) {
         for call_id in sent(&mut self.state) {
             if call_id < 0 {
-                self.at_node.retain(|waits| *waits != -call_id);
+                self.at_node.retain(|received| *received != -call_id);
                 continue;
             }
             assert!(call_id > self.latest, "requests arrive in their order");
@@ -520,7 +554,10 @@ impl Run {
 
     /// Picks a call that its caller still considers pending.
     fn any_open(&mut self) -> Option<i64> {
-        let open = self.calls.iter().filter(|(_, it)| it.ends.is_empty());
+        let open = self
+            .calls
+            .iter()
+            .filter(|(_, tracked)| tracked.ends.is_empty());
         let open: Vec<_> = open.map(|(call_id, _)| *call_id).collect();
         self.rng.choice(open)
     }
@@ -558,6 +595,7 @@ impl Run {
             // Decided calls are reported elsewhere.
             let _ = request.fail(&Status::unavailable("cut"));
         }
+
         self.at_node.clear();
         self.state.open(self.rng.bool());
     }
@@ -567,6 +605,7 @@ impl Run {
         self.transmit();
         self.cut();
         assert_eq!(self.state.waiting().count(), 0, "seed {seed}");
+
         for (call_id, mut tracked) in self.calls {
             let events = tracked.call.events();
             let ends = events.len() + tracked.ends.len();
