@@ -94,6 +94,7 @@ impl MessageStreams {
                 streams[index..].rotate_left(1);
                 return Ok((queue, had_capacity));
             }
+            // That stream is closed, so a new one must follow it.
             previous = Some(stream.ended.clone());
         }
 
@@ -106,6 +107,7 @@ impl MessageStreams {
         if let Some(evicted) = streams.len().checked_sub(MAX_OPEN_STREAMS) {
             streams[evicted].queue.close();
         }
+
         let queue = Arc::new(Queue::new(self.capacity));
         queue.push_one_way(frame, call_id, notifier);
         let stream = Arc::new(MessageStream {
@@ -116,6 +118,7 @@ impl MessageStreams {
         });
         streams.push(Arc::clone(&stream));
         drop(streams);
+
         let task = StreamTask {
             stream,
             info: Arc::clone(&self.info),
@@ -173,6 +176,7 @@ impl StreamTask {
         if let Some(previous) = previous {
             previous.cancelled().await;
         }
+
         match self.answer(&channels).await {
             Ok(()) if self.stream.queue.is_drained() => self.stream.ended.cancel(),
             Ok(()) => self.fail(Status::unavailable(
@@ -190,21 +194,27 @@ impl StreamTask {
         if !response.headers().contains_key(FAILURES) {
             return reply(response, head).await.map(drop);
         }
-        let invalid = || Status::internal("the node sent an invalid failure report");
-        let (mut reports, mut handled, mut failed) = (replies(response, head).await?, 0, 0);
+
+        let mut reports = replies(response, head).await?;
+        let mut handled: usize = 0;
+        let mut failed = 0;
         while let Some(report) = reports.message().await? {
-            let status = RpcStatus::decode_status(&report).map_err(|_| invalid())?;
+            let status = RpcStatus::decode_status(&report).map_err(|_| invalid_report())?;
             let is_failure = status.code() != Code::Ok;
             if is_failure {
                 failed += 1;
             } else {
-                handled = status.message().parse().map_err(|_| invalid())?;
+                // An OK report carries the total number of handled messages.
+                handled = status.message().parse().map_err(|_| invalid_report())?;
             }
-            let settled = usize::saturating_add(handled, failed);
-            if settled > queue.one_way().0 {
-                return Err(invalid());
+
+            let settled = handled.saturating_add(failed);
+            let (sent, _queued) = queue.one_way();
+            if settled > sent {
+                return Err(invalid_report());
             }
             self.stream.settled.store(settled, Ordering::Relaxed);
+
             if is_failure {
                 self.info.record_loss(1);
                 self.info.record_refusal(status);
@@ -224,12 +234,15 @@ impl StreamTask {
         stream.queue.close();
         // The sender of a queued message reports the failure itself.
         let is_reported = stream.queue.fail(&status);
-        if let (sent @ 1.., _) = stream.unconfirmed() {
+
+        let (sent, _queued) = stream.unconfirmed();
+        if sent > 0 {
             info.report_loss(sent, &status);
         }
         if !is_reported && !info.is_closed() {
             info.fail_one_way(*start, status);
         }
+
         stream.ended.cancel();
     }
 }
@@ -240,6 +253,10 @@ impl Drop for StreamTask {
             self.fail(self.info.ended());
         }
     }
+}
+
+fn invalid_report() -> Status {
+    Status::internal("the node sent an invalid failure report")
 }
 
 /// Sends `requests` over `channel`, and returns the encoded reply. Dropping the future cancels the
@@ -253,6 +270,7 @@ pub(crate) async fn upload(
     let head = RequestHead::new(envelope, Arc::clone(options));
     let (mut client, request, path) = head.open(channel, requests).await?;
     let reply = client.client_streaming(request, path, head.codec()).await;
+
     // tonic at the server reports an oversized request in the same words.
     let kind = match envelope.method.max_reply_bytes() {
         Some(_) => "reply",

@@ -21,9 +21,11 @@ pub(super) fn frame(
     let len = message.encoded_len();
     let limit = options.max_message_size.for_requests(method);
     limit.check("request", len)?;
+
     let mut frame = Vec::with_capacity(PREFIX_BYTES + len);
     frame.extend_from_slice(&encode_prefix(false, len));
     message.append_to(&mut frame);
+
     if let Some(encoding) = options.send_compressed {
         let compressed = compress(encoding, &frame[PREFIX_BYTES..])?;
         if compressed.len() < len {
@@ -36,13 +38,16 @@ pub(super) fn frame(
 }
 
 fn compress(encoding: CompressionEncoding, message: &[u8]) -> Result<Vec<u8>, Status> {
-    let algorithm = Algorithm::matching(|it| it == encoding).next();
-    algorithm
-        .ok_or_else(|| io::Error::other("choose gzip or zstd, and enable its feature"))
-        .and_then(|algorithm| (algorithm.compress)(message))
-        .map_err(|error| {
-            Status::internal(format!(
-                "the request cannot be compressed with {encoding}: {error}"
-            ))
-        })
+    let compressed = match Algorithm::matching(|supported| supported == encoding).next() {
+        Some(algorithm) => (algorithm.compress)(message),
+        None => Err(io::Error::other(
+            "choose gzip or zstd, and enable its feature",
+        )),
+    };
+
+    compressed.map_err(|error| {
+        Status::internal(format!(
+            "the request cannot be compressed with {encoding}: {error}"
+        ))
+    })
 }

@@ -21,6 +21,9 @@ use crate::wire::FAILURES;
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 
+/// The value of [`FAILURES`] that also asks for the number of handled messages.
+const FAILURES_AND_HANDLED: HeaderValue = HeaderValue::from_static("2");
+
 /// Response-only headers, which are removed from requests.
 const NOT_IN_REQUESTS: [HeaderName; 3] = [
     HeaderName::from_static("grpc-status"),
@@ -49,19 +52,25 @@ impl RequestHead {
         {
             headers.insert(HeaderName::from_static(name), timeout);
         }
+
         for name in NOT_IN_REQUESTS {
             headers.remove(name);
         }
         headers.insert(TE, HeaderValue::from_static("trailers"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+
         if let Some(encoding) = options.send_compressed {
             insert(&mut headers, ENCODING, &encoding.to_string());
         }
         if !options.accept_compressed.is_empty() {
-            let accepted = options.accept_compressed.iter();
-            let accepted: String = accepted.map(|encoding| format!("{encoding},")).collect();
+            let accepted: String = options
+                .accept_compressed
+                .iter()
+                .map(|encoding| format!("{encoding},"))
+                .collect();
             insert(&mut headers, ACCEPT_ENCODING, &(accepted + "identity"));
         }
+
         Self {
             method: envelope.method,
             path: PathAndQuery::from_static(envelope.method.path()),
@@ -74,7 +83,7 @@ impl RequestHead {
     /// Asks the server to report each failed message of a message stream, and the number of
     /// handled ones.
     pub(super) fn request_failures(&mut self) {
-        self.headers.insert(FAILURES, HeaderValue::from_static("2"));
+        self.headers.insert(FAILURES, FAILURES_AND_HANDLED);
     }
 
     /// Checks the headers against the size limit.
@@ -126,11 +135,14 @@ impl RequestHead {
         body: Body,
     ) -> Result<(http::Response<Body>, Option<ServerId>), Status> {
         let mut channel = channels.channel();
-        let ready = channel.ready().await;
-        ready.map_err(|error| unavailable(error.into()))?;
-        let sent = Instant::now();
+        channel
+            .ready()
+            .await
+            .map_err(|error| unavailable(error.into()))?;
+
+        let sent_at = Instant::now();
         let mut response = send(channel, self.request(body), None).await?;
-        let server = channels.check_response(&mut response, sent)?;
+        let server = channels.check_response(&mut response, sent_at)?;
         Ok((response, server))
     }
 
@@ -146,6 +158,7 @@ impl RequestHead {
     {
         let mut client = self.client(service);
         client.ready().await?;
+
         let metadata = MetadataMap::from_headers(self.headers.clone());
         let request = Request::from_parts(metadata, Default::default(), message);
         Ok((client, request, self.path.clone()))
@@ -158,6 +171,7 @@ impl RequestHead {
         let mut client = Grpc::new(service)
             .max_decoding_message_size(self.max_message_size().max_frame_bytes())
             .max_encoding_message_size(self.options.max_message_size.max_bytes());
+
         if let Some(encoding) = self.options.send_compressed {
             // This only announces the encoding, because the frame is already compressed.
             client = client.send_compressed(encoding);
@@ -170,7 +184,7 @@ impl RequestHead {
 }
 
 fn insert(headers: &mut HeaderMap, name: HeaderName, value: &str) {
-    // Cannot fail: timeouts and the names of encodings are valid header values.
+    // Cannot fail: the names of encodings are valid header values.
     if let Ok(value) = HeaderValue::try_from(value) {
         headers.insert(name, value);
     }

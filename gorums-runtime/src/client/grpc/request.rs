@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use futures::{Stream, TryFutureExt, TryStreamExt};
+use futures::{Stream, StreamExt, TryFutureExt, TryStreamExt};
 use prost::Message;
 use tokio::time::Instant;
 use tonic::Status;
@@ -43,20 +43,12 @@ pub(crate) struct Failure {
     pub(crate) server: Option<ServerId>,
 }
 
-impl Failure {
-    /// Returns a function that attributes a status to `server`.
-    fn of(server: Option<ServerId>) -> impl Fn(Status) -> Self {
-        move |status| Self { status, server }
-    }
-
-    fn map(self, change: impl FnOnce(Status) -> Status) -> Self {
-        Self::of(self.server)(change(self.status))
-    }
-}
-
 impl From<Status> for Failure {
     fn from(status: Status) -> Self {
-        Self::of(None)(status)
+        Self {
+            status,
+            server: None,
+        }
     }
 }
 
@@ -71,10 +63,12 @@ impl EncodedRequest {
         if envelope.method.streams_requests() {
             head.request_failures();
         }
+
+        let frame = head
+            .check()
+            .and_then(|()| frame(envelope.method, message, options));
         Self {
-            frame: head
-                .check()
-                .and_then(|()| frame(envelope.method, message, options)),
+            frame,
             head: Arc::new(head),
         }
     }
@@ -90,8 +84,10 @@ impl EncodedRequest {
     where
         R: Message + Default + 'static,
     {
-        let reply = self.exchange(channels, notifier).await;
-        let reply = reply.map_err(|failure| failure.status)?;
+        let reply = self
+            .exchange(channels, notifier)
+            .await
+            .map_err(|failure| failure.status)?;
         decode_reply(|| R::decode(reply.bytes))
     }
 
@@ -101,21 +97,25 @@ impl EncodedRequest {
         self,
         channels: Channels,
     ) -> impl Stream<Item = Result<EncodedReply, Failure>> + Send + 'static {
-        let (deadline, limit) = (self.head.deadline(), self.head.max_message_size());
-        let replies = async move {
+        let deadline = self.head.deadline();
+        let limit = self.head.max_message_size();
+
+        let opening = async move {
             let body = Body::new(FrameBody::new(self.frame?, None));
             let (response, server) = self.head.send(&channels, body).await?;
-            let replies = response::replies(response, &self.head).await;
-            let replies = replies.map_err(Failure::of(server))?;
-            Ok::<_, Failure>(
-                replies
-                    .map_ok(move |bytes| EncodedReply { bytes, server })
-                    .map_err(Failure::of(server)),
-            )
+
+            match response::replies(response, &self.head).await {
+                Ok(replies) => Ok(replies.map(move |reply| attribute(reply, server))),
+                Err(status) => Err(Failure { status, server }),
+            }
         };
-        replies.try_flatten_stream().map_err(move |failure| {
-            failure.map(|status| normalise(limit.explain(status, "reply"), deadline))
-        })
+
+        opening
+            .try_flatten_stream()
+            .map_err(move |failure| Failure {
+                status: normalise(limit.explain(failure.status, "reply"), deadline),
+                server: failure.server,
+            })
     }
 
     /// Enqueues the request on the node's message stream for its method. Returns the queue, and
@@ -137,34 +137,48 @@ impl EncodedRequest {
         notifier: Option<SendNotifier>,
     ) -> Result<EncodedReply, Failure> {
         let Self { head, frame } = self;
-        let reply = async {
+        let exchange = async {
             let frame = frame?;
             if let Some(h2_client) = channels.h2_client() {
-                let request = Arc::clone(&head);
-                let sent = Instant::now();
-                let response = h2_client.exchange(move || request.request(()), frame, notifier);
-                let mut response = response.await?;
-                let server = channels.check_response(&mut response, sent)?;
-                let bytes = response::reply(response, &head)
-                    .await
-                    .map_err(Failure::of(server))?;
-                return Ok(EncodedReply { bytes, server });
+                let shared_head = Arc::clone(&head);
+                let sent_at = Instant::now();
+                let mut response = h2_client
+                    .exchange(move || shared_head.request(()), frame, notifier)
+                    .await?;
+                let server = channels.check_response(&mut response, sent_at)?;
+                return attribute(response::reply(response, &head).await, server);
             }
+
             let body = Body::new(FrameBody::new(frame, notifier));
             let (response, server) = head.send(&channels, body).await?;
-            let bytes = response::reply(response, &head)
-                .await
-                .map_err(Failure::of(server))?;
-            Ok(EncodedReply { bytes, server })
+            attribute(response::reply(response, &head).await, server)
         };
+
         let unanswered = Unanswered(&channels);
-        let reply: Result<_, Failure> = reply.await;
+        let reply = exchange.await;
+        // The call was not cancelled, so disarm the guard. It owns nothing that could leak.
         std::mem::forget(unanswered);
-        reply.map_err(|failure| failure.map(|status| normalise(status, head.deadline())))
+
+        reply.map_err(|failure| Failure {
+            status: normalise(failure.status, head.deadline()),
+            server: failure.server,
+        })
     }
 }
 
-/// A guard that records its call as cancelled.
+/// Attributes a reply or an error to the `server` that answered.
+#[inline]
+fn attribute(
+    reply: Result<Bytes, Status>,
+    server: Option<ServerId>,
+) -> Result<EncodedReply, Failure> {
+    match reply {
+        Ok(bytes) => Ok(EncodedReply { bytes, server }),
+        Err(status) => Err(Failure { status, server }),
+    }
+}
+
+/// A guard that records its call as cancelled when it is dropped.
 struct Unanswered<'a>(&'a Channels);
 
 impl Drop for Unanswered<'_> {

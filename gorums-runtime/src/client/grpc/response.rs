@@ -35,12 +35,14 @@ where
     if let Some(status) = status::failure(headers) {
         return Err(status);
     }
+
     let is_plain = response.status() == StatusCode::OK
         && !headers.contains_key(STATUS)
         && !headers.contains_key(ENCODING);
     if !is_plain {
         return read_by_tonic(response.map(Body::new), head).await;
     }
+
     let (parts, body) = response.into_parts();
     let mut body = pin!(body);
     let mut received = Received::default();
@@ -53,6 +55,7 @@ where
             }
             Err(frame) => frame.into_trailers().unwrap_or_default(),
         };
+
         match status::from_headers(&trailers) {
             Some(status) if status.code() == Code::Ok => return received.message(),
             Some(mut status) => {
@@ -64,6 +67,7 @@ where
             None => break,
         }
     }
+
     Err(Status::unknown(
         "the response ended without a status; a proxy may have truncated it",
     ))
@@ -88,6 +92,7 @@ impl Received {
             }
             self.joined.extend_from_slice(&data);
         }
+
         match self.len() {
             Some(len) if len > limit.max_bytes() => Err(limit.exceeded("reply", len)),
             Some(len) if self.bytes().len() - PREFIX_BYTES > len => Err(Status::internal(
@@ -118,6 +123,8 @@ impl Received {
         } else {
             self.joined.freeze()
         };
+
+        // The prefix starts with the flag for compression.
         match (bytes.first(), len) {
             (Some(0), Some(len)) if bytes.len() == PREFIX_BYTES + len => {
                 Ok(bytes.split_off(PREFIX_BYTES))
@@ -137,11 +144,12 @@ async fn read_by_tonic(
     response: http::Response<Body>,
     head: &RequestHead,
 ) -> Result<Bytes, Status> {
-    let (request, path) = (Request::new(AnyMessage::new(())), head.path().clone());
-    let reply = reader(response, head)
+    let request = Request::new(AnyMessage::new(()));
+    let path = head.path().clone();
+
+    reader(response, head)
         .unary(request, path, head.codec())
-        .await;
-    reply
+        .await
         .map(tonic::Response::into_inner)
         .map_err(|status| head.max_message_size().explain(status, "reply"))
 }
@@ -151,7 +159,9 @@ pub(super) async fn replies(
     response: http::Response<Body>,
     head: &RequestHead,
 ) -> Result<Streaming<Bytes>, Status> {
-    let (request, path) = (Request::new(AnyMessage::new(())), head.path().clone());
+    let request = Request::new(AnyMessage::new(()));
+    let path = head.path().clone();
+
     let mut reader = reader(response, head);
     let replies = reader.server_streaming(request, path, head.codec()).await?;
     Ok(replies.into_inner())
@@ -240,12 +250,14 @@ mod tests {
         let options = Arc::new(ManagerOptions::new(1024));
         let envelope = Envelope::new(&Call::DESCRIPTOR, None, Deadline::none(), Instant::now());
         let head = RequestHead::new(&envelope, options);
+
         for encoding in [None, Some("identity")] {
             let mut response = http::Response::new(Endless);
             if let Some(encoding) = encoding {
                 let encoding = HeaderValue::from_static(encoding);
                 response.headers_mut().insert(ENCODING, encoding);
             }
+
             let short = std::time::Duration::from_millis(20);
             let reply = tokio::time::timeout(short, reply(response, &head));
             assert!(reply.await.is_err());

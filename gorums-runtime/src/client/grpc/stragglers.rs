@@ -26,6 +26,7 @@ pub(crate) struct StragglerTasks {
 struct Unfinished {
     /// The key of the next straggler.
     next: u64,
+    /// The handle that cancels each straggler, and when its call was decided.
     oldest_first: BTreeMap<u64, (AbortHandle, Option<Instant>)>,
 }
 
@@ -42,10 +43,8 @@ impl StragglerTasks {
     #[cfg(feature = "metrics")]
     pub(crate) fn sample(&self) -> (usize, Option<Instant>) {
         let stragglers = &self.unfinished.lock().oldest_first;
-        (
-            stragglers.len(),
-            stragglers.values().next().and_then(|(_, since)| *since),
-        )
+        let oldest_since = stragglers.values().next().and_then(|(_, since)| *since);
+        (stragglers.len(), oldest_since)
     }
 
     /// Runs `call` in the background. If it expires first, cancels it and reports the error.
@@ -59,25 +58,37 @@ impl StragglerTasks {
         if self.policy.limit == 0 {
             return;
         }
-        let (policy, since) = (self.policy, self.policy.since(decided_at));
+
+        let policy = self.policy;
+        let since = policy.since(decided_at);
         let (call, abort) = abortable(async move {
             let Some(expiry) = policy.expiry(since, deadline) else {
-                return call.await;
+                call.await;
+                return;
             };
             if timeout_at(expiry, call).await.is_err() {
                 report(policy.error(expiry, deadline.instant()));
             }
         });
+
         let mut unfinished = self.unfinished.lock();
-        let entry = EntryGuard(Arc::clone(&self.unfinished), unfinished.next);
-        unfinished.oldest_first.insert(entry.1, (abort, since));
+        let entry = EntryGuard {
+            unfinished: Arc::clone(&self.unfinished),
+            key: unfinished.next,
+        };
+        unfinished.oldest_first.insert(entry.key, (abort, since));
         unfinished.next += 1;
-        let is_full = unfinished.oldest_first.len() > self.policy.limit;
-        let oldest = is_full.then(|| unfinished.oldest_first.pop_first());
+
+        let evicted = if unfinished.oldest_first.len() > policy.limit {
+            unfinished.oldest_first.pop_first()
+        } else {
+            None
+        };
         drop(unfinished);
-        if let Some((_, (oldest, _))) = oldest.flatten() {
+        if let Some((_, (oldest, _))) = evicted {
             oldest.abort();
         }
+
         self.tasks.spawn(async move {
             let _entry = entry;
             // An error means that the straggler was evicted.
@@ -87,11 +98,14 @@ impl StragglerTasks {
 }
 
 /// A guard that removes a straggler's entry when its task ends or is dropped.
-struct EntryGuard(Arc<Mutex<Unfinished>>, u64);
+struct EntryGuard {
+    unfinished: Arc<Mutex<Unfinished>>,
+    key: u64,
+}
 
 impl Drop for EntryGuard {
     fn drop(&mut self) {
-        self.0.lock().oldest_first.remove(&self.1);
+        self.unfinished.lock().oldest_first.remove(&self.key);
     }
 }
 
@@ -109,6 +123,7 @@ mod tests {
         for _ in 0..100 {
             stragglers.push(std::future::ready(()), Deadline::none(), None, drop);
         }
+
         let ended = async {
             while stragglers.unfinished.lock().oldest_first.len() > 1 {
                 tokio::task::yield_now().await;
