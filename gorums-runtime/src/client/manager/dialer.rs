@@ -29,6 +29,14 @@ pub(super) struct Dialer {
     runtime_watch: RuntimeWatch,
 }
 
+/// The outcome for a node without an id if its name does not resolve.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum IfUnresolved {
+    Fail,
+    /// Log a warning and derive the id from the name, because the node may be down.
+    UseName,
+}
+
 /// A validated address and endpoint for a new or moving node.
 ///
 /// Creating one runs the user's `endpoint` closure, so the pool must not be locked meanwhile.
@@ -46,7 +54,8 @@ impl Destination {
     pub(super) fn is_stale(&self, nodes: &Configuration) -> bool {
         match (&self.node, nodes.node(self.address.id).ok()) {
             (Some(before), Some(now)) => !before.is(&now),
-            (before, now) => before.is_some() || now.is_some(),
+            (Some(_), None) | (None, Some(_)) => true,
+            (None, None) => false,
         }
     }
 
@@ -159,6 +168,7 @@ impl Dialer {
             Some((itself, options)) if *itself == address.id => options,
             _ => &self.connection,
         };
+
         match Endpoint::new(&address, options, tasks.clone()) {
             Ok(endpoint) => Ok(Destination {
                 node: None,
@@ -173,12 +183,11 @@ impl Dialer {
         }
     }
 
-    /// Derives a node id from the resolved IP address or the Unix socket path. If resolution fails
-    /// and the node `may_be_down`, the id is derived from the name instead.
+    /// Derives a node id from the resolved IP address or the Unix socket path.
     pub(super) async fn id_of(
         &self,
         address: &str,
-        may_be_down: bool,
+        if_unresolved: IfUnresolved,
     ) -> Result<NodeId, ManagerError> {
         let address = Address::trim(address);
         let parsed = parse(address)?;
@@ -186,21 +195,25 @@ impl Dialer {
         if let Address::Unix(_) = parsed {
             return Ok(NodeId::from_text(address));
         }
+
         let source = match self.look_up(&parsed).await {
             Ok(socket) => return Ok(NodeId::from_address(socket)),
             Err(source) => source,
         };
-        let why = format!(
+
+        let reason = format!(
             "{source}; give the node an id, since the default id is derived from its IP address"
         );
-        if may_be_down {
-            telemetry::unresolved(address, &why);
-            return Ok(NodeId::from_text(&address.to_ascii_lowercase()));
+        match if_unresolved {
+            IfUnresolved::UseName => {
+                telemetry::unresolved(address, &reason);
+                Ok(NodeId::from_text(&address.to_ascii_lowercase()))
+            }
+            IfUnresolved::Fail => Err(ManagerError::InvalidAddress {
+                address: address.to_owned(),
+                source: io::Error::new(source.kind(), reason),
+            }),
         }
-        Err(ManagerError::InvalidAddress {
-            address: address.to_owned(),
-            source: io::Error::new(source.kind(), why),
-        })
     }
 
     /// Connects to `destination` and returns its node.
@@ -235,8 +248,10 @@ impl Dialer {
     async fn look_up(&self, address: &Address) -> io::Result<SocketAddr> {
         let resolving = self.connection.resolver.resolve(address);
         let resolved = tokio::time::timeout(self.connection.connect_timeout, resolving).await??;
-        let first = resolved.into_iter().min_by_key(SocketAddr::is_ipv6);
-        first.ok_or_else(|| io::ErrorKind::NotFound.into())
+
+        let first_ipv4 = resolved.iter().find(|socket| socket.is_ipv4());
+        let preferred = first_ipv4.or(resolved.first()).copied();
+        preferred.ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 }
 
@@ -264,6 +279,7 @@ pub(super) fn check_distinct<'a>(
 ) -> Result<(), ManagerError> {
     let mut by_id: HashMap<NodeId, NodeSpec> = HashMap::new();
     let mut by_address: HashMap<&Address, NodeSpec> = HashMap::new();
+
     for address in addresses {
         let second = address.spec();
         if let Some(first) = by_address.insert(&address.address, second.clone()) {
@@ -280,8 +296,10 @@ pub(super) fn check_distinct_ids(addresses: &[NodeAddress]) -> Result<(), Manage
     let mut by_id = HashMap::new();
     for second in addresses {
         if let Some(first) = by_id.insert(second.id, second) {
-            let (first, second) = (first.spec(), second.spec());
-            return Err(ManagerError::DuplicateId { first, second });
+            return Err(ManagerError::DuplicateId {
+                first: first.spec(),
+                second: second.spec(),
+            });
         }
     }
     Ok(())

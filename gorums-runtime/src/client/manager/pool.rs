@@ -42,13 +42,15 @@ fn check_addition<'a>(
     others: impl Iterator<Item = &'a Node>,
     address: &NodeAddress,
 ) -> Result<(), ManagerError> {
-    // Untrusted nodes may share an address among themselves.
-    let others = others.map(|other| other.info().address());
-    let others: Vec<_> = others.collect();
+    // Untrusted nodes may share an address among themselves, so compare only with the new one.
+    let others: Vec<_> = others.map(|other| other.info().address()).collect();
     let with_address = others.iter().find(|other| other.address == address.address);
     let with_id = others.iter().find(|other| other.id == address.id);
-    let conflict = with_address.or(with_id).map(|other| &**other);
-    check_distinct(conflict.into_iter().chain([address]))
+
+    match with_address.or(with_id) {
+        Some(conflict) => check_distinct([conflict.as_ref(), address]),
+        None => Ok(()),
+    }
 }
 
 impl Pool {
@@ -62,8 +64,7 @@ impl Pool {
 
     /// Returns the nodes in the order they were added.
     pub(super) fn current(&self) -> Configuration {
-        let nodes = self.nodes.read();
-        nodes.clone()
+        self.nodes.read().clone()
     }
 
     /// Adds a node. If several with the same id or address are added concurrently, one of them
@@ -71,6 +72,7 @@ impl Pool {
     pub(super) fn add(&self, node: &Node) -> Result<(), ManagerError> {
         let mut nodes = self.nodes.write();
         check_addition(nodes.nodes(), &node.info().address())?;
+
         node.join();
         *nodes = nodes.with([node.clone()]);
         Ok(())
@@ -81,6 +83,7 @@ impl Pool {
         let nodes = self.nodes.write();
         let others = nodes.nodes().filter(|other| other.id() != node.id());
         check_addition(others, &to.address)?;
+
         to.move_node(node);
         Ok(())
     }
@@ -93,13 +96,16 @@ impl Pool {
         dialer: &Dialer,
     ) -> Result<Node, ManagerError> {
         loop {
+            // The destination is created without the lock, so the pool can change meanwhile.
             let destination = dialer.destination_in(&self.current(), node_address(id, address)?)?;
             let mut nodes = self.nodes.write();
             if destination.is_stale(&nodes) {
                 continue;
             }
+
             let others = nodes.nodes().filter(|other| other.id() != id);
             check_addition(others, &destination.address)?;
+
             let (node, _) = destination.apply(dialer);
             // This is a no-op if the node was already in the pool.
             *nodes = nodes.with([node.clone()]);
@@ -123,6 +129,8 @@ impl Pool {
             Addresses::Trusted => check_distinct(&addresses)?,
             Addresses::Untrusted => check_distinct_ids(&addresses)?,
         }
+
+        // The destinations are created without the lock, so the pool can change meanwhile.
         let (mut nodes, destinations) = loop {
             let snapshot = self.current();
             let destinations = addresses
@@ -130,24 +138,35 @@ impl Pool {
                 .map(|address| dialer.destination_in(&snapshot, address.clone()))
                 .collect::<Result<Vec<_>, _>>()?;
             let nodes = self.nodes.write();
-            if !destinations.iter().any(|it| it.is_stale(&nodes)) {
+            if !destinations
+                .iter()
+                .any(|destination| destination.is_stale(&nodes))
+            {
                 break (nodes, destinations);
             }
         };
+
+        let mut all = Vec::with_capacity(destinations.len());
         let mut changed = Vec::new();
-        let all = destinations.into_iter().map(|destination| {
+        for destination in destinations {
             let (node, has_changed) = destination.apply(dialer);
-            changed.extend(has_changed.then(|| node.clone()));
-            node
-        });
-        let all = Configuration::of_manager(all.collect(), nodes.tasks().clone());
-        let before = std::mem::replace(&mut *nodes, all);
-        let removed = before.nodes().filter(|node| !nodes.contains(node.id()));
-        let removed = removed.inspect(|node| self.close(node)).map(Node::id);
-        Ok(NodeChanges {
-            removed: removed.collect(),
-            changed,
-        })
+            if has_changed {
+                changed.push(node.clone());
+            }
+            all.push(node);
+        }
+
+        let after = Configuration::of_manager(all, nodes.tasks().clone());
+        let before = std::mem::replace(&mut *nodes, after);
+
+        let mut removed = Vec::new();
+        for node in before.nodes() {
+            if !nodes.contains(node.id()) {
+                self.close(node);
+                removed.push(node.id());
+            }
+        }
+        Ok(NodeChanges { removed, changed })
     }
 
     /// Removes a node and closes its connections.
@@ -156,6 +175,7 @@ impl Pool {
         let node = nodes.node(id)?;
         let rest = nodes.nodes().filter(|other| other.id() != id);
         *nodes = Configuration::of_manager(rest.cloned().collect(), nodes.tasks().clone());
+
         self.close(&node);
         Ok(())
     }
@@ -163,6 +183,7 @@ impl Pool {
     /// Closes a node that has left the pool.
     fn close(&self, node: &Node) {
         node.remove(REMOVED);
+
         let mut closing = self.closing.lock();
         closing.push(node.without_guard());
         closing.retain(|node| node.unconfirmed_messages() > 0);

@@ -53,17 +53,19 @@ impl Manager {
         if self.dialer.tasks.is_closed() {
             return Ok(());
         }
+
         let _close = CloseOnDrop(self);
         let nodes = self.configuration();
         drain_all(&nodes, timeout).await;
-        let closing = self.pool.unconfirmed_on_removed();
-        let lost = self.dialer.lost_messages();
-        let of_current: usize = nodes.nodes().map(lost_messages).sum();
-        ShutdownError::check(
-            &nodes,
-            lost_messages,
-            closing + lost.saturating_sub(of_current),
-        )
+
+        // The manager's total includes the losses of removed nodes.
+        let unconfirmed_on_removed = self.pool.unconfirmed_on_removed();
+        let lost_in_total = self.dialer.lost_messages();
+        let lost_on_current: usize = nodes.nodes().map(lost_messages).sum();
+        let lost_on_removed =
+            unconfirmed_on_removed + lost_in_total.saturating_sub(lost_on_current);
+
+        ShutdownError::check(&nodes, lost_messages, lost_on_removed)
     }
 
     /// Shuts down a member's manager. It fails only for the requests that the timeout cuts off,
@@ -71,7 +73,12 @@ impl Manager {
     pub(crate) async fn shutdown_member(&self, timeout: Duration) -> Result<(), ShutdownError> {
         let _close = CloseOnDrop(self);
         let nodes = self.configuration();
-        if self.dialer.tasks.is_closed() || drain_all(&nodes, timeout).await {
+        if self.dialer.tasks.is_closed() {
+            return Ok(());
+        }
+
+        let is_drained = drain_all(&nodes, timeout).await;
+        if is_drained {
             return Ok(());
         }
         ShutdownError::check(&nodes, |_| 0, 0)
@@ -86,6 +93,7 @@ async fn drain_all(nodes: &Configuration, timeout: Duration) -> bool {
             lane.stream.track_calls();
         }
     }
+
     let drained = nodes
         .nodes()
         .map(|node| node.tasks().closed().run_until_cancelled(drain(node)));
@@ -102,6 +110,8 @@ async fn drain(node: &Node) {
     let drain = &node.info().drain;
     flush_one_way(node).await;
     drain.wait_for_calls().await;
+
+    // The steps of those calls may have sent further messages.
     if drain.has_late_one_way() {
         flush_one_way(node).await;
     }
@@ -114,6 +124,7 @@ async fn flush_one_way(node: &Node) {
         lane.message_streams.flush().await;
     });
     join_all(flushed).await;
+
     drain.detached.wait().await;
     drain.one_way.wait().await;
 }
@@ -155,9 +166,13 @@ impl Unfinished {
 }
 
 impl ShutdownError {
+    /// Fails if any request is unfinished or lost. `lost` counts the lost one-way messages of one
+    /// of `nodes`, and `removed` is their number for all removed nodes.
     fn check(nodes: &Configuration, lost: fn(&Node) -> usize, removed: usize) -> Result<(), Self> {
-        let nodes = nodes.nodes().filter_map(|it| Unfinished::at(it, lost(it)));
-        let nodes: Vec<_> = nodes.collect();
+        let nodes: Vec<_> = nodes
+            .nodes()
+            .filter_map(|node| Unfinished::at(node, lost(node)))
+            .collect();
         if nodes.is_empty() && removed == 0 {
             return Ok(());
         }
@@ -185,6 +200,7 @@ impl ShutdownError {
 impl fmt::Display for ShutdownError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("shutdown left requests unfinished")?;
+
         let mut separator = ':';
         for Unfinished {
             node,
@@ -198,6 +214,7 @@ impl fmt::Display for ShutdownError {
             )?;
             separator = ';';
         }
+
         if self.removed > 0 {
             write!(
                 f,
