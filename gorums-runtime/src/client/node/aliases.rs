@@ -41,10 +41,12 @@ impl Aliases {
             is_repairing: Mutex::new(false),
             returns: Mutex::default(),
         });
+
         let weak = Arc::downgrade(&watch);
         let mut nodes = self.0.lock();
         nodes.retain(|node| node.strong_count() > 0);
         nodes.push(weak.clone());
+
         channels.identify_servers(move |change| {
             let Some(node) = weak.upgrade() else { return };
             if change == ServerChange::Returned {
@@ -65,29 +67,30 @@ impl AliasWatch {
     fn alias(&self) -> Option<Arc<Self>> {
         let servers = self.channels.servers();
         let nodes = self.nodes.0.lock().clone();
+
         nodes.iter().filter_map(Weak::upgrade).find(|other| {
-            other
-                .channels
-                .servers()
-                .iter()
-                .any(|it| servers.contains(it))
-                && other.info.id != self.info.id
-                && !other.info.is_closed()
+            let other_servers = other.channels.servers();
+            let shares_server = other_servers.iter().any(|server| servers.contains(server));
+            shares_server && other.info.id != self.info.id && !other.info.is_closed()
         })
     }
 
     /// Reports the node and starts its repair, unless that is already running.
     fn report(self: &Arc<Self>, status: &Status) {
-        if !std::mem::replace(&mut *self.is_repairing.lock(), true) {
-            telemetry::same_server(self.info.id, status.message());
-            self.info.fail(Instant::now(), status.clone());
-            self.info.tasks.spawn(Arc::clone(self).repair());
+        let was_repairing = std::mem::replace(&mut *self.is_repairing.lock(), true);
+        if was_repairing {
+            return;
         }
+
+        telemetry::same_server(self.info.id, status.message());
+        self.info.fail(Instant::now(), status.clone());
+        self.info.tasks.spawn(Arc::clone(self).repair());
     }
 
     /// Reports that the node leads to several servers, at most once a minute.
     fn report_several_servers(&self) {
-        if self.returns.lock().record().is_some() {
+        let is_due = self.returns.lock().record().is_some();
+        if is_due {
             let status = Status::failed_precondition(
                 "the node's address leads to several servers in turn, so quorums need not intersect; give each replica its own address, without a load balancer",
             );
@@ -103,6 +106,7 @@ impl AliasWatch {
             self.channels.abort_stale(Candidates::All).await;
             attempts = attempts.saturating_add(1);
             sleep(Backoff::default().delay(attempts)).await;
+
             let mut is_repairing = self.is_repairing.lock();
             *is_repairing = self.alias().is_some();
             if !*is_repairing {
@@ -115,7 +119,8 @@ impl AliasWatch {
 /// Creates the error for two nodes that lead to the same server.
 #[cold]
 pub(crate) fn same_server(first: &NodeInfo, second: &NodeInfo) -> Status {
-    let (first, second) = (first.address(), second.address());
+    let first = first.address();
+    let second = second.address();
     Status::failed_precondition(format!(
         "{first} and {second} are the same server, which counts once; check their addresses and DNS records"
     ))

@@ -83,12 +83,14 @@ impl Lanes {
         if self.default.stream.is_reverse() {
             return Arc::clone(&self.default);
         }
+
         let mut named = self.named.lock();
-        Arc::clone(named.entry(name).or_insert_with(|| {
+        let lane = named.entry(name).or_insert_with(|| {
             let channels = self.default.channels.fork();
             let stream = self.default.stream.new_lane(channels.clone());
             Lane::new(info, channels, stream, limits)
-        }))
+        });
+        Arc::clone(lane)
     }
 
     pub(super) fn all(&self) -> Vec<Arc<Lane>> {
@@ -106,6 +108,7 @@ impl Lanes {
         for lane in self.named.lock().values() {
             lane.channels.replace(&channels.fork());
         }
+
         for lane in self.all() {
             lane.stream.reset();
         }

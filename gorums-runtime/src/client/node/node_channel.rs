@@ -52,8 +52,9 @@ impl Service<http::Request<Body>> for NodeChannel {
     type Future = BoxFuture<'static, Result<Self::Response, Status>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Status>> {
-        let ready = self.channel.poll_ready(cx);
-        ready.map_err(|error| lost(&self.node, Status::from_error(error.into())))
+        self.channel
+            .poll_ready(cx)
+            .map_err(|error| lost(&self.node, Status::from_error(error.into())))
     }
 
     fn call(&mut self, mut request: http::Request<Body>) -> Self::Future {
@@ -63,21 +64,24 @@ impl Service<http::Request<Body>> for NodeChannel {
         if let Err(status) = check_headers(request.uri().path(), request.headers(), max_bytes) {
             return ready(Err(status)).boxed();
         }
+
         // hyper 1 keeps sending a request body after its response has been dropped.
-        let (request, reader) = cancellable(request);
-        let channel = self.channel.clone();
+        let (request, cancel_on_drop) = cancellable(request);
+
         // Use the channel that was polled ready, and leave the clone behind.
-        let channel = std::mem::replace(&mut self.channel, channel);
+        let clone = self.channel.clone();
+        let channel = std::mem::replace(&mut self.channel, clone);
+
         async move {
-            let sent = Instant::now();
-            let response = send(channel, request, None).await;
-            let mut response = response.map_err(|status| lost(&node, status))?;
-            node.channels().check_response(&mut response, sent)?;
-            Ok(sanitize_response(
-                response,
-                Deadline::none(),
-                (node, reader),
-            ))
+            let sent_at = Instant::now();
+            let mut response = send(channel, request, None)
+                .await
+                .map_err(|status| lost(&node, status))?;
+            node.channels().check_response(&mut response, sent_at)?;
+
+            // The response body keeps the node connected and the request alive.
+            let guards = (node, cancel_on_drop);
+            Ok(sanitize_response(response, Deadline::none(), guards))
         }
         .boxed()
     }
@@ -88,7 +92,7 @@ fn lost(node: &Node, status: Status) -> Status {
     node.info().explain(normalise(status, Deadline::none()))
 }
 
-debug_fields!(NodeChannel, |it| (it.node));
+debug_fields!(NodeChannel, |channel| (channel.node));
 
 /// Wraps `request` so that dropping the guard cancels it.
 fn cancellable(request: http::Request<Body>) -> (http::Request<Body>, DropGuard) {
@@ -114,8 +118,7 @@ impl http_body::Body for CancellableBody {
         if self.cancelled.as_mut().poll(cx).is_ready() {
             return Poll::Ready(Some(Err(h2::Error::from(Reason::CANCEL).into())));
         }
-        let frame = Pin::new(&mut self.body).poll_frame(cx);
-        frame.map(|frame| frame.map(|frame| frame.map_err(Into::into)))
+        Pin::new(&mut self.body).poll_frame(cx).map_err(Into::into)
     }
 
     fn is_end_stream(&self) -> bool {

@@ -21,7 +21,13 @@ impl Node {
         let addresses = source.zip(self.socket_address());
         let is_known = addresses.is_some_and(|(new, old)| new.ip().to_canonical() == old.ip());
         let has_name = matches!(self.info().address().address, Address::Name { .. });
-        if has_name && !is_known && self.inner.seen_at.lock().replace(Instant::now()).is_none() {
+        if is_known || !has_name {
+            return;
+        }
+
+        // The new time extends a search that is already running.
+        let was_searching = self.inner.seen_at.lock().replace(Instant::now()).is_some();
+        if !was_searching {
             self.tasks().spawn(self.without_guard().follow_name());
         }
     }
@@ -39,7 +45,9 @@ impl Node {
     /// Ends the search in DNS if it has lasted long enough. Returns whether it goes on.
     fn continue_search(&self) -> bool {
         let mut seen_at = self.inner.seen_at.lock();
-        seen_at.take_if(|time| time.elapsed() >= MAX_DNS_LAG);
+        if seen_at.is_some_and(|time| time.elapsed() >= MAX_DNS_LAG) {
+            *seen_at = None;
+        }
         seen_at.is_some()
     }
 

@@ -27,7 +27,7 @@ impl Steps {
 
     pub(crate) fn record_answer(&self, server: ServerId) {
         let mut servers = self.servers.lock();
-        servers.retain(|it| *it != server);
+        servers.retain(|known| *known != server);
         if servers.len() == MAX_SERVERS {
             servers.remove(0);
         }

@@ -162,10 +162,12 @@ impl Connectivity {
             if self.closed.is_cancelled() {
                 return Err(Closed);
             }
+
             let connected = table.borrow_and_update().connected();
             if condition(&connected) {
                 return Ok(());
             }
+
             let listeners = Arc::clone(&table.borrow().listeners);
             tokio::select! {
                 biased;
@@ -189,6 +191,7 @@ impl Connectivity {
             seen: BTreeMap::new(),
             pending: VecDeque::new(),
         };
+
         let events = futures::stream::unfold(listener, |mut listener| async move {
             let event = listener.next().await?;
             Some((event, listener))
@@ -197,8 +200,8 @@ impl Connectivity {
     }
 }
 
-debug_fields!(Connectivity, |it| {
-    connected: it.connected(),
+debug_fields!(Connectivity, |connectivity| {
+    connected: connectivity.connected(),
 });
 
 /// A stream of connectivity changes that ends after the manager closes. Created by
@@ -234,14 +237,16 @@ impl Listener {
             if let Some(event) = self.pending.pop_front() {
                 return Some(event);
             }
+
             let is_closed = self.closed.is_cancelled();
-            let any_connected = self.compare();
+            let any_connected = self.queue_changes();
             if !self.pending.is_empty() {
                 continue;
             }
             if is_closed && !any_connected {
                 return None;
             }
+
             let listeners = Arc::clone(&self.table.borrow().listeners);
             tokio::select! {
                 biased;
@@ -254,32 +259,37 @@ impl Listener {
 
     /// Queues an event for each change since the last snapshot. Returns `true` if any node is
     /// connected.
-    fn compare(&mut self) -> bool {
+    fn queue_changes(&mut self) -> bool {
         let table = self.table.borrow_and_update();
         let mut changes = Vec::new();
+
         for (id, seen) in &self.seen {
             if !table.rows.contains_key(id) && seen.is_connected {
                 let removed = Status::unavailable(table.reason);
                 changes.push((table.clock, disconnected(*id, seen, Some(removed))));
             }
         }
+
         for (&id, row) in &table.rows {
             let seen = self.seen.get(&id);
-            let was_connected = seen.is_some_and(|seen| seen.is_connected);
             if seen.is_some_and(|seen| seen.changed == row.changed) {
                 continue;
             }
-            if was_connected {
+
+            // A node that has reconnected since the snapshot gets both events.
+            if seen.is_some_and(|seen| seen.is_connected) {
                 changes.push((row.changed, disconnected(id, row, None)));
             }
             if row.is_connected {
                 changes.push((row.changed, connected(id, row)));
             }
         }
+
         // A stable sort: both events of one row stay in their order.
         changes.sort_by_key(|(changed, _)| *changed);
         self.pending
             .extend(changes.into_iter().map(|(_, event)| event));
+
         self.seen.clone_from(&table.rows);
         table.rows.values().any(|row| row.is_connected)
     }
@@ -420,6 +430,7 @@ impl ConnectionRow {
             if self.added.set(added).is_err() {
                 return;
             }
+
             let row = Row {
                 added,
                 address,
@@ -450,8 +461,8 @@ impl ConnectionRow {
     /// Returns the node's state, unless it has been removed.
     pub(crate) fn get(&self) -> Option<NodeConnectivity> {
         let table = self.connections.0.borrow();
-        let row = table.rows.get(&self.id).filter(|row| self.is(row));
-        row.map(|row| row.state(self.id))
+        let row = table.rows.get(&self.id).filter(|row| self.owns(row))?;
+        Some(row.state(self.id))
     }
 
     /// Updates the node's address.
@@ -461,7 +472,7 @@ impl ConnectionRow {
 
     pub(crate) fn remove(&self) {
         self.connections.0.send_if_modified(|table| {
-            let is_here = table.rows.get(&self.id).is_some_and(|row| self.is(row));
+            let is_here = table.rows.get(&self.id).is_some_and(|row| self.owns(row));
             if is_here {
                 table.rows.remove(&self.id);
                 table.tick();
@@ -473,30 +484,27 @@ impl ConnectionRow {
     /// Applies `change`, and notifies listeners if `is_connected` changed.
     fn change(&self, change: impl FnOnce(&mut Row)) {
         self.connections.0.send_if_modified(|table| {
-            let Table {
-                rows,
-                clock,
-                listeners,
-                ..
-            } = table;
-            let Some(row) = rows.get_mut(&self.id).filter(|row| self.is(row)) else {
+            let Some(row) = table.rows.get_mut(&self.id).filter(|row| self.owns(row)) else {
                 return false;
             };
+
             let was_connected = row.is_connected;
             change(row);
-            let has_changed = row.is_connected != was_connected;
-            if has_changed {
-                listeners.notify_waiters();
-                *clock += 1;
-                row.changed = *clock;
-                row.since = SystemTime::now();
+            if row.is_connected == was_connected {
+                return false;
             }
-            has_changed
+
+            // This repeats `Table::tick`, because `row` borrows the table.
+            table.listeners.notify_waiters();
+            table.clock += 1;
+            row.changed = table.clock;
+            row.since = SystemTime::now();
+            true
         });
     }
 
     /// Returns `false` if `row` belongs to a later node with the same id.
-    fn is(&self, row: &Row) -> bool {
+    fn owns(&self, row: &Row) -> bool {
         self.added.get() == Some(&row.added)
     }
 }
@@ -532,8 +540,8 @@ mod tests {
 
     /// Returns the node ids of the ready events, negated for disconnections.
     fn ready(events: &mut ConnectivityEvents) -> Vec<i64> {
-        let mut next = || unconstrained(events.next()).now_or_never().flatten();
-        let ids = std::iter::from_fn(&mut next).map(|event| {
+        let ready = std::iter::from_fn(|| unconstrained(events.next()).now_or_never().flatten());
+        let ids = ready.map(|event| {
             let id = i64::from(event.node_id().get());
             if event.is_connected() { id } else { -id }
         });
@@ -552,15 +560,18 @@ mod tests {
             ..
         } = fixture();
         let rows = [1, 2, 3].map(|id| add(&connections, id));
+
         let mut early = connectivity.events();
         rows[2].open();
         rows[0].open();
         assert_eq!(ready(&mut early), [3, 1]);
+
         let mut late = connectivity.events();
         rows[2].fail(&broken());
         rows[1].open();
         assert_eq!(ready(&mut early), [-3, 2]);
         assert_eq!(ready(&mut late), [1, 2]);
+
         assert!(connectivity.is_connected(NodeId::new(2)));
         assert!(!connectivity.is_connected(NodeId::new(3)));
         let third = &connectivity.nodes()[2];
@@ -577,18 +588,22 @@ mod tests {
         } = fixture();
         let row = add(&connections, 1);
         let mut events = connectivity.events();
+
         for _ in 0..10 {
             row.open();
             row.fail(&broken());
         }
         assert!(ready(&mut events).is_empty());
+
         row.open();
         assert_eq!(ready(&mut events), [1]);
+
         for _ in 0..10 {
             row.fail(&broken());
             row.open();
         }
         assert_eq!(ready(&mut events), [-1, 1]);
+
         row.fail(&broken());
         assert_eq!(ready(&mut events), [-1]);
     }
@@ -604,11 +619,13 @@ mod tests {
         old.open();
         let mut events = connectivity.events();
         assert_eq!(ready(&mut events), [1]);
+
         old.remove();
         let new = add(&connections, 1);
         old.open();
         assert!(!connectivity.is_connected(NodeId::new(1)));
         assert_eq!(ready(&mut events), [-1]);
+
         new.open();
         old.fail(&broken());
         old.remove();
@@ -627,8 +644,10 @@ mod tests {
         row.open();
         let mut events = connectivity.events();
         assert_eq!(ready(&mut events), [1]);
+
         closed.cancel();
         assert!(unconstrained(events.next()).now_or_never().is_none());
+
         row.fail(&Status::unavailable("the manager is closed"));
         assert_eq!(ready(&mut events), [-1]);
         assert!(
@@ -648,6 +667,7 @@ mod tests {
         } = fixture();
         let rows = [1, 2].map(|id| add(&connections, id));
         assert_eq!(connectivity.wait_for(0).await, Ok(()));
+
         let waiting = connectivity.wait_for(2);
         let connecting = async {
             for row in &rows {
@@ -657,6 +677,7 @@ mod tests {
         };
         let (waited, ()) = tokio::join!(waiting, connecting);
         assert_eq!(waited, Ok(()));
+
         let closing = async {
             tokio::task::yield_now().await;
             closed.cancel();

@@ -38,7 +38,7 @@ pub(crate) struct DrainToken {
 impl DrainToken {
     /// Sets the policy under which the call may follow a failed attempt with another.
     pub(crate) fn with_retry(self, retry: Option<Retry>) -> Self {
-        let retried = retry.map(|it| it.codes).unwrap_or_default();
+        let retried = retry.map(|retry| retry.codes).unwrap_or_default();
         Self { retried, ..self }
     }
 
@@ -72,10 +72,14 @@ impl Drain {
     /// Returns whether a one-way call may start. During shutdown, only the steps of an earlier call
     /// may send one.
     pub(crate) fn admits_one_way(&self, is_awaited_step: bool) -> bool {
-        if self.has_begun() && is_awaited_step {
+        if !self.has_begun() {
+            return true;
+        }
+
+        if is_awaited_step {
             self.has_late_one_way.store(true, Ordering::Relaxed);
         }
-        is_awaited_step || !self.has_begun()
+        is_awaited_step
     }
 
     pub(crate) fn has_late_one_way(&self) -> bool {
