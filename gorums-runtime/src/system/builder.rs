@@ -154,12 +154,11 @@ impl SystemBuilder {
     /// Outside of a tokio runtime.
     pub async fn bind(self) -> Result<System, SystemError> {
         let own = self.members.iter().find(|(id, _)| *id == self.id);
-        let own = own.map(|(_, address)| address.clone());
-        let address = self
-            .listen
-            .clone()
-            .or(own)
-            .ok_or_else(|| self.not_a_member())?;
+        let own_address = own.map(|(_, address)| address);
+        let Some(address) = self.listen.as_ref().or(own_address).cloned() else {
+            return Err(self.not_a_member());
+        };
+
         let listener = Listener::bind(address).await?;
         self.build(listener.socket_address(), listener.into_incoming())
             .await
@@ -180,7 +179,8 @@ impl SystemBuilder {
         self,
         incoming: impl Stream<Item = io::Result<C>> + Send + 'static,
     ) -> Result<System, SystemError> {
-        let incoming = incoming.map(|accepted| accepted.map(|it| Box::pin(it) as BoxedConnection));
+        let incoming = incoming
+            .map(|accepted| accepted.map(|connection| Box::pin(connection) as BoxedConnection));
         self.build(None, Incoming::Connections(incoming.boxed()))
             .await
     }
@@ -193,10 +193,12 @@ impl SystemBuilder {
         if !self.members.iter().any(|(id, _)| *id == self.id) {
             return Err(self.not_a_member());
         }
+
         let (pipes, loopback) = loopback();
         let ids = self.members.iter().map(|(id, _)| *id);
         let reverse = ReverseService::default();
         let clients = Clients::of_system(ids.clone(), self.manager.clone().without_nodes());
+
         let mut options = self.manager.without_nodes().member(self.id, loopback);
         if let Some(name) = self.cluster {
             options = options.cluster(name);
@@ -205,19 +207,19 @@ impl SystemBuilder {
         if let Some(name) = local_identity.invalid_cluster() {
             return Err(SystemError::InvalidCluster { name });
         }
+
         #[cfg(feature = "_tls-any")]
-        let tls = self.credentials.map(|it| SystemTls::new(it, self.proof));
-        #[cfg(feature = "_tls-any")]
-        let tls = tls.transpose()?;
-        #[cfg(feature = "_tls-any")]
-        let options = match &tls {
-            Some(tls) => options.members_tls(tls.dialled()),
-            None => options,
+        let tls = match self.credentials {
+            Some(credentials) => Some(SystemTls::new(credentials, self.proof)?),
+            None => None,
         };
-        let manager = self
-            .members
-            .into_iter()
-            .fold(options, |manager, (id, address)| manager.node(id, address))
+        #[cfg(feature = "_tls-any")]
+        if let Some(tls) = &tls {
+            options = options.members_tls(tls.dialled());
+        }
+
+        let manager = options
+            .nodes(self.members)
             .reverse_service(reverse.clone())
             .connect_lazy()
             .await?;
@@ -225,6 +227,7 @@ impl SystemBuilder {
         if let Some(tls) = &tls {
             tls.check(&tls.credentials.current(), &manager, self.id)?;
         }
+
         let members = Members::of_system(
             local_identity,
             manager.membership(),
@@ -259,21 +262,21 @@ fn loopback() -> (mpsc::UnboundedReceiver<DuplexStream>, Connector) {
     let (accept, accepted) = mpsc::unbounded_channel();
     let connector = Connector::new(move |_| {
         let (client, server) = tokio::io::duplex(PIPE_CAPACITY_BYTES);
-        let sent = accept.send(server).map(|()| client);
-        let connected = sent.map_err(|_| {
-            io::Error::new(
+        let connected = match accept.send(server) {
+            Ok(()) => Ok(client),
+            Err(_) => Err(io::Error::new(
                 io::ErrorKind::ConnectionRefused,
                 "the system has been stopped",
-            )
-        });
+            )),
+        };
         std::future::ready(connected)
     });
     (accepted, connector)
 }
 
-debug_fields!(SystemBuilder, |it| {
-    id: it.id,
-    members: it.members,
-    listen: it.listen,
-    cluster: it.cluster,
+debug_fields!(SystemBuilder, |builder| {
+    id: builder.id,
+    members: builder.members,
+    listen: builder.listen,
+    cluster: builder.cluster,
 });

@@ -2,41 +2,37 @@
 
 mod builder;
 mod error;
+mod running;
 mod serving_client;
 #[cfg(feature = "_tls-any")]
 mod tls;
 
 pub use builder::SystemBuilder;
 pub use error::SystemError;
+pub use running::RunningSystem;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use futures::StreamExt;
 use tokio::io::DuplexStream;
 use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
-use tokio::time::Instant;
-use tokio_util::sync::{CancellationToken, DropGuard};
-use tokio_util::task::AbortOnDrop;
 
 #[cfg(feature = "_tls-any")]
 use self::tls::SystemTls;
 use crate::client::configuration::{Configuration, ConfigurationError, Membership};
 use crate::client::manager::{Addresses, Manager, ManagerError};
 use crate::client::node::Node;
-use crate::client::node_state::{Connectivity, ConnectivityEvent, ConnectivityEvents};
+use crate::client::node_state::Connectivity;
 use crate::client::stream::ReverseService;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::Credentials;
-use crate::observe::telemetry;
 use crate::rpc::NodeId;
+use crate::server::Server;
 use crate::server::accept::Incoming;
 use crate::server::peer::{Clients, Members};
 use crate::server::service::{ReplicaServer, Servable};
-use crate::server::{Server, ServerError, ended};
-use crate::status::{self, MemberWarnings, Problem, Problems, StatusService};
-use crate::util::{Mutex, debug_fields, delayable};
+use crate::status::{self, Problem, Problems, StatusService};
+use crate::util::{Mutex, debug_fields};
 
 /// One member of a cluster whose members call each other. It combines a [`Manager`] and a
 /// [`Server`] with a shared member list.
@@ -114,8 +110,9 @@ impl System {
         id: impl Into<NodeId>,
         members: impl IntoIterator<Item = (I, A)>,
     ) -> SystemBuilder {
-        let members = members.into_iter();
-        let members = members.map(|(id, address)| (id.into(), address.into()));
+        let members = members
+            .into_iter()
+            .map(|(id, address)| (id.into(), address.into()));
         SystemBuilder::new(id.into(), members.collect())
     }
 
@@ -293,12 +290,14 @@ impl System {
         members: impl IntoIterator<Item = (I, A)>,
         source: Addresses,
     ) -> Result<(), ManagerError> {
-        let members = members.into_iter();
-        let members = members.map(|(id, address)| (id.into(), address));
+        let members = members
+            .into_iter()
+            .map(|(id, address)| (id.into(), address));
         let changes = self.0.manager.change_to(members, source)?;
-        let changed = changes.changed.iter().map(Node::id);
-        let changed = changed.chain(changes.removed);
-        changed.for_each(|id| self.0.members.close_stale_streams(id));
+
+        for id in changes.changed.iter().map(Node::id).chain(changes.removed) {
+            self.0.members.close_stale_streams(id);
+        }
         Ok(())
     }
 
@@ -353,6 +352,7 @@ impl System {
             reverse,
             ..
         } = &*self.0;
+
         let mut server = services.into_service().clients(clients.clone());
         server.pipes = Some(pipes);
         #[cfg(feature = "metrics")]
@@ -361,9 +361,11 @@ impl System {
         if let Some(tls) = &self.0.tls {
             server.tls = Some(tls.credentials.clone());
         }
+
         // Join first, so that the handlers of reverse calls also see the membership.
         server.router = server.router.join(members.clone());
         reverse.begin(server.router.reverse_server());
+
         Ok(RunningSystem::start(
             self.id(),
             manager.clone(),
@@ -374,122 +376,8 @@ impl System {
     }
 }
 
-debug_fields!(System, |it| {
-    id: it.id(),
-    address: it.address(),
-    members: it.configuration(),
+debug_fields!(System, |system| {
+    id: system.id(),
+    address: system.address(),
+    members: system.configuration(),
 });
-
-/// A [`System`] that serves in the background. [`System::serve`] starts it.
-///
-/// Dropping it stops the system like [`stop`](Self::stop), but does not wait.
-#[derive(Debug)]
-#[must_use = "dropping a running system stops it"]
-pub struct RunningSystem {
-    manager: Manager,
-    reverse: ReverseService,
-    task: JoinHandle<Result<(), ServerError>>,
-    stop: DropGuard,
-}
-
-/// Logs peers as they connect and disconnect.
-async fn log_peer_events(own: NodeId, mut peers: ConnectivityEvents) {
-    while let Some(event) = peers.next().await {
-        match event {
-            ConnectivityEvent::Connected { node_id, address } if node_id != own => {
-                telemetry::peer_connected(node_id, &address);
-            }
-            ConnectivityEvent::Disconnected {
-                node_id,
-                address,
-                reason,
-            } if node_id != own => telemetry::peer_lost(node_id, &address, &reason),
-            _ => {}
-        }
-    }
-}
-
-/// Frees the replica even if the runtime shuts down before the system stops. See
-/// [`ReverseService::end`].
-struct EndOnDrop(ReverseService);
-
-impl Drop for EndOnDrop {
-    fn drop(&mut self) {
-        self.0.end();
-    }
-}
-
-impl RunningSystem {
-    fn start(
-        own: NodeId,
-        manager: Manager,
-        reverse: ReverseService,
-        server: Server,
-        incoming: Incoming,
-    ) -> Self {
-        let stop = CancellationToken::new();
-        let logger = tokio::spawn(log_peer_events(own, manager.connectivity().events()));
-        let logger = AbortOnDrop::new(logger.abort_handle());
-        let (stopped, closing) = (stop.clone(), manager.clone());
-        let calls = EndOnDrop(reverse.clone());
-        let serving = async move {
-            let grace = server.grace;
-            let served = async {
-                let served = server.run_accepting(incoming, stopped.cancelled()).await;
-                // The server may have stopped without being asked to.
-                stopped.cancel();
-                served
-            };
-            let mut warnings = MemberWarnings::new(closing.clone());
-            let answered = async {
-                stopped.run_until_cancelled(warnings.run()).await;
-                let stopped_at = Instant::now();
-                drop(logger);
-                // Reverse calls get the same grace period as the server's calls.
-                if let Some(server) = calls.0.end() {
-                    let _ = tokio::time::timeout(grace, server.ended()).await;
-                }
-                stopped_at
-            };
-            let (served, stopped_at) = futures::join!(served, answered);
-            // The manager closes last, because running handlers may still call their peers.
-            let remaining = grace.saturating_sub(stopped_at.elapsed());
-            if let Err(error) = closing.shutdown_member(remaining).await {
-                telemetry::shutdown_incomplete(&error.to_string());
-            }
-            warnings.finish();
-            served
-        };
-        Self {
-            manager,
-            reverse,
-            task: tokio::spawn(delayable(serving)),
-            stop: stop.drop_guard(),
-        }
-    }
-
-    /// Stops the system immediately, as if its process had been killed.
-    pub(crate) fn abort(&self) {
-        self.task.abort();
-        self.manager.close();
-        self.reverse.end();
-    }
-
-    /// Stops the system. It accepts no more calls. Handlers that are running may still call their
-    /// peers, for at most the server's [`grace`](Server::grace). The rest of that time goes to
-    /// [`Manager::shutdown`], so that stragglers and one-way messages reach the other members; the
-    /// event `shutdown_incomplete` reports any that the time cuts off. Then all connections are
-    /// closed, in both directions.
-    ///
-    /// # Errors
-    ///
-    /// If the server failed.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped, the system still stops.
-    pub async fn stop(self) -> Result<(), SystemError> {
-        drop(self.stop);
-        Ok(ended(self.task).await?)
-    }
-}

@@ -25,6 +25,7 @@ impl SystemTls {
     ) -> Result<Self, CredentialsError> {
         credentials.check_client()?;
         credentials.check_server()?;
+
         Ok(Self {
             credentials: RotatingCredentials::new(credentials.require_client_certificates()),
             proof,
@@ -52,15 +53,18 @@ impl SystemTls {
         manager: &Manager,
         id: NodeId,
     ) -> Result<(), SystemError> {
-        let certificate = credentials.certificate();
-        let certificate = certificate.ok_or(CredentialsError::NoCertificate)?;
+        let certificate = credentials
+            .certificate()
+            .ok_or(CredentialsError::NoCertificate)?;
         // A process that is no longer a member has no id to prove.
         let Ok(node) = manager.node(id) else {
             return Ok(());
         };
+
         let address = node.info().address();
         let host = address.host();
-        let outcome = self.proof.check(certificate, ClaimedMember { id, host });
-        outcome.map_err(|why| SystemError::Unproved { node_id: id, why })
+        self.proof
+            .check(certificate, ClaimedMember { id, host })
+            .map_err(|why| SystemError::Unproved { node_id: id, why })
     }
 }
