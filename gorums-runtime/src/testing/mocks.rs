@@ -74,6 +74,7 @@ pub fn undecided_call<M: Method>(
             replied.push(node);
         }
     }
+
     let unanswered = unanswered.into_iter().map(Into::into).collect();
     let mut error = quorum_call_error::<M>(kind, 0, errors);
     error.set_replies(replies.len(), replies);

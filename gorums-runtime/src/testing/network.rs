@@ -19,9 +19,12 @@ use crate::util::Mutex;
 /// The class E range, which is reserved and never routed.
 const ADDRESS_PREFIX: u32 = 0xf000_0000;
 
+/// The port of every host. Hosts differ only in their IP addresses.
+const PORT: u16 = 1;
+
 /// Returns the address of an in-memory host.
 pub(super) fn address(id: NodeId) -> SocketAddr {
-    (Ipv4Addr::from_bits(ADDRESS_PREFIX | id.get()), 1).into()
+    (Ipv4Addr::from_bits(ADDRESS_PREFIX | id.get()), PORT).into()
 }
 
 /// Returns the in-memory host at `address`.
@@ -106,6 +109,7 @@ impl Network {
     async fn connect(self, from: NodeId, address: SocketAddr) -> io::Result<Socket> {
         let to = host(address)?;
         let link = self.link(from, to);
+
         loop {
             let healed = self.0.healed.notified();
             if !link.is_paused() && !link.reversed().is_paused() {
@@ -113,6 +117,7 @@ impl Network {
             }
             healed.await;
         }
+
         self.dial(to, &link)
     }
 
@@ -120,10 +125,12 @@ impl Network {
     pub(super) fn dial(&self, to: NodeId, link: &Link) -> io::Result<Socket> {
         let listeners = self.0.listeners.lock();
         let listener = listeners.get(&to).ok_or(io::ErrorKind::ConnectionRefused)?;
+
         let _runtime = self.0.runtime.enter();
         let (client, server) = link.connect();
-        let accepted = listener.send(Ok(server));
-        accepted.map_err(|_| io::ErrorKind::ConnectionRefused)?;
+        listener
+            .send(Ok(server))
+            .map_err(|_| io::ErrorKind::ConnectionRefused)?;
         Ok(client)
     }
 }

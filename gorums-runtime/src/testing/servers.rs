@@ -62,11 +62,15 @@ impl Servers {
     ///
     /// Outside a tokio runtime.
     pub fn start(servers: impl IntoIterator<Item = (impl Servable<Server>, Link)>) -> Self {
-        let (network, mut hosts) = (Network::new(), BTreeMap::new());
+        let network = Network::new();
+        let mut hosts = BTreeMap::new();
+
         for (id, (server, link)) in (1..).map(NodeId::new).zip(servers) {
             let stop = CancellationToken::new();
-            let (incoming, stopped) = (network.listen(id), stop.clone().cancelled_owned());
+            let incoming = network.listen(id);
+            let stopped = stop.clone().cancelled_owned();
             let task = tokio::spawn(server.into_service().serve_connections(incoming, stopped));
+
             let host = Host {
                 link,
                 stop,
@@ -75,6 +79,7 @@ impl Servers {
             };
             hosts.insert(id, host);
         }
+
         let hosts = Arc::new(hosts);
         Self { network, hosts }
     }
@@ -98,8 +103,11 @@ impl Servers {
 
     fn connect_to(&self, address: SocketAddr) -> io::Result<Socket> {
         let id = network::host(address)?;
-        let host = self.hosts.get(&id);
-        self.connect(id, &host.ok_or(io::ErrorKind::ConnectionRefused)?.link)
+        let host = self
+            .hosts
+            .get(&id)
+            .ok_or(io::ErrorKind::ConnectionRefused)?;
+        self.connect(id, &host.link)
     }
 
     /// Kills a server: all connections on its link are reset, and it refuses new ones. Running
@@ -113,7 +121,9 @@ impl Servers {
     }
 
     pub(super) fn kill_all(&self) {
-        self.hosts.keys().for_each(|&id| self.kill(id));
+        for &id in self.hosts.keys() {
+            self.kill(id);
+        }
     }
 
     /// Starts a graceful shutdown of a server at once, and returns a future that waits for its end.
@@ -124,17 +134,21 @@ impl Servers {
     ///
     /// If the server fails.
     pub fn shutdown(&self, id: NodeId) -> impl Future<Output = Result<(), ServerError>> + use<> {
-        let task = self.hosts.get(&id).and_then(|host| {
-            host.stop.cancel();
-            host.task.lock().take()
-        });
+        let task = match self.hosts.get(&id) {
+            Some(host) => {
+                host.stop.cancel();
+                host.task.lock().take()
+            }
+            None => None,
+        };
+
         async {
             let Some(task) = task else { return Ok(()) };
-            task.await
-                .unwrap_or_else(|error| match error.try_into_panic() {
-                    Ok(payload) => panic::resume_unwind(payload),
-                    Err(_killed) => Ok(()),
-                })
+            match task.await {
+                Ok(served) => served,
+                Err(error) if error.is_panic() => panic::resume_unwind(error.into_panic()),
+                Err(_killed) => Ok(()),
+            }
         }
     }
 }

@@ -93,16 +93,17 @@ pub async fn systems_on<S: Servable<Server>>(
         network: Network::new(),
         hosts: Mutex::default(),
     };
+    if n == 0 {
+        return Err(SystemError::NotAMember {
+            node_id: NodeId::new(1),
+            members: Vec::new(),
+        });
+    }
+
     for id in systems.ids() {
         systems.start(id).await?;
     }
-    match n {
-        0 => Err(SystemError::NotAMember {
-            node_id: NodeId::new(1),
-            members: Vec::new(),
-        }),
-        _ => Ok(systems),
-    }
+    Ok(systems)
 }
 
 type Configure = dyn Fn(NodeId, SystemBuilder) -> SystemBuilder + Send + Sync;
@@ -138,8 +139,9 @@ impl Systems {
     /// If the system does not exist or is not running.
     pub fn system(&self, id: NodeId) -> System {
         let hosts = self.hosts.lock();
-        let host = hosts.get(&id);
-        let host = host.unwrap_or_else(|| panic!("system {id} is not running"));
+        let Some(host) = hosts.get(&id) else {
+            panic!("system {id} is not running");
+        };
         host.system.clone()
     }
 
@@ -150,7 +152,8 @@ impl Systems {
     /// # async fn example(systems: gorums_runtime::testing::Systems) -> Result<(), Box<dyn std::error::Error>> {
     /// use gorums_runtime::NodeId;
     ///
-    /// let (client, one) = (NodeId::new(101), NodeId::new(1));
+    /// let client = NodeId::new(101);
+    /// let one = NodeId::new(1);
     /// let manager = systems.client(client).connect_lazy().await?;
     /// systems.cut(one, client); // its requests arrive; the replies do not
     /// # Ok(())
@@ -178,6 +181,7 @@ impl Systems {
         if self.hosts.lock().contains_key(&id) {
             return Ok(());
         }
+
         let runtime = (self.runtime)(id);
         let mut starting = pin!(async {
             let members = self.ids().map(|id| (id, address(id).to_string()));
@@ -186,6 +190,7 @@ impl Systems {
             let system = (self.configure)(id, builder)
                 .accept(self.network.listen(id))
                 .await?;
+
             let running = system.serve((self.replica)(&system))?;
             Ok::<_, SystemError>(Host {
                 system,
@@ -193,11 +198,14 @@ impl Systems {
                 _runtime: runtime.clone(),
             })
         });
+
+        // Each poll enters the system's runtime, so that its tasks are spawned there.
         let host = poll_fn(|cx| {
             let _runtime = runtime.as_deref().map(Handle::enter);
             starting.as_mut().poll(cx)
         })
         .await?;
+
         self.hosts.lock().insert(id, host);
         Ok(())
     }
@@ -272,6 +280,7 @@ impl Systems {
             hosts.values().map(|host| host.system.clone()).collect()
         };
         let ids: Vec<NodeId> = running.iter().map(System::id).collect();
+
         for system in running {
             let connectivity = system.connectivity();
             // An error means that the system was killed in the meantime.

@@ -16,7 +16,16 @@ use crate::util::Mutex;
 /// idle.
 const TICK: Duration = Duration::from_millis(1);
 
+/// The ticks that a window covers in addition to the delay. Senders work ahead, and timers round
+/// arrivals up, so bytes stay in the window for longer than the delay.
+const WINDOW_SLACK_TICKS: u32 = 3;
+
 const MIN_SEGMENT_BYTES: usize = 1500;
+
+/// The size of each socket buffer, unless the link sets another.
+const DEFAULT_BUFFER_BYTES: usize = 64 << 10;
+
+const BITS_PER_BYTE: f64 = 8.0;
 
 /// Replaces the bandwidth-delay product if the rate is unlimited.
 const MAX_IN_FLIGHT_BYTES: usize = 4 << 20;
@@ -46,7 +55,7 @@ impl Default for Path {
         Self {
             bits_per_second: None,
             delay: Duration::ZERO,
-            buffer_bytes: 64 << 10,
+            buffer_bytes: DEFAULT_BUFFER_BYTES,
             is_paused: false,
             busy_until: None,
         }
@@ -55,9 +64,10 @@ impl Default for Path {
 
 impl Path {
     fn bytes_in(&self, time: Duration) -> usize {
-        self.bits_per_second.map_or(MAX_IN_FLIGHT_BYTES, |rate| {
-            (rate as f64 / 8.0 * time.as_secs_f64()) as usize
-        })
+        match self.bits_per_second {
+            Some(rate) => (rate as f64 / BITS_PER_BYTE * time.as_secs_f64()) as usize,
+            None => MAX_IN_FLIGHT_BYTES,
+        }
     }
 
     /// Returns the max bytes that one connection may have sent and not yet read.
@@ -65,7 +75,7 @@ impl Path {
         let in_flight = match self.bits_per_second {
             Some(0) => return 0,
             None if self.delay.is_zero() => 0,
-            _ => self.bytes_in(self.delay + 3 * TICK),
+            _ => self.bytes_in(self.delay + WINDOW_SLACK_TICKS * TICK),
         };
         self.buffer_bytes.saturating_add(in_flight)
     }
@@ -76,9 +86,12 @@ impl Path {
         let Some(rate) = self.bits_per_second else {
             return now;
         };
+
         let start = self.busy_until.map_or(now, |busy| busy.max(now));
-        let duration = Duration::from_secs_f64(bytes as f64 * 8.0 / rate as f64);
-        *self.busy_until.insert(start + duration)
+        let duration = Duration::from_secs_f64(bytes as f64 * BITS_PER_BYTE / rate as f64);
+        let end = start + duration;
+        self.busy_until = Some(end);
+        end
     }
 }
 
@@ -154,10 +167,10 @@ impl End {
 
     /// Delivers the segments that have arrived at `peer`.
     fn deliver(&mut self, peer: &mut Self, path: &Path, now: Instant) {
-        while self.next_arrival(path).is_some_and(|time| time <= now)
-            && let Some((_, segment)) = self.in_flight.pop_front()
-        {
-            peer.receive(segment);
+        while self.next_arrival(path).is_some_and(|time| time <= now) {
+            if let Some((_, segment)) = self.in_flight.pop_front() {
+                peer.receive(segment);
+            }
         }
     }
 
@@ -172,23 +185,30 @@ impl End {
         if path.is_paused {
             return None;
         }
+
         while !self.send_buffer.is_empty() {
-            if let Some(until) = self.sending_until.filter(|until| *until > now + TICK) {
+            if let Some(until) = self.sending_until
+                && until > now + TICK
+            {
                 return Some(until - TICK);
             }
             let capacity = path.window().saturating_sub(peer.window_used);
             if capacity == 0 {
                 return None;
             }
+
             // Segments of one tick make the connections take turns.
             let max_segment = path.bytes_in(TICK).max(MIN_SEGMENT_BYTES);
             let len = self.send_buffer.len().min(capacity).min(max_segment);
-            let sent = *self.sending_until.insert(path.reserve(len, now));
+            let sent_at = path.reserve(len, now);
+            self.sending_until = Some(sent_at);
+
             let segment = Segment::Data(self.send_buffer.split_to(len).freeze());
-            self.in_flight.push_back((sent + path.delay, segment));
+            self.in_flight.push_back((sent_at + path.delay, segment));
             peer.window_used += len;
             wake(&mut self.writer);
         }
+
         if let Some(segment) = self.last_segment.take() {
             self.in_flight.push_back((now + path.delay, segment));
         }
@@ -221,6 +241,7 @@ impl Connection {
         loop {
             a.deliver(b, from_a, now);
             b.deliver(a, from_b, now);
+
             let events = [
                 a.transmit(b, from_a, now),
                 b.transmit(a, from_b, now),
@@ -243,6 +264,7 @@ pub(super) async fn drive(connection: Arc<Mutex<Connection>>, link: Arc<Shared>)
         if connection.ends.iter().all(|end| end.is_closed) {
             return Poll::Ready(());
         }
+
         connection.driver = Some(cx.waker().clone());
         loop {
             let Some(next) = connection.advance(&mut link.paths.lock(), Instant::now()) else {

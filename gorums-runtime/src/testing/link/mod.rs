@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use self::connection::{Connection, Path, Shared};
+use crate::util::Mutex;
 
 /// A simulated link between two hosts, with a rate and a delay in each direction. Clones refer to
 /// the same link.
@@ -98,7 +99,7 @@ impl Link {
     pub fn reversed(&self) -> Self {
         Self {
             shared: Arc::clone(&self.shared),
-            near: 1 - self.near,
+            near: self.far(),
         }
     }
 
@@ -110,21 +111,15 @@ impl Link {
     /// Outside a tokio runtime that has timers.
     pub fn connect(&self) -> (Socket, Socket) {
         let connection = Arc::default();
-        let socket = |host| {
-            let splits = self.shared.splits.lock().as_mut().map(fastrand::Rng::fork);
-            Socket::new(
-                Arc::clone(&connection),
-                Arc::clone(&self.shared),
-                host,
-                splits,
-            )
-        };
-        let sockets = (socket(self.near), socket(1 - self.near));
+        let near = self.socket(&connection, self.near);
+        let far = self.socket(&connection, self.far());
+
         let mut connections = self.shared.connections.lock();
         connections.retain(|connection| connection.strong_count() > 0);
         connections.push(Arc::downgrade(&connection));
+
         tokio::spawn(connection::drive(connection, Arc::clone(&self.shared)));
-        sockets
+        (near, far)
     }
 
     /// Sets the delay from the near host to the far host. Use [`reversed`](Self::reversed) for the
@@ -150,6 +145,22 @@ impl Link {
         self.for_each_connection(Connection::reset);
     }
 
+    /// Returns the index of the host to which this handle connects.
+    fn far(&self) -> usize {
+        1 - self.near
+    }
+
+    /// Creates the end of `connection` at `host`.
+    fn socket(&self, connection: &Arc<Mutex<Connection>>, host: usize) -> Socket {
+        let splits = self.shared.splits.lock().as_mut().map(fastrand::Rng::fork);
+        Socket::new(
+            Arc::clone(connection),
+            Arc::clone(&self.shared),
+            host,
+            splits,
+        )
+    }
+
     fn update(&self, update: impl FnOnce(&mut [Path; 2])) {
         update(&mut self.shared.paths.lock());
         self.for_each_connection(Connection::wake_driver);
@@ -168,7 +179,7 @@ impl fmt::Debug for Link {
         let paths = self.shared.paths.lock();
         f.debug_struct("Link")
             .field("outbound", &paths[self.near])
-            .field("inbound", &paths[1 - self.near])
+            .field("inbound", &paths[self.far()])
             .finish()
     }
 }

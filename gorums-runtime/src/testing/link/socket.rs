@@ -14,6 +14,9 @@ use tonic::transport::server::{Connected, TcpConnectInfo};
 use super::connection::{Connection, Shared};
 use crate::util::Mutex;
 
+/// A random split is at most 2 to this power in bytes: 64 KiB.
+const MAX_SPLIT_MAGNITUDE: u32 = 16;
+
 /// One end of a connection over a [`Link`](crate::testing::Link).
 ///
 /// Dropping a socket closes it as Linux does. Buffered data is still sent, unless the socket has
@@ -54,13 +57,16 @@ impl Socket {
     /// Returns the max length of the next read or write. Each order of magnitude is equally likely
     /// for a split.
     fn next_split(&mut self) -> usize {
-        if let Some(rng) = &mut self.splits
-            && rng.bool()
-        {
-            let magnitude = rng.u32(..=16);
-            return rng.usize(1..=1 << magnitude);
+        let Some(rng) = &mut self.splits else {
+            return usize::MAX;
+        };
+        let is_split = rng.bool();
+        if !is_split {
+            return usize::MAX;
         }
-        usize::MAX
+
+        let magnitude = rng.u32(..=MAX_SPLIT_MAGNITUDE);
+        rng.usize(1..=1 << magnitude)
     }
 }
 
@@ -73,6 +79,7 @@ impl AsyncRead for Socket {
         let mut capacity = self.next_split().min(buf.remaining());
         let mut connection = self.connection.lock();
         let end = &mut connection.ends[self.host];
+
         if end.receive_buffer.is_empty() && !end.received_fin {
             if end.is_reset {
                 return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
@@ -80,6 +87,7 @@ impl AsyncRead for Socket {
             end.reader = Some(cx.waker().clone());
             return Poll::Pending;
         }
+
         while capacity > 0
             && let Some(segment) = end.receive_buffer.front_mut()
         {
@@ -92,8 +100,10 @@ impl AsyncRead for Socket {
             end.window_used -= len;
             capacity -= len;
         }
+
         // The peer may be waiting for the window to open.
-        if !connection.ends[1 - self.host].send_buffer.is_empty() {
+        let peer = &connection.ends[1 - self.host];
+        if !peer.send_buffer.is_empty() {
             connection.wake_driver();
         }
         Poll::Ready(Ok(()))
@@ -118,12 +128,14 @@ impl AsyncWrite for Socket {
         let buffer_bytes = self.link.paths.lock()[self.host].buffer_bytes;
         let mut connection = self.connection.lock();
         let end = &mut connection.ends[self.host];
+
         if end.is_reset {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }
         if end.is_shut_down {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
+
         let capacity = buffer_bytes
             .saturating_sub(end.send_buffer.len())
             .min(split);
@@ -131,6 +143,7 @@ impl AsyncWrite for Socket {
             end.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
+
         let mut written = 0;
         for buf in bufs {
             let len = buf.len().min(capacity - written);

@@ -29,6 +29,7 @@ async fn bytes_arrive_intact_on_any_link() {
         let mut rng = fastrand::Rng::with_seed(seed);
         let mut data = vec![0; rng.usize(..50_000)];
         rng.fill(&mut data);
+
         let link = Link::new()
             .with_rate(1 << rng.u32(16..64))
             .with_delay(rng.u32(..20) * MS)
@@ -48,6 +49,7 @@ async fn connections_share_the_rate_of_their_direction() {
             transfer(link.connect(), &half_second),
             transfer(link.reversed().connect(), &half_second),
         );
+
         for (time, expected) in [(first, 1050), (second, 1050), (opposite, 550)] {
             assert!(time.abs_diff(expected * MS) < 15 * MS, "{time:?}");
         }
@@ -59,6 +61,7 @@ async fn full_buffers_block_the_writer() {
     let (mut client, mut server) = Link::new().with_buffer(100).connect();
     client.write_all(&[0; 200]).await.unwrap();
     assert!(timeout(MS, client.write_u8(0)).await.is_err());
+
     server.read_u8().await.unwrap();
     client.write_u8(0).await.unwrap();
 }
@@ -73,6 +76,7 @@ async fn unread_data_turns_a_close_into_a_reset() {
         server.write_all(&[0; 50_000]).await.unwrap();
         sleep(close_after).await;
         drop(server);
+
         let mut received = Vec::new();
         assert_reset(client.read_to_end(&mut received).await);
         assert!((1..50_000).contains(&received.len()));
@@ -92,11 +96,13 @@ async fn a_socket_still_reads_after_shutdown() {
 async fn a_pause_holds_one_direction() {
     let link = Link::new();
     let (mut client, mut server) = link.connect();
+
     link.set_paused(true);
     client.write_u8(1).await.unwrap();
     server.write_u8(2).await.unwrap();
     assert_eq!(client.read_u8().await.unwrap(), 2);
     assert!(timeout(1000 * MS, server.read_u8()).await.is_err());
+
     link.set_paused(false);
     assert_eq!(server.read_u8().await.unwrap(), 1);
 }
@@ -107,6 +113,7 @@ async fn a_reset_fails_both_ends_and_loses_bytes_in_flight() {
     let (mut client, mut server) = link.connect();
     client.write_u8(1).await.unwrap();
     sleep(MS).await;
+
     link.reset();
     sleep(10 * MS).await;
     assert_reset(server.read_u8().await);
