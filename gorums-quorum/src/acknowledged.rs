@@ -81,11 +81,18 @@ impl<S: QuorumSystem> Acknowledged<S> {
     pub fn with_system<T: QuorumSystem<Node = S::Node>>(self, system: T) -> Acknowledged<T> {
         let mut next = Acknowledged::new(system);
         next.committed = self.committed;
-        let of = |node| self.of(node).unwrap_or_default();
-        next.indices = next.system.universe().iter().map(of).collect();
-        let indices = next.indices.iter().enumerate();
-        let ahead = indices.filter(|(_, index)| **index > next.committed);
-        next.ahead.extend(ahead.map(|(position, _)| position));
+        next.indices = next
+            .system
+            .universe()
+            .iter()
+            .map(|node| self.of(node).unwrap_or_default())
+            .collect();
+
+        for (position, &index) in next.indices.iter().enumerate() {
+            if index > next.committed {
+                next.ahead.insert(position);
+            }
+        }
         if next.system.is_quorum(&next.ahead) {
             next.commit();
         }
@@ -99,6 +106,8 @@ impl<S: QuorumSystem> Acknowledged<S> {
         let indices = &self.indices;
         self.order
             .sort_unstable_by_key(|&position| std::cmp::Reverse(indices[position]));
+
+        // Add nodes by descending index. The node that completes a quorum has the commit index.
         self.ahead.clear();
         for &position in &self.order {
             self.ahead.insert(position);
@@ -107,6 +116,7 @@ impl<S: QuorumSystem> Acknowledged<S> {
                 break;
             }
         }
+
         for &position in &self.order {
             if indices[position] <= self.committed {
                 self.ahead.remove(position);
@@ -140,7 +150,8 @@ mod tests {
 
     #[test]
     fn joint_commit_index_is_the_minimum_of_both_systems() {
-        let (old, new) = (Quorums::majority(1..=3), Quorums::majority(4..=6));
+        let old = Quorums::majority(1..=3);
+        let new = Quorums::majority(4..=6);
         let mut log = Acknowledged::new(old & new);
         for (node, index) in [(1, 10), (2, 8), (4, 7), (5, 3)] {
             log.acknowledge(&node, index);
@@ -164,9 +175,11 @@ mod tests {
         let mut log = Acknowledged::new(Quorums::majority(1..=3));
         log.acknowledge(&1, 5);
         log.acknowledge(&2, 4);
+
         let mut log = log.with_system(Quorums::majority([1, 7, 8]));
         assert_eq!(log.committed(), 4);
         assert_eq!(log.acknowledge(&7, 5), 5);
+
         let log = log.with_system(Quorums::any([2, 3]));
         assert_eq!(log.committed(), 5);
     }

@@ -9,12 +9,10 @@ use crate::rule::Rule;
 /// `a & b | choose(2, [c, d, e])`.
 impl<N: fmt::Display> fmt::Display for Quorums<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (nodes, rule) = (self.nodes(), self.rule());
-        let parentheses = false;
         DisplayRule {
-            nodes,
-            rule,
-            parentheses,
+            nodes: self.nodes(),
+            rule: self.rule(),
+            parentheses: false,
         }
         .fmt(f)
     }
@@ -36,9 +34,8 @@ impl<N: fmt::Display> fmt::Display for DisplayRule<'_, N> {
             }
             Rule::Rules { min, of } => {
                 self.threshold(f, *min, of.iter().collect(), |f, rule, parentheses| {
-                    let nodes = self.nodes;
                     DisplayRule {
-                        nodes,
+                        nodes: self.nodes,
                         rule,
                         parentheses,
                     }
@@ -47,8 +44,8 @@ impl<N: fmt::Display> fmt::Display for DisplayRule<'_, N> {
             }
             Rule::Weights { min, of } => {
                 write!(f, "weights({min}, [")?;
-                for (at, node) in of.iter().enumerate() {
-                    let comma = if at == 0 { "" } else { ", " };
+                for (index, node) in of.iter().enumerate() {
+                    let comma = if index == 0 { "" } else { ", " };
                     write!(f, "{comma}{}: {}", self.nodes[node.position], node.weight)?;
                 }
                 f.write_str("])")
@@ -68,23 +65,29 @@ impl<N> DisplayRule<'_, N> {
         print: impl Fn(&mut fmt::Formatter<'_>, T, bool) -> fmt::Result,
     ) -> fmt::Result {
         let count = operands.len();
-        let (before, between, after) = match min {
-            _ if count == 1 => ("", "", ""),
-            _ if min == count => ("", " & ", ""),
-            1 if count > 1 && self.parentheses => ("(", " | ", ")"),
-            1 if count > 1 => ("", " | ", ""),
-            _ => ("", ", ", "])"),
+        let is_conjunction = count != 1 && min == count;
+        let is_disjunction = count > 1 && min == 1;
+
+        let (separator, closing) = if count == 1 {
+            ("", "")
+        } else if is_conjunction {
+            (" & ", "")
+        } else if is_disjunction && self.parentheses {
+            f.write_str("(")?;
+            (" | ", ")")
+        } else if is_disjunction {
+            (" | ", "")
+        } else {
+            write!(f, "choose({min}, [")?;
+            (", ", "])")
         };
-        match between {
-            ", " => write!(f, "choose({min}, [")?,
-            _ => f.write_str(before)?,
-        }
-        for (at, operand) in operands.into_iter().enumerate() {
-            if at > 0 {
-                f.write_str(between)?;
+
+        for (index, operand) in operands.into_iter().enumerate() {
+            if index > 0 {
+                f.write_str(separator)?;
             }
-            print(f, operand, between == " & ")?;
+            print(f, operand, is_conjunction)?;
         }
-        f.write_str(after)
+        f.write_str(closing)
     }
 }

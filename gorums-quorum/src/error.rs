@@ -82,14 +82,15 @@ pub struct Disjoint {
 impl std::fmt::Display for Disjoint {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("the quorums ")?;
-        for (at, quorum) in self.quorums.iter().enumerate() {
-            let and = if at == 0 { "" } else { " and " };
+        for (index, quorum) in self.quorums.iter().enumerate() {
+            let and = if index == 0 { "" } else { " and " };
             write!(f, "{and}{{{}}}", quorum.join(", "))?;
         }
-        let nodes = |count| if count == 1 { "node" } else { "nodes" };
+
         match self.common {
             0 => f.write_str(" have no node in common")?,
-            common => write!(f, " have only {common} {} in common", nodes(common))?,
+            1 => f.write_str(" have only 1 node in common")?,
+            common => write!(f, " have only {common} nodes in common")?,
         }
         if self.required > 1 {
             write!(f, "; they need {}", self.required)?;

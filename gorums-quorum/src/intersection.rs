@@ -17,7 +17,8 @@ const MAX_STEPS: usize = 2_000_000;
 /// ```
 /// use gorums_quorum::{Quorums, check_common};
 ///
-/// let (classic, fast) = (Quorums::majority(1..=5), Quorums::fast(3, 1..=5)?);
+/// let classic = Quorums::majority(1..=5);
+/// let fast = Quorums::fast(3, 1..=5)?;
 /// check_common(&[&classic, &fast, &fast], 1)?;
 ///
 /// let slow = Quorums::majority(1..=5);
@@ -39,25 +40,29 @@ pub fn check_common<N: Ord + Clone + fmt::Display>(
 ) -> Result<(), QuorumError> {
     let nodes = systems.iter().flat_map(|system| system.nodes());
     let universe: Universe<N> = nodes.cloned().collect();
-    let remapped = |system: &&Quorums<N>| {
-        let to = system.nodes().iter();
-        let to: Vec<usize> = to.filter_map(|node| universe.position(node)).collect();
-        system.rule().remapped(&to)
-    };
-    let rules: Vec<Rule> = systems.iter().map(remapped).collect();
+    let rules: Vec<Rule> = systems
+        .iter()
+        .map(|system| system.rule_in(&universe))
+        .collect();
+
+    // A counterexample has at most this many nodes in common.
     let Some(budget) = common.checked_sub(1) else {
         return Ok(());
     };
-    if let ([one, other], 0) = (&rules[..], budget)
+
+    // Two systems intersect if one implies the dual of the other. That spares the search.
+    if budget == 0
+        && let [one, other] = &rules[..]
         && (one.implies(&other.dual()) || other.implies(&one.dual()))
     {
         return Ok(());
     }
+
     let mut search = Search {
         excluded: vec![NodeSet::new(); rules.len()],
         classes: classes(&rules, universe.len()),
         rules,
-        steps: MAX_STEPS,
+        steps_left: MAX_STEPS,
     };
     match search.exclude(0, budget) {
         Err(TooManySteps) => Err(QuorumError::Undecided { steps: MAX_STEPS }),
@@ -70,27 +75,33 @@ pub fn check_common<N: Ord + Clone + fmt::Display>(
 
 /// Partitions the nodes into classes that are interchangeable in all rules.
 fn classes(rules: &[Rule], nodes: usize) -> Vec<Vec<usize>> {
-    let mut roles: Vec<(Vec<(usize, u64)>, usize)> =
-        (0..nodes).map(|node| (vec![], node)).collect();
-    let mut leaves = 0;
+    // A node's role lists the leaves that contain it, each with the node's weight in that leaf.
+    let mut roles: Vec<Vec<(usize, u64)>> = vec![Vec::new(); nodes];
+    let mut leaf_index = 0;
     for rule in rules {
         rule.for_each_leaf(&mut |leaf| {
             match leaf {
-                Rule::Nodes { of, .. } => of.iter().for_each(|at| roles[at].0.push((leaves, 0))),
+                Rule::Nodes { of, .. } => {
+                    for position in of.iter() {
+                        roles[position].push((leaf_index, 0));
+                    }
+                }
                 Rule::Weights { of, .. } => {
-                    of.iter()
-                        .for_each(|node| roles[node.position].0.push((leaves, node.weight)));
+                    for node in of {
+                        roles[node.position].push((leaf_index, node.weight));
+                    }
                 }
                 Rule::Rules { .. } => {}
             }
-            leaves += 1;
+            leaf_index += 1;
         });
     }
-    roles.sort();
-    let same = |a: &(Vec<_>, usize), b: &(Vec<_>, usize)| a.0 == b.0;
-    let classes = roles.chunk_by(same);
-    classes
-        .map(|class| class.iter().map(|(_, node)| *node).collect())
+
+    let mut positions: Vec<usize> = (0..nodes).collect();
+    positions.sort_by_key(|&position| &roles[position]);
+    positions
+        .chunk_by(|&a, &b| roles[a] == roles[b])
+        .map(<[usize]>::to_vec)
         .collect()
 }
 
@@ -103,7 +114,7 @@ struct Search {
     classes: Vec<Vec<usize>>,
     /// The nodes excluded from each rule's quorum.
     excluded: Vec<NodeSet>,
-    steps: usize,
+    steps_left: usize,
 }
 
 impl Search {
@@ -114,6 +125,7 @@ impl Search {
             return Ok(true);
         };
         let nodes = nodes.clone();
+
         // Try large intersections first: a shared node helps every quorum.
         for common in (0..=budget.min(nodes.len())).rev() {
             if self.split(class, 0, &nodes[common..], budget - common)? {
@@ -135,7 +147,8 @@ impl Search {
         let is_last = rule + 1 == self.rules.len();
         let min_count = if is_last { nodes.len() } else { 0 };
         for count in min_count..=nodes.len() {
-            self.steps = self.steps.checked_sub(1).ok_or(TooManySteps)?;
+            self.steps_left = self.steps_left.checked_sub(1).ok_or(TooManySteps)?;
+
             let before = self.excluded[rule].clone();
             self.excluded[rule].extend(nodes[..count].iter().copied());
             if !self.rules[rule].is_satisfied_by(Selection::NotIn(&self.excluded[rule])) {
@@ -143,6 +156,7 @@ impl Search {
                 self.excluded[rule] = before;
                 return Ok(false);
             }
+
             let found = if is_last {
                 self.exclude(class + 1, budget)?
             } else {
@@ -168,15 +182,18 @@ impl Search {
             let mut quorum = universe.all();
             quorum.subtract(excluded);
             for node in (0..universe.len()).rev() {
-                if quorum.remove(node) && !rule.is_satisfied_by(Selection::In(&quorum)) {
+                let was_member = quorum.remove(node);
+                if was_member && !rule.is_satisfied_by(Selection::In(&quorum)) {
                     quorum.insert(node);
                 }
             }
-            let mut others = common.clone();
-            others.subtract(&quorum);
-            common.subtract(&others);
+
+            let mut outside_quorum = common.clone();
+            outside_quorum.subtract(&quorum);
+            common.subtract(&outside_quorum);
             quorums.push(universe.nodes(&quorum).map(N::to_string).collect());
         }
+
         Disjoint {
             quorums,
             common: common.len(),

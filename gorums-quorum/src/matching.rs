@@ -46,20 +46,28 @@ impl<S: QuorumSystem, K: Eq> Matching<S, K> {
     /// universe are ignored.
     pub fn add(&mut self, node: &S::Node, key: K) -> Option<&K> {
         let position = self.system.universe().position(node)?;
+
+        // Withdraw the node's previous reply, and drop its group if that leaves the group empty.
         self.groups.retain_mut(|group| {
-            group.key == key || !group.nodes.remove(position) || !group.nodes.is_empty()
+            if group.key == key {
+                return true;
+            }
+            let was_member = group.nodes.remove(position);
+            !(was_member && group.nodes.is_empty())
         });
-        let at = self.groups.iter().position(|group| group.key == key);
-        let at = at.unwrap_or_else(|| {
-            let nodes = NodeSet::with_room_for(self.system.universe().len());
-            self.groups.push(Group { key, nodes });
-            self.groups.len() - 1
-        });
-        let group = &mut self.groups[at];
+
+        let index = match self.groups.iter().position(|group| group.key == key) {
+            Some(index) => index,
+            None => {
+                let nodes = NodeSet::with_room_for(self.system.universe().len());
+                self.groups.push(Group { key, nodes });
+                self.groups.len() - 1
+            }
+        };
+        let group = &mut self.groups[index];
         group.nodes.insert(position);
-        self.system
-            .is_quorum(&group.nodes)
-            .then_some(&self.groups[at].key)
+
+        self.system.is_quorum(&group.nodes).then_some(&group.key)
     }
 
     /// Returns whether a quorum of matching replies has formed or can still form.
@@ -70,25 +78,28 @@ impl<S: QuorumSystem, K: Eq> Matching<S, K> {
         if self
             .groups
             .iter()
-            .any(|it| self.system.is_quorum(&it.nodes))
+            .any(|group| self.system.is_quorum(&group.nodes))
         {
             return Verdict::Formed;
         }
+
         let mut silent = self.system.universe().all();
         silent.subtract(no);
         for group in &self.groups {
             silent.subtract(&group.nodes);
         }
-        let can_form = |group: &Group<K>| {
+        if self.system.is_quorum(&silent) {
+            return Verdict::Possible;
+        }
+
+        for group in &self.groups {
             let mut nodes = group.nodes.clone();
             nodes.extend_from(&silent);
-            self.system.is_quorum(&nodes)
-        };
-        if self.system.is_quorum(&silent) || self.groups.iter().any(can_form) {
-            Verdict::Possible
-        } else {
-            Verdict::Impossible
+            if self.system.is_quorum(&nodes) {
+                return Verdict::Possible;
+            }
         }
+        Verdict::Impossible
     }
 
     /// Iterates over the keys, each with the nodes whose latest reply has that key.
@@ -126,6 +137,7 @@ mod tests {
             replies.verdict(&NodeSet::from_iter([4])),
             Verdict::Impossible
         );
+
         replies.add(&4, "a");
         assert_eq!(replies.verdict(&no_failures), Verdict::Possible);
         replies.add(&5, "a");

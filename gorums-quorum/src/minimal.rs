@@ -1,6 +1,7 @@
 //! Enumeration of minimal quorums.
 
 use std::collections::HashSet;
+use std::ops::ControlFlow;
 
 use crate::rule::{Rule, Weight};
 use crate::{NodeSet, QuorumSystem, Quorums};
@@ -31,22 +32,32 @@ impl<N: Ord> Quorums<N> {
     /// assert!(minimal.is_complete);
     /// ```
     pub fn minimal(&self, limit: usize) -> Minimal {
-        let (mut seen, mut quorums) = (HashSet::new(), Vec::new());
-        let mut remaining = limit;
         let goals = Goals {
             goal: Goal::of(self.rule()),
             rest: None,
         };
-        let end = goals.satisfy(&NodeSet::new(), &mut |set| {
-            remaining = remaining.checked_sub(1)?;
-            if self.is_minimal(set) && seen.insert(set.clone()) {
-                quorums.push(set.clone());
+
+        let mut seen = HashSet::new();
+        let mut quorums = Vec::new();
+        let mut remaining = limit;
+        let outcome = goals.satisfy(&NodeSet::new(), &mut |set| {
+            if remaining == 0 {
+                return ControlFlow::Break(());
             }
-            Some(())
+            remaining -= 1;
+
+            if self.is_minimal(set) {
+                let is_new = seen.insert(set.clone());
+                if is_new {
+                    quorums.push(set.clone());
+                }
+            }
+            ControlFlow::Continue(())
         });
+
         Minimal {
             quorums,
-            is_complete: end.is_some(),
+            is_complete: outcome.is_continue(),
         }
     }
 
@@ -95,8 +106,12 @@ struct Goals<'a> {
 }
 
 impl Goals<'_> {
-    /// Calls `found` for each extension of `set` that satisfies the goals, until it returns `None`.
-    fn satisfy(&self, set: &NodeSet, found: &mut impl FnMut(&NodeSet) -> Option<()>) -> Option<()> {
+    /// Calls `found` for each extension of `set` that satisfies the goals, until it breaks.
+    fn satisfy(
+        &self,
+        set: &NodeSet,
+        found: &mut impl FnMut(&NodeSet) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
         let rest = self.rest;
         match &self.goal {
             Goal::Nodes(0, _) | Goal::Weights(0, _) | Goal::Rules(0, _) => match rest {
@@ -105,17 +120,18 @@ impl Goals<'_> {
             },
             Goal::Nodes(min, nodes) => {
                 if nodes.len() < *min {
-                    return Some(());
+                    return ControlFlow::Continue(());
                 }
+
                 let mut others = nodes.clone();
                 while let Some(node) = others.pop() {
                     if others.len() + 1 < *min {
                         break;
                     }
                     let goal = Goal::Nodes(min - 1, others.clone());
-                    Goals { goal, rest }.satisfy(&with(set, node), found)?;
+                    Goals { goal, rest }.satisfy(&with_node(set, node), found)?;
                 }
-                Some(())
+                ControlFlow::Continue(())
             }
             Goal::Weights(min, nodes) => {
                 let mut others = *nodes;
@@ -125,10 +141,10 @@ impl Goals<'_> {
                         break;
                     }
                     let goal = Goal::Weights(min.saturating_sub(node.weight.into()), next);
-                    Goals { goal, rest }.satisfy(&with(set, node.position), found)?;
+                    Goals { goal, rest }.satisfy(&with_node(set, node.position), found)?;
                     others = next;
                 }
-                Some(())
+                ControlFlow::Continue(())
             }
             Goal::Rules(min, rules) => {
                 let mut others = *rules;
@@ -146,13 +162,13 @@ impl Goals<'_> {
                     now.satisfy(set, found)?;
                     others = next;
                 }
-                Some(())
+                ControlFlow::Continue(())
             }
         }
     }
 }
 
-fn with(set: &NodeSet, node: usize) -> NodeSet {
+fn with_node(set: &NodeSet, node: usize) -> NodeSet {
     let mut set = set.clone();
     set.insert(node);
     set

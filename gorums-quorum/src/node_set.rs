@@ -13,7 +13,7 @@ pub struct NodeSet {
     words: SmallVec<[u64; 4]>,
 }
 
-const BITS: usize = u64::BITS as usize;
+const WORD_BITS: usize = u64::BITS as usize;
 
 impl NodeSet {
     /// Creates an empty set.
@@ -24,7 +24,7 @@ impl NodeSet {
     /// Creates an empty set with capacity for the positions `0..nodes`.
     pub fn with_room_for(nodes: usize) -> Self {
         Self {
-            words: SmallVec::with_capacity(nodes.div_ceil(BITS)),
+            words: SmallVec::with_capacity(nodes.div_ceil(WORD_BITS)),
         }
     }
 
@@ -35,10 +35,12 @@ impl NodeSet {
 
     /// Adds a position and returns whether it was newly inserted.
     pub fn insert(&mut self, position: usize) -> bool {
-        let (word, bit) = (position / BITS, 1 << (position % BITS));
+        let word = position / WORD_BITS;
+        let bit = 1 << (position % WORD_BITS);
         if word >= self.words.len() {
             self.words.resize(word + 1, 0);
         }
+
         let before = self.words[word];
         self.words[word] |= bit;
         before & bit == 0
@@ -46,20 +48,22 @@ impl NodeSet {
 
     /// Removes a position and returns whether it was present.
     pub fn remove(&mut self, position: usize) -> bool {
-        let (word, bit) = (position / BITS, 1 << (position % BITS));
+        let word = position / WORD_BITS;
+        let bit = 1 << (position % WORD_BITS);
         let Some(bits) = self.words.get_mut(word) else {
             return false;
         };
-        let was_in = *bits & bit != 0;
+
+        let was_present = *bits & bit != 0;
         *bits &= !bit;
         self.trim();
-        was_in
+        was_present
     }
 
     /// Returns whether the set contains `position`.
     pub fn contains(&self, position: usize) -> bool {
-        let word = self.words.get(position / BITS);
-        word.is_some_and(|word| word >> (position % BITS) & 1 == 1)
+        let word = self.words.get(position / WORD_BITS);
+        word.is_some_and(|word| word >> (position % WORD_BITS) & 1 == 1)
     }
 
     /// Returns the number of nodes in the set.
@@ -81,8 +85,10 @@ impl NodeSet {
 
     /// Returns whether every node of this set is in `other`.
     pub fn is_subset(&self, other: &Self) -> bool {
-        let in_other = |(at, word): (usize, &u64)| word & !other.words.get(at).unwrap_or(&0) == 0;
-        self.words.iter().enumerate().all(in_other)
+        self.words.iter().enumerate().all(|(index, word)| {
+            let other_word = other.words.get(index).unwrap_or(&0);
+            word & !other_word == 0
+        })
     }
 
     /// Adds the nodes of `other`.
@@ -90,15 +96,15 @@ impl NodeSet {
         if self.words.len() < other.words.len() {
             self.words.resize(other.words.len(), 0);
         }
-        for (word, more) in self.words.iter_mut().zip(&other.words) {
-            *word |= more;
+        for (word, other_word) in self.words.iter_mut().zip(&other.words) {
+            *word |= other_word;
         }
     }
 
     /// Removes the nodes of `other`.
     pub fn subtract(&mut self, other: &Self) {
-        for (word, less) in self.words.iter_mut().zip(&other.words) {
-            *word &= !less;
+        for (word, other_word) in self.words.iter_mut().zip(&other.words) {
+            *word &= !other_word;
         }
         self.trim();
     }
@@ -110,10 +116,11 @@ impl NodeSet {
 
     /// Iterates over the positions in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = usize> + '_ {
-        self.words.iter().enumerate().flat_map(|(at, &word)| {
+        self.words.iter().enumerate().flat_map(|(index, &word)| {
+            // Each step clears the lowest set bit.
             let rest = std::iter::successors(Some(word), |rest| Some(rest & rest.wrapping_sub(1)));
             let ones = rest.take_while(|&rest| rest != 0);
-            ones.map(move |rest| at * BITS + rest.trailing_zeros() as usize)
+            ones.map(move |rest| index * WORD_BITS + rest.trailing_zeros() as usize)
         })
     }
 
@@ -165,6 +172,7 @@ mod tests {
         let mut set = NodeSet::from_iter([1, 900]);
         set.remove(900);
         assert_eq!(set, NodeSet::from_iter([1]));
+
         set.subtract(&NodeSet::first(100));
         assert!(set.is_empty());
         assert_eq!(set, NodeSet::new());
@@ -172,9 +180,11 @@ mod tests {
 
     #[test]
     fn sets_of_different_lengths_are_compared_and_joined() {
-        let (short, long) = (NodeSet::from_iter([1, 2]), NodeSet::from_iter([2, 200]));
+        let short = NodeSet::from_iter([1, 2]);
+        let long = NodeSet::from_iter([2, 200]);
         assert_eq!((short.common(&long), long.common(&short)), (1, 1));
         assert!(!short.is_subset(&long) && !long.is_subset(&short));
+
         let mut both = short.clone();
         both.extend_from(&long);
         assert!(short.is_subset(&both) && long.is_subset(&both));

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::{QuorumError, Quorums, Share};
+use crate::{Quorums, Share};
 
 /// An error from parsing a quorum expression.
 #[derive(Clone, PartialEq, Eq)]
@@ -126,10 +126,14 @@ impl<'a> Parser<'a> {
     }
 
     fn peek(&mut self) -> Token<'a> {
-        let blank = self.rest.len() - self.rest.trim_start().len();
-        self.skip(blank);
-        let ends = |char: char| char.is_whitespace() || DELIMITERS.contains(char);
-        let length = match self.rest.find(ends) {
+        let whitespace_len = self.rest.len() - self.rest.trim_start().len();
+        self.skip(whitespace_len);
+
+        let name_end = self
+            .rest
+            .find(|char: char| char.is_whitespace() || DELIMITERS.contains(char));
+        let length = match name_end {
+            // A delimiter is a token by itself.
             Some(0) => self.rest.chars().next().map_or(0, char::len_utf8),
             Some(end) => end,
             None => self.rest.len(),
@@ -162,12 +166,12 @@ impl<'a> Parser<'a> {
     }
 
     /// Skips the next token if it is one of `texts`.
-    fn skip_any(&mut self, texts: [&str; 2]) -> bool {
-        let is_one = texts.contains(&self.peek().text);
-        if is_one {
+    fn skip_any(&mut self, texts: &[&str]) -> bool {
+        let is_match = texts.contains(&self.peek().text);
+        if is_match {
             self.next();
         }
-        is_one
+        is_match
     }
 
     fn disjunction<N>(&mut self, depth: usize) -> Result<Quorums<N>, ParseError>
@@ -175,7 +179,7 @@ impl<'a> Parser<'a> {
         N: FromStr<Err: fmt::Display> + Ord + Clone + fmt::Display,
     {
         let mut operands = vec![self.conjunction(depth)?];
-        while self.skip_any(["|", "+"]) {
+        while self.skip_any(&["|", "+"]) {
             operands.push(self.conjunction(depth)?);
         }
         Ok(Quorums::combined(1, operands))
@@ -186,7 +190,7 @@ impl<'a> Parser<'a> {
         N: FromStr<Err: fmt::Display> + Ord + Clone + fmt::Display,
     {
         let mut operands = vec![self.operand(depth)?];
-        while self.skip_any(["&", "*"]) {
+        while self.skip_any(&["&", "*"]) {
             operands.push(self.operand(depth)?);
         }
         Ok(Quorums::combined(operands.len(), operands))
@@ -200,17 +204,20 @@ impl<'a> Parser<'a> {
         if depth == MAX_DEPTH {
             return Err(token.error(format!("nested more than {MAX_DEPTH} times")));
         }
+
         if token.text == "(" {
             let quorums = self.disjunction(depth + 1)?;
             self.expect(")")?;
             return Ok(quorums);
         }
+
         if !token.is_name() {
             return Err(token.unexpected("a node, a function or `(`"));
         }
         if self.peek().text != "(" {
             return node(token).map(Quorums::node);
         }
+
         self.next();
         let quorums = self.function(token, depth + 1)?;
         self.expect(")")?;
@@ -221,13 +228,12 @@ impl<'a> Parser<'a> {
     where
         N: FromStr<Err: fmt::Display> + Ord + Clone + fmt::Display,
     {
-        let invalid = |error: QuorumError| name.error(error);
-        match name.text {
+        let quorums = match name.text {
             "choose" => {
                 let min = self.number("a threshold")?;
                 self.expect(",")?;
                 let list = self.list(|parser| parser.disjunction(depth))?;
-                Quorums::choose(min, list).map_err(invalid)
+                Quorums::choose(min, list)
             }
             "majority" | "all" | "any" => {
                 let list = self.list(|parser| parser.disjunction(depth))?;
@@ -236,34 +242,47 @@ impl<'a> Parser<'a> {
                     "all" => list.len(),
                     _ => 1,
                 };
-                Quorums::choose(min, list).map_err(invalid)
+                Quorums::choose(min, list)
             }
             "weights" => {
-                let token = self.peek();
-                let min = self.number::<u128>("a weight or a share")?;
-                let min = if self.skip_any(["/"; 2]) {
-                    let numerator = min.try_into();
-                    let numerator = numerator.map_err(|error| token.error(error))?;
-                    Share::more_than(numerator, self.number("the share's denominator")?)
-                } else {
-                    Share::at_least(min)
-                };
+                let min = self.share()?;
                 self.expect(",")?;
-                let weights = self.list(|parser| {
-                    let token = parser.next();
-                    if !token.is_name() {
-                        return Err(token.unexpected("a node"));
-                    }
-                    let node = node(token)?;
-                    parser.expect(":")?;
-                    Ok((node, parser.number("a weight")?))
-                })?;
-                Quorums::weights(weights, min).map_err(invalid)
+                let weights = self.list(Self::weighted_node)?;
+                Quorums::weights(weights, min)
             }
-            unknown => Err(name.error(format!(
-                "unknown function `{unknown}`; expected choose, majority, all, any or weights"
-            ))),
+            unknown => {
+                return Err(name.error(format!(
+                    "unknown function `{unknown}`; expected choose, majority, all, any or weights"
+                )));
+            }
+        };
+        quorums.map_err(|error| name.error(error))
+    }
+
+    /// Parses the threshold of `weights`, such as `4` or `2/3`.
+    fn share(&mut self) -> Result<Share, ParseError> {
+        let token = self.peek();
+        let number = self.number::<u128>("a weight or a share")?;
+        if !self.skip_any(&["/"]) {
+            return Ok(Share::at_least(number));
         }
+
+        let numerator = u64::try_from(number).map_err(|error| token.error(error))?;
+        let denominator = self.number("the share's denominator")?;
+        Ok(Share::more_than(numerator, denominator))
+    }
+
+    /// Parses a list item of `weights`, such as `a: 3`.
+    fn weighted_node<N: FromStr<Err: fmt::Display>>(&mut self) -> Result<(N, u64), ParseError> {
+        let token = self.next();
+        if !token.is_name() {
+            return Err(token.unexpected("a node"));
+        }
+        let node = node(token)?;
+
+        self.expect(":")?;
+        let weight = self.number("a weight")?;
+        Ok((node, weight))
     }
 
     fn list<T>(
@@ -287,8 +306,8 @@ impl<'a> Parser<'a> {
         if !token.text.starts_with(|first: char| first.is_ascii_digit()) {
             return Err(token.unexpected(&format!("{expected} (a number)")));
         }
-        let number = token.text.parse();
-        number.map_err(|error| {
+
+        token.text.parse().map_err(|error| {
             token.error(format!("`{}` is not a valid number: {error}", token.text))
         })
     }

@@ -28,6 +28,7 @@ impl<N: Ord> Quorums<N> {
     pub fn pick(&self, mut cost: impl FnMut(&N) -> Option<u64>) -> Option<NodeSet> {
         let costs: Vec<Option<u64>> = self.universe().iter().map(&mut cost).collect();
         let (_, mut picked) = cheapest(self.rule(), &costs)?;
+
         // Drop redundant nodes: a node picked for one subrule may also satisfy another.
         let mut order: Vec<usize> = picked.iter().collect();
         order.sort_by_key(|&position| std::cmp::Reverse(costs[position]));
@@ -49,6 +50,7 @@ fn cheapest(rule: &Rule, costs: &[Option<u64>]) -> Option<(Cost, NodeSet)> {
                 .filter_map(|position| Some((costs[position]?, position)))
                 .collect();
             nodes.sort_unstable();
+
             let picked = nodes.get(..*min)?;
             let cost = picked.last().map_or(0, |(cost, _)| *cost);
             let set = picked.iter().map(|(_, position)| *position).collect();
@@ -60,7 +62,10 @@ fn cheapest(rule: &Rule, costs: &[Option<u64>]) -> Option<(Cost, NodeSet)> {
                 .filter_map(|node| Some((costs[node.position]?, node)))
                 .collect();
             nodes.sort_unstable_by_key(|(cost, node)| (*cost, std::cmp::Reverse(node.weight)));
-            let (mut weight, mut max_cost, mut set) = (0, 0, NodeSet::new());
+
+            let mut weight = 0;
+            let mut max_cost = 0;
+            let mut set = NodeSet::new();
             for (cost, node) in nodes {
                 if weight >= *min {
                     break;
@@ -75,7 +80,9 @@ fn cheapest(rule: &Rule, costs: &[Option<u64>]) -> Option<(Cost, NodeSet)> {
             let mut sets: Vec<(Cost, NodeSet)> =
                 of.iter().filter_map(|rule| cheapest(rule, costs)).collect();
             sets.sort_by_key(|(cost, _)| *cost);
-            let (mut max_cost, mut all) = (0, NodeSet::new());
+
+            let mut max_cost = 0;
+            let mut all = NodeSet::new();
             for ((cost, _), set) in sets.get(..*min)? {
                 max_cost = max_cost.max(*cost);
                 all.extend_from(set);

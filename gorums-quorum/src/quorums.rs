@@ -107,6 +107,8 @@ impl<N: Ord + Clone> Quorums<N> {
     {
         let systems: Vec<Self> = systems.into_iter().collect();
         check_threshold(min, "systems", systems.len())?;
+
+        // Duplicates cannot change the result if any one system, or every system, is required.
         if min > 1 && min < systems.len() {
             let mut single: Vec<&N> = systems.iter().filter_map(Self::as_node).collect();
             single.sort_unstable();
@@ -116,6 +118,7 @@ impl<N: Ord + Clone> Quorums<N> {
                 });
             }
         }
+
         Ok(Self::combined(min, systems))
     }
 
@@ -123,14 +126,23 @@ impl<N: Ord + Clone> Quorums<N> {
     pub(crate) fn combined(min: usize, systems: Vec<Self>) -> Self {
         let nodes = systems.iter().flat_map(|system| system.universe.iter());
         let universe: Universe<N> = nodes.cloned().collect();
-        let remapped = |system: Self| {
-            let to = system.universe.iter();
-            let to: Vec<usize> = to.filter_map(|node| universe.position(node)).collect();
-            system.rule.remapped(&to)
-        };
-        let rules = systems.into_iter().map(remapped).collect();
+        let rules = systems
+            .into_iter()
+            .map(|system| system.rule_in(&universe))
+            .collect();
         let rule = Rule::choose(min, rules);
         Self::new(universe, rule)
+    }
+
+    /// Returns the rule with its positions translated to `universe`, which must contain all nodes
+    /// of this system.
+    pub(crate) fn rule_in(&self, universe: &Universe<N>) -> Rule {
+        let positions: Vec<usize> = self
+            .universe
+            .iter()
+            .filter_map(|node| universe.position(node))
+            .collect();
+        self.rule.remapped(&positions)
     }
 
     /// Creates a system that requires a quorum in both systems.
@@ -198,9 +210,12 @@ impl<N: Ord + Clone> Quorums<N> {
                 .unwrap_or_default();
             return Err(QuorumError::Twice { node });
         }
-        let to = names.iter();
-        let to: Vec<usize> = to.filter_map(|name| universe.position(name)).collect();
-        Ok(Quorums::new(universe, self.rule.remapped(&to)))
+
+        let positions: Vec<usize> = names
+            .iter()
+            .filter_map(|name| universe.position(name))
+            .collect();
+        Ok(Quorums::new(universe, self.rule.remapped(&positions)))
     }
 
     fn as_node(&self) -> Option<&N> {

@@ -43,6 +43,22 @@ impl Selection<'_> {
     }
 }
 
+/// A threshold that requires all of its operands, or any one of them.
+#[derive(Clone, Copy)]
+enum Operator {
+    All,
+    Any,
+}
+
+impl Operator {
+    fn threshold(self, operands: usize) -> usize {
+        match self {
+            Self::All => operands,
+            Self::Any => 1,
+        }
+    }
+}
+
 impl Rule {
     /// Creates a rule that requires a single node.
     pub(crate) fn node(position: usize) -> Self {
@@ -56,9 +72,13 @@ impl Rule {
     ///
     /// `min` must be in `1..=of.len()`. Duplicate rules count separately.
     pub(crate) fn choose(min: usize, of: Vec<Self>) -> Self {
-        if min == of.len() || min == 1 {
-            return Self::all_or_any(min == 1, of);
+        if min == 1 {
+            return Self::all_or_any(Operator::Any, of);
         }
+        if min == of.len() {
+            return Self::all_or_any(Operator::All, of);
+        }
+
         let nodes: Option<NodeSet> = of.iter().map(Self::as_node).collect();
         match nodes {
             Some(nodes) if nodes.len() == of.len() => Self::Nodes { min, of: nodes },
@@ -66,43 +86,44 @@ impl Rule {
         }
     }
 
-    /// Creates a disjunction if `any` is set, and a conjunction otherwise. Duplicates are removed,
-    /// and nested rules of the same kind are flattened.
-    fn all_or_any(any: bool, of: Vec<Self>) -> Self {
+    /// Joins rules with `operator`. Duplicates are removed, and nested rules with the same operator
+    /// are flattened.
+    fn all_or_any(operator: Operator, of: Vec<Self>) -> Self {
         let mut distinct: Vec<Self> = Vec::with_capacity(of.len());
         let mut nodes = NodeSet::new();
         for rule in of {
-            for rule in rule.operands(any) {
-                match rule.as_node() {
-                    Some(node) if !nodes.insert(node) => {}
-                    Some(_) => distinct.push(rule),
-                    None if distinct.contains(&rule) => {}
-                    None => distinct.push(rule),
+            for operand in rule.operands(operator) {
+                let is_new = match operand.as_node() {
+                    Some(node) => nodes.insert(node),
+                    None => !distinct.contains(&operand),
+                };
+                if is_new {
+                    distinct.push(operand);
                 }
             }
         }
-        let min = if any { 1 } else { distinct.len() };
-        match distinct.pop() {
-            Some(only) if distinct.is_empty() => only,
-            Some(_) if nodes.len() == distinct.len() + 1 => Self::Nodes { min, of: nodes },
-            Some(last) => {
-                distinct.push(last);
-                Self::Rules {
-                    min,
-                    of: distinct.into(),
-                }
+
+        let min = operator.threshold(distinct.len());
+        if distinct.len() == 1 {
+            distinct.remove(0)
+        } else if distinct.len() == nodes.len() {
+            // Every operand is a single node.
+            Self::Nodes { min, of: nodes }
+        } else {
+            Self::Rules {
+                min,
+                of: distinct.into(),
             }
-            None => Self::Nodes { min, of: nodes },
         }
     }
 
-    /// Splits a disjunction (if `any` is set) or a conjunction into its operands.
-    fn operands(self, any: bool) -> Vec<Self> {
+    /// Splits the rule into its operands if `operator` joins them. Any other rule stays whole.
+    fn operands(self, operator: Operator) -> Vec<Self> {
         match self {
-            Self::Nodes { min, of } if min == if any { 1 } else { of.len() } => {
+            Self::Nodes { min, of } if min == operator.threshold(of.len()) => {
                 of.iter().map(Self::node).collect()
             }
-            Self::Rules { min, of } if min == if any { 1 } else { of.len() } => of.into_vec(),
+            Self::Rules { min, of } if min == operator.threshold(of.len()) => of.into_vec(),
             other => vec![other],
         }
     }
@@ -158,16 +179,16 @@ impl Rule {
                 min: *min,
                 of: of.iter().map(|position| to[position]).collect(),
             },
-            Self::Weights { min, of } => {
-                let remapped = |node: &Weight| Weight {
-                    position: to[node.position],
-                    ..*node
-                };
-                Self::Weights {
-                    min: *min,
-                    of: of.iter().map(remapped).collect(),
-                }
-            }
+            Self::Weights { min, of } => Self::Weights {
+                min: *min,
+                of: of
+                    .iter()
+                    .map(|node| Weight {
+                        position: to[node.position],
+                        ..*node
+                    })
+                    .collect(),
+            },
             Self::Rules { min, of } => Self::Rules {
                 min: *min,
                 of: of.iter().map(|rule| rule.remapped(to)).collect(),
@@ -189,23 +210,28 @@ impl Rule {
         if self == other {
             return true;
         }
+
         match (self, other) {
             (
                 Self::Nodes { min, of },
                 Self::Nodes {
-                    min: other,
-                    of: among,
+                    min: other_min,
+                    of: other_of,
                 },
-            ) => min.saturating_sub(of.len() - of.common(among)) >= *other,
+            ) => {
+                // In the worst case, a quorum includes every node that `other` does not count.
+                let uncounted = of.len() - of.common(other_of);
+                min.saturating_sub(uncounted) >= *other_min
+            }
             (
                 Self::Weights { min, of },
                 Self::Weights {
-                    min: other,
-                    of: among,
+                    min: other_min,
+                    of: other_of,
                 },
-            ) => of == among && min >= other,
+            ) => of == other_of && min >= other_min,
             (_, Self::Rules { min, of }) if *min == of.len() => {
-                of.iter().all(|other| self.implies(other))
+                of.iter().all(|operand| self.implies(operand))
             }
             (Self::Rules { min: 1, of }, _) => of.iter().all(|rule| rule.implies(other)),
             (Self::Rules { min, of }, _)
@@ -213,18 +239,22 @@ impl Rule {
             {
                 true
             }
-            (_, Self::Rules { min: 1, of }) if of.iter().any(|other| self.implies(other)) => true,
+            (_, Self::Rules { min: 1, of }) if of.iter().any(|operand| self.implies(operand)) => {
+                true
+            }
             (
                 Self::Rules { min, of },
                 Self::Rules {
-                    min: other,
-                    of: among,
+                    min: other_min,
+                    of: other_of,
                 },
             ) => {
-                let pairs = of.iter().zip(among);
-                min >= other
-                    && of.len() == among.len()
-                    && pairs.into_iter().all(|(one, other)| one.implies(other))
+                min >= other_min
+                    && of.len() == other_of.len()
+                    && of
+                        .iter()
+                        .zip(other_of)
+                        .all(|(rule, other_rule)| rule.implies(other_rule))
             }
             _ => false,
         }

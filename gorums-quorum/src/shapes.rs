@@ -81,10 +81,11 @@ impl<N: Ord + Clone> Quorums<N> {
             by_domain.entry(domain).or_default().push(node);
         }
         check_threshold(domains, "domains", by_domain.len())?;
+
         let all = by_domain.values().flatten().cloned();
         let enough_nodes = Self::at_least(min, all)?;
-        let any = by_domain.into_values().map(Self::any).collect();
-        Ok(enough_nodes.and(Self::combined(domains, any)))
+        let one_per_domain = by_domain.into_values().map(Self::any).collect();
+        Ok(enough_nodes.and(Self::combined(domains, one_per_domain)))
     }
 
     /// Creates a system that requires `f + 1` of `nodes`. With up to `f` Byzantine nodes, every
@@ -143,7 +144,8 @@ impl<N: Ord + Clone> Quorums<N> {
         Self::byzantine(f, 4, nodes)
     }
 
-    /// Creates a system in which any two quorums share `(factor - 2) * f + 1` nodes.
+    /// Creates a system in which any two quorums share `(factor - 2) * f + 1` nodes. It needs more
+    /// than `factor * f` nodes.
     fn byzantine(
         f: usize,
         factor: usize,
@@ -151,17 +153,20 @@ impl<N: Ord + Clone> Quorums<N> {
     ) -> Result<Self, QuorumError> {
         let nodes: Vec<N> = nodes.into_iter().collect();
         let quorums = Self::with_threshold(nodes, |nodes| {
+            // Two quorums of `q` nodes share at least `2 * q - nodes`.
             let common = f.saturating_mul(factor - 2).saturating_add(1);
             nodes.saturating_add(common).div_ceil(2)
         });
-        let (nodes, needed) = (quorums.nodes().len(), f.saturating_mul(factor));
-        if nodes > needed {
+
+        let node_count = quorums.nodes().len();
+        let too_few = f.saturating_mul(factor);
+        if node_count > too_few {
             Ok(quorums)
         } else {
             Err(QuorumError::TooFew {
-                nodes,
+                nodes: node_count,
                 byzantine: f,
-                needed: needed.saturating_add(1),
+                needed: too_few.saturating_add(1),
             })
         }
     }
@@ -186,6 +191,8 @@ impl<N: Ord + Clone> Quorums<N> {
         let all = Self::all(nodes);
         let nodes = all.nodes();
         check_threshold(phase_1, "nodes", nodes.len())?;
+
+        // The three quorums always share a node if `phase_1 + 2 * min > 2 * nodes.len()`.
         let min = (2 * nodes.len() - phase_1) / 2 + 1;
         Self::at_least(min, nodes.iter().cloned())
     }
@@ -213,6 +220,7 @@ impl<N: Ord + Clone> Quorums<N> {
             let f = nodes / 2;
             f + f.div_ceil(2)
         });
+
         let nodes = quorums.nodes().len();
         if nodes.is_multiple_of(2) {
             Err(QuorumError::Even { nodes })

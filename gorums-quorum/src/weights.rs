@@ -37,7 +37,8 @@ impl Share {
                 numerator,
                 denominator,
             } if numerator < denominator => {
-                let (part, whole) = (u128::from(numerator), u128::from(denominator));
+                let part = u128::from(numerator);
+                let whole = u128::from(denominator);
                 // Computed in two steps to avoid overflow.
                 Ok(total / whole * part + total % whole * part / whole + 1)
             }
@@ -81,25 +82,27 @@ impl<N: Ord + Clone + fmt::Display> Quorums<N> {
                 node: pair[0].0.to_string(),
             });
         }
+
         let total: u128 = weights.iter().map(|(_, weight)| u128::from(*weight)).sum();
         let min = min.of(total)?;
-        match min {
-            0 => return Err(QuorumError::Zero { of: "weight" }),
-            min if min > total => {
-                let of = "weight";
-                return Err(QuorumError::TooMany {
-                    least: min,
-                    of,
-                    there: total,
-                });
-            }
-            _ => {}
+        if min == 0 {
+            return Err(QuorumError::Zero { of: "weight" });
         }
-        let weighed = weights.iter().enumerate();
-        let of = weighed.map(|(position, &(_, weight))| Weight { position, weight });
+        if min > total {
+            return Err(QuorumError::TooMany {
+                least: min,
+                of: "weight",
+                there: total,
+            });
+        }
+
         let rule = Rule::Weights {
             min,
-            of: of.collect(),
+            of: weights
+                .iter()
+                .enumerate()
+                .map(|(position, &(_, weight))| Weight { position, weight })
+                .collect(),
         };
         let universe: Universe<N> = weights.into_iter().map(|(node, _)| node).collect();
         Ok(Self::new(universe, rule))
@@ -124,7 +127,7 @@ mod tests {
     #[test]
     fn invalid_weights_are_rejected() {
         let weights =
-            |share| Quorums::weights([("a", 1), ("b", 2)], share).map(|it| it.to_string());
+            |share| Quorums::weights([("a", 1), ("b", 2)], share).map(|system| system.to_string());
         let errors = [
             Share::at_least(0),
             Share::at_least(4),
@@ -138,6 +141,7 @@ mod tests {
             weights(Share::at_least(3)).as_deref(),
             Ok("weights(3, [a: 1, b: 2])")
         );
+
         let twice = Quorums::weights([("a", 1), ("b", 2), ("a", 2)], Share::at_least(1));
         assert_eq!(twice.unwrap_err(), QuorumError::Twice { node: "a".into() });
     }
