@@ -13,6 +13,34 @@ use crate::seeds::Failure;
 use crate::sync::lock;
 use crate::trace::Event;
 
+/// The share of calls whose replies [`Effect::DelayReplies`] delays.
+const DELAYED_CALLS_PERCENT: u8 = 35;
+
+/// The longest delay of replies for [`Target::Calls`], in time scales.
+const MAX_CALL_DELAY_SCALES: f64 = 0.1;
+
+/// The messages that a lasting [`Fault::Reset`] loses.
+#[derive(Clone, Copy)]
+struct Loss {
+    percent: u8,
+    only_requests: bool,
+}
+
+impl Loss {
+    const LIGHT: Self = Self {
+        percent: 10,
+        only_requests: false,
+    };
+    const MEDIUM: Self = Self {
+        percent: 20,
+        only_requests: true,
+    };
+    const HEAVY: Self = Self {
+        percent: 30,
+        only_requests: true,
+    };
+}
+
 pub(super) enum Repair {
     Restart(Vec<u32>),
     Resume(u32),
@@ -45,92 +73,124 @@ pub(super) fn apply(
     let rng = &mut Rng::with_seed(episode.seed);
     let host = Host::Replica(id);
     let hits_calls = matches!(episode.target, Target::Calls);
-    let machine = world.machine(id);
-    let (text, repair) = match episode.fault {
-        Fault::Crash => return crash(vec![id], world, rng),
-        Fault::PowerFailure => {
-            let survivor =
-                Some(rng.u32(world.replicas())).filter(|other| *other != id && rng.bool());
-            let ids = world.replicas().filter(|id| Some(*id) != survivor);
-            return crash(ids.collect(), world, rng);
+
+    match episode.fault {
+        Fault::Crash => crash(vec![id], world, rng),
+        Fault::PowerFailure => cut_power(id, world, rng),
+        Fault::Partition => partition(index, host, episode.aim == Aim::Chained, world, rng),
+        Fault::Delay if hits_calls => {
+            let max = scaled(scale, MAX_CALL_DELAY_SCALES);
+            Some(delay_replies(index, max, world, rng))
         }
-        Fault::Partition => return partition(index, host, episode.aim == Aim::Chained, world, rng),
-        Fault::Delay if hits_calls || rng.bool() => {
-            let max = if hits_calls {
-                0.1
+        Fault::Delay => {
+            if rng.bool() {
+                let max = scaled(scale, pick(rng, &[0.2, 0.5]));
+                Some(delay_replies(index, max, world, rng))
             } else {
-                pick(rng, &[0.2, 0.5])
-            };
-            return Some(delay_replies(index, scaled(scale, max), world, rng));
-        }
-        Fault::Delay => return Some(delay(index, host, scale, world, rng)),
-        Fault::Reset if episode.duration > 0.0 => {
-            let losses = [(10, false), (20, true), (30, true)];
-            let loss = if hits_calls {
-                losses[2]
-            } else {
-                pick(rng, &losses)
-            };
-            return Some(drop_messages(index, loss, world, rng));
-        }
-        _ if !machine.is_up() => return None,
-        Fault::Pause if machine.is_paused => return None,
-        Fault::Pause => {
-            machine.is_paused = true;
-            (format!("pause {host}"), Some(Repair::Resume(id)))
-        }
-        Fault::DiskStall if machine.disk.is_stalled() => return None,
-        Fault::DiskStall => {
-            machine.disk.set_stalled(true);
-            (
-                format!("stall the disk of {host}"),
-                Some(Repair::ResumeDisk(id)),
-            )
-        }
-        Fault::DiskError => {
-            world.fail_disk(id);
-            (
-                format!("fail the commits of {host}"),
-                Some(Repair::Restart(vec![id])),
-            )
-        }
-        Fault::Reset => {
-            let peers = world
-                .hosts
-                .iter()
-                .copied()
-                .filter(|peer| *peer != host && rng.bool());
-            let peers: Vec<_> = peers.collect();
-            if peers.is_empty() {
-                return None;
+                Some(delay(index, host, scale, world, rng))
             }
-            let notices_first = rng.bool();
-            let is_affected = |(from, to)| {
-                let (near, far) = if notices_first {
-                    (from, to)
-                } else {
-                    (to, from)
-                };
-                near == host && peers.contains(&far)
-            };
-            lock(&world.network).reset(is_affected, rng);
-            (format!("reset {host} <-> {}", Host::list(&peers)), None)
         }
+        Fault::Reset if episode.duration > 0.0 => {
+            let loss = if hits_calls {
+                Loss::HEAVY
+            } else {
+                pick(rng, &[Loss::LIGHT, Loss::MEDIUM, Loss::HEAVY])
+            };
+            Some(drop_messages(index, loss, world, rng))
+        }
+        // The remaining faults need a running replica.
+        _ if !world.machine(id).is_up() => None,
+        Fault::Pause => pause(id, world),
+        Fault::DiskStall => stall_disk(id, world),
+        Fault::DiskError => Some(fail_disk(id, world)),
+        Fault::Reset => reset(host, world, rng),
+    }
+}
+
+/// Crashes all replicas, but sometimes spares one other than `id`.
+fn cut_power(id: u32, world: &mut World<'_>, rng: &mut Rng) -> Option<Injected> {
+    let candidate = rng.u32(world.replicas());
+    let survivor = if candidate == id {
+        None
+    } else {
+        rng.bool().then_some(candidate)
     };
+
+    let victims = world.replicas().filter(|&other| Some(other) != survivor);
+    crash(victims.collect(), world, rng)
+}
+
+fn pause(id: u32, world: &mut World<'_>) -> Option<Injected> {
+    let machine = world.machine(id);
+    if machine.is_paused {
+        return None;
+    }
+    machine.is_paused = true;
+
+    let host = Host::Replica(id);
     Some(Injected {
-        text,
+        text: format!("pause {host}"),
         hosts: vec![host],
-        repair,
+        repair: Some(Repair::Resume(id)),
+    })
+}
+
+fn stall_disk(id: u32, world: &mut World<'_>) -> Option<Injected> {
+    let disk = &world.machine(id).disk;
+    if disk.is_stalled() {
+        return None;
+    }
+    disk.set_stalled(true);
+
+    let host = Host::Replica(id);
+    Some(Injected {
+        text: format!("stall the disk of {host}"),
+        hosts: vec![host],
+        repair: Some(Repair::ResumeDisk(id)),
+    })
+}
+
+fn fail_disk(id: u32, world: &mut World<'_>) -> Injected {
+    world.fail_disk(id);
+
+    let host = Host::Replica(id);
+    Injected {
+        text: format!("fail the commits of {host}"),
+        hosts: vec![host],
+        repair: Some(Repair::Restart(vec![id])),
+    }
+}
+
+/// Resets the connections between `host` and about half of the other hosts.
+fn reset(host: Host, world: &World<'_>, rng: &mut Rng) -> Option<Injected> {
+    let others = world.hosts.iter().copied().filter(|&other| other != host);
+    let peers: Vec<_> = others.filter(|_| rng.bool()).collect();
+    if peers.is_empty() {
+        return None;
+    }
+
+    let host_notices_first = rng.bool();
+    if host_notices_first {
+        lock(&world.network).reset(|(from, to)| from == host && peers.contains(&to), rng);
+    } else {
+        lock(&world.network).reset(|(from, to)| to == host && peers.contains(&from), rng);
+    }
+
+    Some(Injected {
+        text: format!("reset {host} <-> {}", Host::list(&peers)),
+        hosts: vec![host],
+        repair: None,
     })
 }
 
 fn delay(index: usize, host: Host, scale: Duration, world: &World<'_>, rng: &mut Rng) -> Injected {
     // Long delays are rare, so that operations still complete.
-    let (percent, max) = pick(
+    let (percent, max_scales) = pick(
         rng,
         &[(50, 0.05), (30, 0.15), (30, 0.15), (15, 0.4), (3, 2.0)],
     );
-    let max = scaled(scale, max);
+    let max = scaled(scale, max_scales);
+
     let (percent, routes, scope) = match rng.u8(..8) {
         0 => (
             2 * percent,
@@ -150,6 +210,7 @@ fn delay(index: usize, host: Host, scale: Duration, world: &World<'_>, rng: &mut
     };
     let effect = Effect::Delay { percent, max };
     lock(&world.network).add_rule(index, Rule { routes, effect }, rng);
+
     Injected {
         text: format!(
             "delay {percent}% of {scope} by up to {} ms",
@@ -161,10 +222,11 @@ fn delay(index: usize, host: Host, scale: Duration, world: &World<'_>, rng: &mut
 }
 
 fn delay_replies(index: usize, max: Duration, world: &World<'_>, rng: &mut Rng) -> Injected {
-    let percent = 35;
+    let percent = DELAYED_CALLS_PERCENT;
     let routes = routes(&world.hosts, &world.hosts).collect();
     let effect = Effect::DelayReplies { percent, max };
     lock(&world.network).add_rule(index, Rule { routes, effect }, rng);
+
     let millis = max.as_millis();
     Injected {
         text: format!("delay the replies to {percent}% of all calls by up to {millis} ms"),
@@ -181,7 +243,6 @@ pub(super) fn repair(
     world: &mut World<'_>,
 ) -> Result<(), Failure> {
     let trace = world.trace;
-    let record = |text: String| trace.detail(|| Event::Repair(text));
     match repair {
         Repair::Restart(ids) => {
             for id in ids {
@@ -194,15 +255,15 @@ pub(super) fn repair(
             }
         }
         Repair::Resume(id) => {
-            record(format!("resume replica {id}"));
+            trace.detail(|| Event::Repair(format!("resume replica {id}")));
             world.machine(id).is_paused = false;
         }
         Repair::ResumeDisk(id) => {
-            record(format!("resume the disk of replica {id}"));
+            trace.detail(|| Event::Repair(format!("resume the disk of replica {id}")));
             world.machine(id).disk.set_stalled(false);
         }
         Repair::RemoveRule => {
-            record(format!("end a {}", episode.fault));
+            trace.detail(|| Event::Repair(format!("end a {}", episode.fault)));
             lock(&world.network).remove_rule(index);
         }
     }
@@ -218,6 +279,7 @@ pub(super) fn isolate(index: usize, id: u32, world: &World<'_>) -> Injected {
         effect: Effect::Hold(Duration::ZERO),
     };
     lock(&world.network).add_rule(index, rule, &mut Rng::with_seed(0));
+
     Injected {
         text: format!("isolate replica {id}"),
         hosts,
@@ -227,40 +289,39 @@ pub(super) fn isolate(index: usize, id: u32, world: &World<'_>) -> Injected {
 
 fn crash(mut ids: Vec<u32>, world: &mut World<'_>, rng: &mut Rng) -> Option<Injected> {
     ids.retain(|id| world.machine(*id).is_up());
+    if ids.is_empty() {
+        return None;
+    }
+
     for &id in &ids {
         world.crash(id, rng);
     }
+
     let hosts: Vec<_> = ids.iter().copied().map(Host::Replica).collect();
-    (!ids.is_empty()).then(|| Injected {
+    Some(Injected {
         text: format!("crash {}", Host::list(&hosts)),
         hosts,
         repair: Some(Repair::Restart(ids)),
     })
 }
 
-fn drop_messages(
-    index: usize,
-    (percent, only_requests): (u8, bool),
-    world: &World<'_>,
-    rng: &mut Rng,
-) -> Injected {
+fn drop_messages(index: usize, loss: Loss, world: &World<'_>, rng: &mut Rng) -> Injected {
+    let Loss {
+        percent,
+        only_requests,
+    } = loss;
+    let routes = routes(&world.hosts, &world.hosts).collect();
+    let effect = Effect::Drop {
+        percent,
+        only_requests,
+    };
+    lock(&world.network).add_rule(index, Rule { routes, effect }, rng);
+
     let scope = if only_requests {
         "requests"
     } else {
         "messages"
     };
-    let routes = routes(&world.hosts, &world.hosts).collect();
-    lock(&world.network).add_rule(
-        index,
-        Rule {
-            routes,
-            effect: Effect::Drop {
-                percent,
-                only_requests,
-            },
-        },
-        rng,
-    );
     Injected {
         text: format!("lose {percent}% of all {scope} in connection resets"),
         hosts: Vec::new(),
@@ -290,28 +351,39 @@ fn partition(
         2 if far.len() > 1 && !is_complete => far.truncate(far.len() - 1),
         _ => {}
     }
+
+    // The clients join the far group, are divided between the groups, or reach both.
     match rng.u8(..5) {
         0 => far.extend(clients),
         1 | 2 => {
             for client in clients {
-                if rng.bool() { &mut near } else { &mut far }.push(client);
+                let group = if rng.bool() { &mut near } else { &mut far };
+                group.push(client);
             }
         }
         _ => {}
     }
+
     if far.is_empty() {
         return None;
     }
     near.sort_unstable();
     far.sort_unstable();
+
     // The cut either catches the messages in flight or just misses them.
-    let (catches, misses) = (Duration::ZERO, world.now + MIN_LATENCY);
-    let hold = Effect::Hold(match is_complete {
-        true => pick(rng, &[catches, catches, catches, misses]),
-        false => pick(rng, &[catches, misses]),
-    });
-    let (outbound, inbound) = (routes(&near, &far), routes(&far, &near));
-    let (verb, arrow, effect, routes) = match rng.u8(if is_complete { 2..6 } else { 0..8 }) {
+    let catches = Duration::ZERO;
+    let misses = world.now + MIN_LATENCY;
+    let since = if is_complete {
+        pick(rng, &[catches, catches, catches, misses])
+    } else {
+        pick(rng, &[catches, misses])
+    };
+    let hold = Effect::Hold(since);
+
+    let outbound = routes(&near, &far);
+    let inbound = routes(&far, &near);
+    let shapes = if is_complete { 2..6 } else { 0..8 };
+    let (verb, arrow, effect, routes) = match rng.u8(shapes) {
         0 => ("cut", "->", hold, outbound.collect()),
         1 => ("cut", "<-", hold, inbound.collect()),
         2..5 => ("cut", "<->", hold, outbound.chain(inbound).collect()),
@@ -323,6 +395,7 @@ fn partition(
         ),
     };
     lock(&world.network).add_rule(index, Rule { routes, effect }, rng);
+
     let text = format!("{verb} {} {arrow} {}", Host::list(&near), Host::list(&far));
     Some(Injected {
         text,

@@ -22,14 +22,29 @@ const MAX_TRIGGER_WAIT: f64 = 0.6;
 /// The max wait of a chained fault for its trigger, in time scales. It covers an election.
 const MAX_CHAINED_WAIT: f64 = 3.0;
 
-/// A time and the index of an episode.
-type Key = (Duration, usize);
+/// The position of a task in the agenda.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    time: Duration,
+    /// The index of the task's episode.
+    index: usize,
+}
 
 enum Task {
     Arm,
     Inject,
-    /// Has the index of the fault's event in the trace.
-    Repair(Repair, usize),
+    Repair {
+        repair: Repair,
+        /// The index of the fault's event in the trace.
+        event: usize,
+    },
+}
+
+/// A chained fault that is in effect.
+struct Held {
+    repair: Key,
+    /// The hosts that the fault has taken out.
+    hosts: Vec<Host>,
 }
 
 pub(super) struct Injector<'a> {
@@ -41,9 +56,7 @@ pub(super) struct Injector<'a> {
     agenda: BTreeMap<Key, Task>,
     /// The episodes that are waiting for their triggers.
     armed: Vec<Key>,
-    /// The repair of the chained fault that is in effect, and the hosts that the fault has taken
-    /// out.
-    held: Option<(Key, Vec<Host>)>,
+    held: Option<Held>,
 }
 
 impl<'a> Injector<'a> {
@@ -56,6 +69,7 @@ impl<'a> Injector<'a> {
             armed: Vec::new(),
             held: None,
         };
+
         for (index, episode) in plan.episodes.iter().enumerate() {
             if episode.aim != Aim::Chained {
                 injector.schedule(index, now);
@@ -68,43 +82,46 @@ impl<'a> Injector<'a> {
     pub(super) fn next_time(&self) -> Duration {
         self.agenda
             .first_key_value()
-            .map_or(self.end, |((time, _), _)| self.end.min(*time))
+            .map_or(self.end, |(key, _)| self.end.min(key.time))
     }
 
     /// Performs the tasks that are due.
     pub(super) fn run_agenda(&mut self, world: &mut World<'_>) -> Result<(), Failure> {
-        while let Some(entry) = self
-            .agenda
-            .first_entry()
-            .filter(|entry| entry.key().0 <= world.now)
+        while let Some(entry) = self.agenda.first_entry()
+            && entry.key().time <= world.now
         {
-            let (key @ (_, index), task) = entry.remove_entry();
+            let (key, task) = entry.remove_entry();
+            let index = key.index;
             let episode = &self.plan.episodes[index];
+
             match task {
-                Task::Repair(repair, event) => {
-                    self.held.take_if(|(held, _)| *held == key);
+                Task::Repair { repair, event } => {
+                    self.held.take_if(|held| held.repair == key);
                     self.pacer.wake_clients();
                     world.trace.end_fault(event);
                     effects::repair(index, episode, repair, world)?;
                 }
-                _ if world.now >= self.end => {}
+                Task::Arm | Task::Inject if world.now >= self.end => {}
                 Task::Arm => {
                     let wait = match episode.aim {
                         Aim::Chained => MAX_CHAINED_WAIT,
                         _ => MAX_TRIGGER_WAIT,
                     };
-                    let key = (world.now + self.scaled(wait), index);
-                    self.armed.push(key);
-                    self.agenda.insert(key, Task::Inject);
+                    let deadline = Key {
+                        time: world.now + self.scaled(wait),
+                        index,
+                    };
+                    self.armed.push(deadline);
+                    self.agenda.insert(deadline, Task::Inject);
                 }
                 Task::Inject => {
-                    self.armed.retain(|(_, armed)| *armed != index);
+                    self.armed.retain(|armed| armed.index != index);
                     let target = match episode.aim {
                         Aim::Chained => world.by_load().into_iter().rfind(|id| !self.is_held(*id)),
                         _ => self.target(index, world),
                     };
-                    let any = Rng::with_seed(!episode.seed).u32(world.replicas());
-                    self.inject(index, target.unwrap_or(any), None, world);
+                    let fallback = Rng::with_seed(!episode.seed).u32(world.replicas());
+                    self.inject(index, target.unwrap_or(fallback), None, world);
                 }
             }
         }
@@ -113,30 +130,38 @@ impl<'a> Injector<'a> {
 
     /// Injects the first fault that is waiting for one of the `actions` of replica `id`.
     pub(super) fn react(&mut self, id: u32, actions: &[Action], world: &mut World<'_>) {
-        // Skipping some triggers spreads the faults over all phases of an operation.
-        let skips =
-            !Rng::with_seed(self.plan.noise ^ (world.now.as_nanos() as u64 + u64::from(id))).bool();
-        let waits_for = |index: usize, action: &Action| {
-            let episode = &self.plan.episodes[index];
-            match episode.aim {
-                Aim::AtOnce => false,
-                Aim::After(trigger) => {
-                    !skips
-                        && action.trigger == trigger
-                        && self.target(index, world).is_none_or(|target| target == id)
-                }
-                Aim::Chained => !self.is_held(id) && episode.samples(action),
-            }
-        };
         let found = self.armed.iter().find_map(|&key| {
-            let action = actions.iter().find(|action| waits_for(key.1, action))?;
+            let action = actions
+                .iter()
+                .find(|action| self.waits_for(key.index, id, action, world))?;
             Some((key, action))
         });
         if let Some((key, action)) = found {
             self.armed.retain(|armed| *armed != key);
             self.agenda.remove(&key);
-            self.inject(key.1, id, Some(action), world);
+            self.inject(key.index, id, Some(action), world);
         }
+    }
+
+    /// Returns whether an `action` of replica `id` triggers the episode at `index`.
+    fn waits_for(&self, index: usize, id: u32, action: &Action, world: &World<'_>) -> bool {
+        let episode = &self.plan.episodes[index];
+        match episode.aim {
+            Aim::AtOnce => false,
+            Aim::After(trigger) => {
+                action.trigger == trigger
+                    && !self.skips_triggers(id, world.now)
+                    && self.target(index, world).is_none_or(|target| target == id)
+            }
+            Aim::Chained => !self.is_held(id) && episode.samples(action),
+        }
+    }
+
+    /// Returns `true` for half of a replica's steps. Skipping some triggers spreads the faults over
+    /// all phases of an operation.
+    fn skips_triggers(&self, id: u32, now: Duration) -> bool {
+        let seed = self.plan.noise ^ (now.as_nanos() as u64 + u64::from(id));
+        !Rng::with_seed(seed).bool()
     }
 
     fn schedule(&mut self, index: usize, now: Duration) {
@@ -146,13 +171,15 @@ impl<'a> Injector<'a> {
             Aim::AtOnce => Task::Inject,
             Aim::After(_) | Aim::Chained => Task::Arm,
         };
-        self.agenda.insert((time, index), task);
+        self.agenda.insert(Key { time, index }, task);
     }
 
     /// Schedules the first chained episode from the index `first` on.
     fn continue_chain(&mut self, first: usize, now: Duration) {
         let episodes = &self.plan.episodes;
-        if let Some(next) = (first..episodes.len()).find(|it| episodes[*it].aim == Aim::Chained) {
+        if let Some(next) =
+            (first..episodes.len()).find(|index| episodes[*index].aim == Aim::Chained)
+        {
             self.schedule(next, now);
         }
     }
@@ -160,7 +187,7 @@ impl<'a> Injector<'a> {
     fn is_held(&self, id: u32) -> bool {
         self.held
             .as_ref()
-            .is_some_and(|(_, hosts)| hosts.contains(&Host::Replica(id)))
+            .is_some_and(|held| held.hosts.contains(&Host::Replica(id)))
     }
 
     fn target(&self, index: usize, world: &World<'_>) -> Option<u32> {
@@ -181,6 +208,7 @@ impl<'a> Injector<'a> {
         if is_chained {
             self.continue_chain(index + 1, world.now);
         }
+
         let injected = effects::apply(index, episode, id, self.pacer.time_scale.get(), world);
         let Some(Injected {
             text,
@@ -193,16 +221,20 @@ impl<'a> Injector<'a> {
         if episode.duration > 0.0 {
             self.pacer.wake_clients();
         }
+
         let holds = is_chained && episode.duration > 0.0;
         let until = match repair {
             Some(_) => self.end.min(world.now + self.scaled(episode.duration)),
             None => world.now,
         };
+
         let mut remark = cause.map(describe).unwrap_or_default();
         if episode.fault == Fault::DiskError {
             remark += ", then restart it";
         }
-        remark += &self.skew_clocks(index, id, world).unwrap_or_default();
+        if let Some(skew) = self.skew_clocks(index, id, world) {
+            remark += &skew;
+        }
         let event = world.trace.record(Event::Fault {
             fault: episode.fault,
             hosts: hosts.clone(),
@@ -210,29 +242,46 @@ impl<'a> Injector<'a> {
             text,
             remark,
         });
+
+        let key = Key { time: until, index };
         if let Some(repair) = repair {
-            self.agenda
-                .insert((until, index), Task::Repair(repair, event));
+            self.agenda.insert(key, Task::Repair { repair, event });
         }
-        if holds
-            && let Some((previous, _)) = self.held.replace(((until, index), hosts))
-            && let Some(repair) = self.agenda.remove(&previous)
-        {
-            self.agenda.insert((world.now, previous.1), repair);
+        if holds {
+            self.release_held(world.now);
+            self.held = Some(Held { repair: key, hosts });
+        }
+    }
+
+    /// Ends the chained fault that is in effect, by moving its repair to `now`.
+    fn release_held(&mut self, now: Duration) {
+        let Some(Held { repair, .. }) = self.held.take() else {
+            return;
+        };
+        if let Some(task) = self.agenda.remove(&repair) {
+            let key = Key {
+                time: now,
+                index: repair.index,
+            };
+            self.agenda.insert(key, task);
         }
     }
 
     /// Makes the clock of a replica that is cut off drift away from the others, which is where
     /// drift matters most.
     fn skew_clocks(&self, index: usize, id: u32, world: &mut World<'_>) -> Option<String> {
-        let (episode, max) = (&self.plan.episodes[index], self.plan.settings.max_drift);
+        let episode = &self.plan.episodes[index];
+        let max = self.plan.settings.max_drift;
         if max == 0.0 || !matches!(episode.fault, Fault::Partition | Fault::Pause) {
             return None;
         }
+
+        // The replica's clock is fast in one of four episodes, and slow in the others.
         let drift = if episode.seed & 3 == 0 { max } else { -max };
         for other in world.replicas() {
             world.set_drift(other, if other == id { drift } else { -drift });
         }
+
         let percent = drift * 1e2;
         Some(format!(
             "; clock drift {percent:+.1}% at replica {id}, the opposite elsewhere"

@@ -47,6 +47,7 @@ pub(super) fn run<'a>(
     // The runtime draws its jitter from this generator, and so may the code under test.
     fastrand::seed(plan.noise);
     ensure_hook();
+
     let mut world = World::new(plan, setup, trace)?;
     let clock = Clock::new(plan.settings.max_offset / 2, 0.0);
     let executor = world.executors.start(clock, Duration::ZERO)?;
@@ -58,13 +59,16 @@ pub(super) fn run<'a>(
         down: RefCell::default(),
         wants_all: Cell::new(false),
     });
+
     let managers = (1..=plan.settings.clients).map(|number| {
         // The test's options may need the runtime.
         executor.block_on(async {
-            let (host, options) = (Host::Client(number), &setup.client_options);
-            let manager = socket::attach(&world.network, host, Manager::builder(), options);
-            let manager = socket::members(plan.settings.replicas)
-                .fold(manager, |manager, (id, address)| manager.node(id, address));
+            let host = Host::Client(number);
+            let options = &setup.client_options;
+            let mut manager = socket::attach(&world.network, host, Manager::builder(), options);
+            for (id, address) in socket::members(plan.settings.replicas) {
+                manager = manager.node(id, address);
+            }
             manager.intercept(shared.calls.clone()).connect_lazy().await
         })
     });
@@ -75,6 +79,7 @@ pub(super) fn run<'a>(
         pacer: Some(Rc::clone(&shared.pacer)),
         idle_clients: &plan.idle_clients,
     }));
+
     let mut main_loop = MainLoop {
         plan,
         shared: &shared,
@@ -83,6 +88,7 @@ pub(super) fn run<'a>(
         clients,
     };
     let result = main_loop.run(&mut world, &watchdog);
+
     let MainLoop {
         executor, clients, ..
     } = main_loop;
@@ -109,7 +115,9 @@ impl Shared {
     /// Waits for the end of the fault phase.
     async fn recovery(self: Rc<Self>, plan: &Plan) -> Recovery {
         self.healed.notified().await;
-        let (limit, replicas) = (plan.recovery(self.calls.max_timeout()), self.down.take());
+
+        let limit = plan.recovery(self.calls.max_timeout());
+        let replicas = self.down.take();
         let end = async move {
             self.wants_all.set(true);
             self.healed.notified().await;
@@ -143,21 +151,25 @@ impl MainLoop<'_> {
         for id in world.replicas() {
             world.start(id)?;
         }
+
         let mut next_tick = Duration::ZERO;
         loop {
             watchdog.feed();
             self.update_faults(world)?;
+
             let is_tick = world.now >= next_tick;
             if is_tick {
                 next_tick = world.now + self.tick();
             }
             self.step(world, is_tick)?;
+
             if let Some(result) = self.clients.output.take() {
                 return result;
             }
             if world.now >= self.plan.deadline {
                 return Ok(());
             }
+
             let next = self.next_event(world).min(next_tick);
             world.advance_to(next.max(world.now + MIN_LATENCY));
         }
@@ -183,17 +195,20 @@ impl MainLoop<'_> {
             ensure_hook();
             self.phase = Phase::Faults(Injector::new(self.plan, &self.shared.pacer, world.now));
         }
+
         if let Phase::Faults(injector) = &mut self.phase {
             injector.run_agenda(world)?;
             if world.now >= injector.end {
                 self.end_faults(world);
             }
         }
-        if self.shared.wants_all.take()
-            && let Phase::Outage(minority) = mem::replace(&mut self.phase, Phase::Recovery)
-        {
-            minority.bring_back(world)?;
-            self.start_recovery(world);
+
+        if self.shared.wants_all.take() {
+            let previous = mem::replace(&mut self.phase, Phase::Recovery);
+            if let Phase::Outage(minority) = previous {
+                minority.bring_back(world)?;
+                self.start_recovery(world);
+            }
         }
         Ok(())
     }
@@ -203,9 +218,12 @@ impl MainLoop<'_> {
         for machine in &world.machines {
             machine.disk.speed_up();
         }
+
         if !self.shared.checks_recovery || self.plan.settings.tolerated.unwrap_or(0) == 0 {
-            return self.start_recovery(world);
+            self.start_recovery(world);
+            return;
         }
+
         let minority = Minority::take_down(self.plan, world);
         world
             .trace
@@ -233,20 +251,31 @@ impl MainLoop<'_> {
                 }
             }
         }
+
         if is_tick || self.clients_have_work() {
-            let step = || {
+            self.step_clients(world)?;
+        }
+        Ok(())
+    }
+
+    fn step_clients(&mut self, world: &mut World<'_>) -> Result<(), Failure> {
+        let (result, statements) = facts::collect(|| {
+            capture(Host::Clients, || {
                 self.executor
                     .step_with(world.now, &mut || self.clients.poll())
-            };
-            let (result, statements) = facts::collect(|| capture(Host::Clients, step));
-            world.check(Host::Clients, statements)?;
-            // The clients' own failure comes before any panic of their destructors.
-            let has_failed = matches!(self.clients.output, Some(Err(_)));
-            if !(has_failed && result.as_ref().is_err_and(|it| it.is_contained)) {
-                result?;
-            }
-            lock(&world.network).flush(world.trace);
+            })
+        });
+        world.check(Host::Clients, statements)?;
+
+        // The clients' own failure comes before any panic of their destructors.
+        let has_failed = matches!(self.clients.output, Some(Err(_)));
+        if let Err(panicked) = result
+            && !(has_failed && panicked.is_contained)
+        {
+            return Err(panicked.into());
         }
+
+        lock(&world.network).flush(world.trace);
         Ok(())
     }
 
@@ -258,6 +287,7 @@ impl MainLoop<'_> {
         if self.clients_have_work() || world.machines.iter().any(|machine| machine.has_work()) {
             return world.now;
         }
+
         let arrival = lock(&world.network).next_arrival;
         match &self.phase {
             Phase::Faults(injector) => arrival.min(injector.next_time()),
@@ -283,7 +313,8 @@ impl CallProbe {
 impl ClientInterceptor for CallProbe {
     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
         let mut max = lock(&self.0);
-        *max = (*max).max(Some(call.remaining().unwrap_or_default()));
+        let timeout = call.remaining().unwrap_or_default();
+        *max = Some(timeout.max(max.unwrap_or_default()));
         Ok(None)
     }
 }

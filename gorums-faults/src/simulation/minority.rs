@@ -33,9 +33,12 @@ impl Minority {
     /// Takes as many replicas down as the protocol tolerates.
     pub(super) fn take_down(plan: &Plan, world: &mut World<'_>) -> Self {
         let rng = &mut Rng::with_seed(!plan.seed).fork();
+
         // Peers notice a crash at once, and an isolated replica only by a timeout.
         let mut faults = vec![Fault::Crash, Fault::Partition];
         faults.retain(|fault| plan.settings.faults.contains(fault));
+
+        // Half of the seeds take the busiest replicas down, and the others take random ones.
         let mut ids = world.by_load();
         if rng.bool() {
             ids.sort_unstable();
@@ -43,6 +46,7 @@ impl Minority {
         }
         let count = plan.settings.tolerated.unwrap_or(0) as usize;
         let victims = (plan.episodes.len()..).zip(ids.into_iter().rev().take(count));
+
         let down = victims.filter_map(|(index, id)| {
             let episode = Episode {
                 fault: rng.choice(&faults).copied().unwrap_or(Fault::Partition),
@@ -60,6 +64,7 @@ impl Minority {
                 Fault::Partition => effects::isolate(index, id, world),
                 _ => effects::apply(index, &episode, id, Duration::ZERO, world)?,
             };
+
             let event = world.trace.record(Event::Fault {
                 fault: episode.fault,
                 hosts,
@@ -83,9 +88,10 @@ impl Minority {
     }
 
     pub(super) fn bring_back(self, world: &mut World<'_>) -> Result<(), Failure> {
-        self.0.into_iter().try_for_each(|down| {
+        for down in self.0 {
             world.trace.end_fault(down.event);
-            effects::repair(down.index, &down.episode, down.repair, world)
-        })
+            effects::repair(down.index, &down.episode, down.repair, world)?;
+        }
+        Ok(())
     }
 }

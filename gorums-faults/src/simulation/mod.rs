@@ -36,6 +36,7 @@ use crate::watchdog;
 use crate::workload::{KindCheck, KindReport, Workload};
 
 use plan::{Plan, Settings};
+use report::FailedRun;
 use summary::Summary;
 use world::Setup;
 
@@ -178,9 +179,12 @@ impl<C: Client> Simulation<C> {
     /// [`Fault::Crash`] also disables [`Fault::PowerFailure`].
     #[must_use]
     pub fn without(mut self, fault: Fault) -> Self {
-        self.settings.faults.retain(|&other| {
-            other != fault && (fault, other) != (Fault::Crash, Fault::PowerFailure)
-        });
+        self.settings.faults.retain(|&other| other != fault);
+        if fault == Fault::Crash {
+            self.settings
+                .faults
+                .retain(|&other| other != Fault::PowerFailure);
+        }
         self
     }
 
@@ -250,20 +254,21 @@ impl<C: Client> Simulation<C> {
     /// [repeat](crate#determinism) is reported without shrinking.
     #[track_caller]
     pub fn seeds(seeds: Range<u64>, simulation: impl Fn(u64) -> Self + Sync) {
-        let create = &simulation;
         let summary = Mutex::new(Summary::default());
         let failed_traces = Mutex::new(BTreeMap::new());
         let level = trace_level(Level::Outline);
-        let run = |seed| {
-            let simulation = simulation(seed);
-            let plan = simulation.plan(seed)?;
-            let mut run = simulation.run_plan(&plan, level, KindCheck::Warn);
+
+        let first_failure = seeds::first_failure(&seeds::selected(seeds), &|seed| {
+            let instance = simulation(seed);
+            let plan = instance.plan(seed)?;
+            let mut run = instance.run_plan(&plan, level, KindCheck::Warn);
             if run.failed_late {
                 // The test has not asked for the further operations, and may not expect them.
                 let warning = run.result.err();
-                run = create(seed).run_plan(&plan, Level::Outline, KindCheck::Skip);
+                run = simulation(seed).run_plan(&plan, Level::Outline, KindCheck::Skip);
                 run.kinds.warning = warning;
             }
+
             let history = match run.result {
                 Ok(history) => history,
                 // Many seeds may be undecided, and their reports have no trace.
@@ -273,32 +278,41 @@ impl<C: Client> Simulation<C> {
                     return Err(failure);
                 }
             };
+
             if run.is_undecided {
                 lock(&summary).undecided += 1;
                 return Ok(());
             }
-            lock(&summary).add(&plan, &simulation.clients, &history, &run.trace, run.kinds);
+            lock(&summary).add(&plan, &instance.clients, &history, &run.trace, run.kinds);
             Ok(())
-        };
-        let Some((seed, failure)) = seeds::first_failure(&seeds::selected(seeds), &run) else {
+        });
+
+        let Some((seed, failure)) = first_failure else {
             let summary = lock(&summary);
             if let Some(warning) = summary.warning() {
                 // The test harness hides the output of a test that passes.
                 watchdog::report(&format!("warning: {}: {warning}", report::test_name()));
             }
-            return println!("{summary}");
+            println!("{summary}");
+            return;
         };
-        let kind_check = match failure.is::<Disagreement>() {
-            true => KindCheck::Warn,
-            false => KindCheck::Skip,
-        };
-        let rerun = |plan: &Plan, level| {
-            let run = simulation(seed).run_plan(plan, level, kind_check);
-            (run.result.err(), run.trace)
+
+        let kind_check = if failure.is::<Disagreement>() {
+            KindCheck::Warn
+        } else {
+            KindCheck::Skip
         };
         let trace = lock(&failed_traces).remove(&seed);
         let report = match (simulation(seed).plan(seed), trace) {
-            (Ok(plan), Some(trace)) => report::report(plan, (failure, trace), &rerun),
+            (Ok(plan), Some(trace)) => {
+                report::report(plan, FailedRun { failure, trace }, &|plan, level| {
+                    let run = simulation(seed).run_plan(plan, level, kind_check);
+                    Some(FailedRun {
+                        failure: run.result.err()?,
+                        trace: run.trace,
+                    })
+                })
+            }
             _ => failure.to_string(),
         };
         panic!("SEED={seed}: {}", escape_lines(&report));
@@ -323,6 +337,7 @@ impl<C: Client> Simulation<C> {
         let plan = self.plan(seed)?;
         let run = self.run_plan(&plan, trace_level(Level::Faults), KindCheck::Skip);
         let Run { result, trace, .. } = run;
+
         if run.is_undecided {
             watchdog::report(&format!(
                 "warning: SEED={seed} lost too many operations to check its history"
@@ -335,6 +350,7 @@ impl<C: Client> Simulation<C> {
                 eprintln!("warning: SEED={seed}: {warning}");
             }
         }
+
         if let Err(failure) = &result
             && seeds::is_single()
         {
@@ -348,17 +364,17 @@ impl<C: Client> Simulation<C> {
         if self.settings.replicas == 0 {
             return Err("a simulation needs at least one replica".into());
         }
-        let Settings {
-            replicas,
-            tolerated,
-            ..
-        } = self.settings;
-        if let Some(failures) = tolerated.filter(|failures| *failures >= replicas) {
+
+        let replicas = self.settings.replicas;
+        if let Some(failures) = self.settings.tolerated
+            && failures >= replicas
+        {
             let reason = format!(
                 "{replicas} replicas cannot tolerate {failures} failures; pass a smaller number to `tolerates`"
             );
             return Err(reason.into());
         }
+
         Ok(Plan::draw(&self.settings, seed))
     }
 
@@ -367,23 +383,29 @@ impl<C: Client> Simulation<C> {
         if self.settings.tolerated.is_some() {
             kind_check = KindCheck::Require;
         }
+
         let trace = Trace::new(level, self.formats.clone());
         let workload = Workload::new(&self.clients, &trace, kind_check);
         let checks_recovery = self.clients.checks_recovery;
         let result = main_loop::run(plan, &self.setup, &trace, checks_recovery, &|environment| {
             workload.run(environment).boxed_local()
         });
-        let failed_late =
-            workload.has_passed() && result.as_ref().is_err_and(|it| !it.is::<Disagreement>());
+
+        let failed_late = workload.has_passed()
+            && result
+                .as_ref()
+                .is_err_and(|failure| !failure.is::<Disagreement>());
         let mut result = workload.check(result);
         let is_undecided = plan.is_extreme && result.as_ref().is_err_and(seeds::is_undecided);
         if is_undecided {
             result = Ok(workload.history());
         }
+
         if level == Level::Outline && result.is_err() && !failed_late {
             // A panic in the test's formatting must not hide the failure.
             panics::ignore(|| workload.describe_operations());
         }
+
         let kinds = workload.report.take();
         Run {
             result,

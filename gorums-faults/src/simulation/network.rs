@@ -108,14 +108,29 @@ struct Path {
     rng: Rng,
 }
 
+impl Path {
+    /// Returns `true` with a probability of `percent`.
+    fn draw_chance(&mut self, percent: u8) -> bool {
+        self.rng.u8(..100) < percent
+    }
+}
+
+/// The state of [`Effect::DelayReplies`] for one host.
+#[derive(Default)]
+struct Caller {
+    /// Requests that leave at the same time count as one call.
+    last_request: Duration,
+    /// The earliest arrival of replies to this host.
+    replies_from: Duration,
+}
+
 pub(super) struct Network {
     now: Duration,
     paths: BTreeMap<Route, Path>,
     /// Keyed by episode.
     rules: BTreeMap<usize, Rule>,
     listeners: BTreeMap<Host, mpsc::UnboundedSender<EndId>>,
-    /// For each caller, the time of its latest request, and the earliest arrival of replies to it.
-    callers: BTreeMap<Host, (Duration, Duration)>,
+    callers: BTreeMap<Host, Caller>,
     ends: Vec<End>,
     /// The ends that were written to or shut down during the current step.
     written: Vec<EndId>,
@@ -127,19 +142,18 @@ pub(super) struct Network {
 
 impl Network {
     pub(super) fn new(hosts: &[Host], max_latency: Duration, rng: &mut Rng) -> Self {
-        let paths = routes(hosts, hosts).map(|route| {
-            let latency = max_latency.mul_f64(rng.f64().powi(2));
-            (
-                route,
-                Path {
-                    latency,
-                    rng: rng.fork(),
-                },
-            )
-        });
+        let mut paths = BTreeMap::new();
+        for route in routes(hosts, hosts) {
+            let path = Path {
+                latency: max_latency.mul_f64(rng.f64().powi(2)),
+                rng: rng.fork(),
+            };
+            paths.insert(route, path);
+        }
+
         Self {
             now: Duration::ZERO,
-            paths: paths.collect(),
+            paths,
             rules: BTreeMap::new(),
             listeners: BTreeMap::new(),
             callers: BTreeMap::new(),
@@ -161,16 +175,15 @@ impl Network {
     }
 
     pub(super) fn connect(&mut self, from: Host, to: Host) -> io::Result<EndId> {
-        let id = EndId(self.ends.len());
-        let is_rejected = effects(&self.rules, (from, to)).any(|effect| effect == Effect::Reject);
-        if is_rejected
-            || self
-                .listeners
-                .get(&to)
-                .is_none_or(|listener| listener.send(id.peer()).is_err())
-        {
-            return Err(io::ErrorKind::ConnectionRefused.into());
+        let refused = io::ErrorKind::ConnectionRefused;
+        if effects(&self.rules, (from, to)).any(|effect| effect == Effect::Reject) {
+            return Err(refused.into());
         }
+
+        let id = EndId(self.ends.len());
+        let listener = self.listeners.get(&to).ok_or(refused)?;
+        listener.send(id.peer()).map_err(|_| refused)?;
+
         for (id, route) in [(id, (from, to)), (id.peer(), (to, from))] {
             self.ends.push(End {
                 route,
@@ -192,6 +205,7 @@ impl Network {
         if end.is_reset || end.is_shut_down {
             return Err(io::ErrorKind::BrokenPipe.into());
         }
+
         end.unsent.extend_from_slice(bytes);
         self.written.push(id);
         Ok(())
@@ -199,7 +213,8 @@ impl Network {
 
     pub(super) fn shut_down(&mut self, id: EndId) {
         let end = &mut self.ends[id.0];
-        if !end.is_reset && !mem::replace(&mut end.is_shut_down, true) {
+        if !end.is_reset && !end.is_shut_down {
+            end.is_shut_down = true;
             self.written.push(id);
         }
     }
@@ -207,9 +222,10 @@ impl Network {
     /// Sends the data of the step that just ended. Returns an action for each connection on which
     /// it sent messages.
     pub(super) fn flush(&mut self, trace: &Trace) -> Vec<Action> {
-        let mut actions = Vec::new();
         self.written.sort_unstable();
         self.written.dedup();
+
+        let mut actions = Vec::new();
         while let Some(id) = self.written.pop() {
             let end = &mut self.ends[id.0];
             let bytes = mem::take(&mut end.unsent);
@@ -219,6 +235,7 @@ impl Network {
                 label,
                 sends,
             } = end.tap.scan(&bytes, end.route, trace);
+
             if has_data {
                 let trigger = if id.is_dialer() {
                     Trigger::Request
@@ -231,11 +248,13 @@ impl Network {
                     subject,
                     label,
                 });
+
+                if self.draw_drop(id) {
+                    self.reset_end(id);
+                    continue;
+                }
             }
-            if has_data && self.draw_drop(id) {
-                self.reset_end(id);
-                continue;
-            }
+
             self.send(id, Payload::Data(bytes, sends), has_data);
             if self.ends[id.0].is_shut_down {
                 self.send(id, Payload::Fin, false);
@@ -244,52 +263,80 @@ impl Network {
         actions
     }
 
+    /// Draws whether the messages that `id` is about to send are lost.
     fn draw_drop(&mut self, id: EndId) -> bool {
         let route = self.end(id).route;
         let path = self.paths.get_mut(&route).expect("every route has a path");
-        let applies = |only_requests: bool| id.is_dialer() || !only_requests;
-        let mut chance = |percent| path.rng.u8(..100) < percent;
-        effects(&self.rules, route).any(
-            |effect| matches!(effect, Effect::Drop { percent, only_requests } if applies(only_requests) && chance(percent)),
-        )
+
+        for effect in effects(&self.rules, route) {
+            let Effect::Drop {
+                percent,
+                only_requests,
+            } = effect
+            else {
+                continue;
+            };
+            if only_requests && !id.is_dialer() {
+                continue;
+            }
+            if path.draw_chance(percent) {
+                return true;
+            }
+        }
+        false
     }
 
-    fn send(&mut self, id: EndId, payload: Payload, may_delay: bool) {
-        let end = &mut self.ends[id.0];
-        let path = self
-            .paths
-            .get_mut(&end.route)
-            .expect("every route has a path");
+    /// Draws the delay of a segment that `id` sends now. Faults only delay segments with messages.
+    fn draw_delay(&mut self, id: EndId, has_messages: bool) -> Duration {
+        let route = self.end(id).route;
+        let path = self.paths.get_mut(&route).expect("every route has a path");
+        // The latency varies by up to 50% in either direction.
         let mut delay = path.latency.mul_f64(0.5 + path.rng.f64());
-        let caller = if id.is_dialer() {
-            end.route.0
-        } else {
-            end.route.1
-        };
-        let (last_request, replies_from) = self.callers.entry(caller).or_default();
-        let is_new_call =
-            may_delay && id.is_dialer() && mem::replace(last_request, self.now) < self.now;
-        for effect in effects(&self.rules, end.route).filter(|_| may_delay) {
+        if !has_messages {
+            return delay;
+        }
+
+        let (sender, receiver) = route;
+        let is_request = id.is_dialer();
+        let calling_host = if is_request { sender } else { receiver };
+        let caller = self.callers.entry(calling_host).or_default();
+        let is_new_call = is_request && caller.last_request < self.now;
+        if is_request {
+            caller.last_request = self.now;
+        }
+
+        for effect in effects(&self.rules, route) {
             match effect {
-                Effect::Delay { percent, max } if path.rng.u8(..100) < percent => {
-                    delay += max.mul_f64(path.rng.f64())
+                Effect::Delay { percent, max } => {
+                    let is_delayed = path.draw_chance(percent);
+                    if is_delayed {
+                        delay += max.mul_f64(path.rng.f64());
+                    }
                 }
-                Effect::DelayReplies { percent, max }
-                    if is_new_call && path.rng.u8(..100) < percent =>
-                {
-                    *replies_from = self.now + max.mul_f64(path.rng.f64());
+                Effect::DelayReplies { percent, max } if is_new_call => {
+                    let is_delayed = path.draw_chance(percent);
+                    if is_delayed {
+                        caller.replies_from = self.now + max.mul_f64(path.rng.f64());
+                    }
                 }
-                Effect::DelayReplies { .. } if !id.is_dialer() => {
-                    delay += replies_from.saturating_sub(self.now)
+                Effect::DelayReplies { .. } if !is_request => {
+                    delay += caller.replies_from.saturating_sub(self.now);
                 }
                 _ => {}
             }
         }
+        delay
+    }
+
+    fn send(&mut self, id: EndId, payload: Payload, has_messages: bool) {
+        let delay = self.draw_delay(id, has_messages);
+        let end = &mut self.ends[id.0];
         let mut arrival = self.now + MIN_LATENCY + whole_millis(delay);
         if let (Some(last), Payload::Reset) = (end.in_flight.back(), &payload) {
             // Gives the receiver a step in which to handle the data.
             arrival = arrival.max(last.arrival + MIN_LATENCY);
         }
+
         end.in_flight.push_back(Segment {
             sent: self.now,
             arrival,
@@ -307,12 +354,16 @@ impl Network {
         if now < self.next_arrival {
             return;
         }
+
         self.next_arrival = Duration::MAX;
         for id in mem::take(&mut self.sending) {
             while let Some(segment) = self.pop_arrived(id) {
                 let peer = self.end(id.peer());
+                if peer.is_reset {
+                    continue;
+                }
+
                 match segment.payload {
-                    _ if peer.is_reset => continue,
                     Payload::Data(bytes, messages) => {
                         peer.received.extend(&bytes);
                         for send in messages {
@@ -327,6 +378,7 @@ impl Network {
                 }
                 peer.wake();
             }
+
             if !self.ends[id.0].in_flight.is_empty() {
                 self.sending.push(id);
             }
@@ -340,8 +392,10 @@ impl Network {
             self.next_arrival = self.next_arrival.min(segment.arrival);
             return None;
         }
-        let holds = |effect| matches!(effect, Effect::Hold(since) if segment.sent >= since);
-        if effects(&self.rules, end.route).any(holds) {
+
+        let is_held = effects(&self.rules, end.route)
+            .any(|effect| matches!(effect, Effect::Hold(since) if segment.sent >= since));
+        if is_held {
             return None;
         }
         end.in_flight.pop_front()
@@ -356,6 +410,7 @@ impl Network {
 
     pub(super) fn remove_rule(&mut self, episode: usize) {
         self.rules.remove(&episode);
+        // The rule may have held back segments that are due.
         self.next_arrival = self.now;
     }
 
@@ -381,6 +436,7 @@ impl Network {
             if end.is_reset || !is_affected(end.route) {
                 continue;
             }
+
             if loses_data {
                 end.in_flight.truncate(rng.usize(..=end.in_flight.len()));
             }

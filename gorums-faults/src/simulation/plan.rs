@@ -25,6 +25,19 @@ const SEEDS_PER_CRASH_LOOP: u8 = 10;
 const MIN_SCALE: Duration = Duration::from_millis(200);
 const MAX_SCALE: Duration = Duration::from_secs(5);
 
+/// A fault phase of a fixed length must still have room for several faults, so the time scale
+/// shrinks until the phase lasts this many scales, but not below [`MIN_SCALE`].
+const MIN_UNREST_SCALES: u32 = 5;
+
+/// The default time for recovery, as a multiple of the longest timeout, and its lower bound.
+const RECOVERY_TIMEOUTS: u32 = 20;
+const MIN_RECOVERY: Duration = Duration::from_secs(10);
+
+/// The choices for [`Pace::max_pause`], in time scales.
+const SHORT_PAUSE_SCALES: f64 = 0.15;
+const MEDIUM_PAUSE_SCALES: f64 = 0.3;
+const LONG_PAUSE_SCALES: f64 = 0.6;
+
 /// Assumed if the clients' calls have no timeout.
 const DEFAULT_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -106,6 +119,7 @@ impl Plan {
             Profile::Outages => &[0.0, 0.25, 0.5, 1.0, 2.0, 4.0],
             Profile::Mixed => &[0.0, 0.0, 0.25, 1.0],
         };
+
         let max_latency = Duration::from_millis(pick(rng, &[1, 1, 3, 3, 8, 20]));
         let mut plan = Self {
             seed,
@@ -117,7 +131,10 @@ impl Plan {
                 .map(|_| draw_clock(settings, rng))
                 .collect(),
             pace: Pace {
-                max_pause: pick(rng, &[0.15, 0.3, 0.6]),
+                max_pause: pick(
+                    rng,
+                    &[SHORT_PAUSE_SCALES, MEDIUM_PAUSE_SCALES, LONG_PAUSE_SCALES],
+                ),
                 jitter: 2 * max_latency,
                 in_bursts: rng.bool(),
                 reacts_to_faults: rng.u8(..4) > 0,
@@ -129,27 +146,26 @@ impl Plan {
             idle_clients: Vec::new(),
             deadline: Duration::MAX,
         };
+
         // The timeout is not known yet, so plan for the smallest time scale. Episodes after the end
         // never start.
         let min_scale = plan.time_scale(Some(Duration::ZERO));
         let horizon = plan.unrest(min_scale).div_duration_f64(min_scale);
         plan.episodes = profile.draw(&settings.faults, settings.replicas, horizon, rng);
+
+        // Some seeds replace those faults by a crash loop. Of the other seeds, two in six run a
+        // chain and one in six runs a storm.
         let is_crash_loop = Rng::with_seed(!seed).u8(..SEEDS_PER_CRASH_LOOP) == 0;
-        match rng.u8(..6) {
-            _ if is_crash_loop && settings.faults.contains(&Fault::Crash) => {
-                plan.use_crash_loop(draw_crash_loop(&settings.faults, horizon, rng))
-            }
-            // A short fault phase could end before the chain's first fault.
-            0 | 1 if horizon >= UNREST_SCALES / 2.0 => {
-                plan.use_chain(draw_chain(&settings.faults, rng))
-            }
-            2 => plan.use_storm(draw_storm(
-                &settings.faults,
-                settings.replicas,
-                horizon,
-                rng,
-            )),
-            _ => {}
+        let roll = rng.u8(..6);
+        // A short fault phase could end before the chain's first fault.
+        let has_time_for_chain = horizon >= UNREST_SCALES / 2.0;
+        if is_crash_loop && settings.faults.contains(&Fault::Crash) {
+            plan.use_crash_loop(draw_crash_loop(&settings.faults, horizon, rng));
+        } else if roll < 2 && has_time_for_chain {
+            plan.use_chain(draw_chain(&settings.faults, rng));
+        } else if roll == 2 {
+            let storm = draw_storm(&settings.faults, settings.replicas, horizon, rng);
+            plan.use_storm(storm);
         }
         plan
     }
@@ -158,11 +174,15 @@ impl Plan {
         if storm.is_empty() {
             return;
         }
-        (self.episodes, self.is_extreme) = (storm, true);
+
+        self.episodes = storm;
+        self.is_extreme = true;
+
         // A fast system has time for the most races.
         self.max_latency = MIN_LATENCY;
         self.max_commit_time = 2 * MIN_LATENCY;
-        (self.pace.max_pause, self.pace.jitter) = (0.15, 2 * MIN_LATENCY);
+        self.pace.max_pause = SHORT_PAUSE_SCALES;
+        self.pace.jitter = 2 * MIN_LATENCY;
         if self.settings.time_scale.is_none() {
             self.scale_factor = 0.0;
         }
@@ -170,6 +190,7 @@ impl Plan {
 
     fn use_crash_loop(&mut self, crashes: Vec<Episode>) {
         self.use_storm(crashes);
+
         // A whole operation must fit into one commit, and reads must follow each restart.
         self.max_commit_time = 15 * MIN_LATENCY;
         self.pace.reacts_to_faults = true;
@@ -179,14 +200,17 @@ impl Plan {
         if chain.is_empty() {
             return;
         }
-        (self.episodes, self.is_extreme) = (chain, true);
+
+        self.episodes = chain;
+        self.is_extreme = true;
         self.unrest_scales = CHAIN_UNREST_SCALES;
+
         // Each fault must outlast the protocol's timeout, and the clients need not fill the time.
-        self.scale_factor = self.scale_factor.clamp(0.25, 1.0);
-        if self.settings.time_scale.is_some() {
-            self.scale_factor = 1.0;
-        }
-        self.pace.max_pause = 0.6;
+        self.scale_factor = match self.settings.time_scale {
+            Some(_) => 1.0,
+            None => self.scale_factor.clamp(0.25, 1.0),
+        };
+        self.pace.max_pause = LONG_PAUSE_SCALES;
     }
 
     /// Returns the time scale, given the timeout of the clients' calls.
@@ -194,12 +218,12 @@ impl Plan {
         if let Some(scale) = self.settings.time_scale {
             return scale.mul_f64(self.scale_factor);
         }
+
         let timeout = timeout.unwrap_or(DEFAULT_TIMEOUT).min(MAX_SCALE);
-        // A fault phase of a fixed length must still have room for several faults.
-        let max = self
-            .settings
-            .unrest
-            .map_or(MAX_SCALE, |unrest| MAX_SCALE.min(unrest / 5));
+        let max = match self.settings.unrest {
+            Some(unrest) => MAX_SCALE.min(unrest / MIN_UNREST_SCALES),
+            None => MAX_SCALE,
+        };
         timeout.mul_f64(self.scale_factor).min(max).max(MIN_SCALE)
     }
 
@@ -214,37 +238,45 @@ impl Plan {
         let longest = timeout.max(self.settings.time_scale.unwrap_or_default());
         self.settings
             .recovery
-            .unwrap_or(Duration::from_secs(10).max(longest * 20))
+            .unwrap_or(MIN_RECOVERY.max(longest * RECOVERY_TIMEOUTS))
     }
 
     pub(super) fn with_accurate_clocks(mut self) -> Self {
-        (self.settings.max_drift, self.settings.max_offset) = (0.0, Duration::ZERO);
+        self.settings.max_drift = 0.0;
+        self.settings.max_offset = Duration::ZERO;
         self.clocks.fill(Clock::default());
         self
     }
 
     /// Describes the clocks that differ from the clients' clock.
     pub(super) fn clock_faults(&self) -> Vec<String> {
-        let clocks = (1..).zip(&self.clocks).filter_map(|(id, clock)| {
-            let offset = clock.local(Duration::ZERO).as_secs_f64() - self.settings.max_offset.as_secs_f64() / 2.0;
-            let (millis, percent) = (offset * 1e3, clock.drift * 1e2);
-            (millis != 0.0 || percent != 0.0).then(|| {
-                format!(
+        let clients_offset = self.settings.max_offset.as_secs_f64() / 2.0;
+
+        let mut faults = Vec::new();
+        for (id, clock) in (1..).zip(&self.clocks) {
+            let offset = clock.local(Duration::ZERO).as_secs_f64() - clients_offset;
+            let millis = offset * 1e3;
+            let percent = clock.drift * 1e2;
+            if millis != 0.0 || percent != 0.0 {
+                faults.push(format!(
                     "The clock of replica {id} starts with offset {millis:+.0} ms and drift {percent:+.1}%."
-                )
-            })
-        });
-        clocks.collect()
+                ));
+            }
+        }
+        faults
     }
 }
 
 /// Draws a clock, usually at one of the bounds, where bugs are most likely to show.
 fn draw_clock(settings: &Settings, rng: &mut Rng) -> Clock {
-    let mut fraction = || (5.0 * rng.f64() - 2.0).clamp(0.0, 1.0);
-    Clock::new(
-        settings.max_offset.mul_f64(fraction()),
-        2.0 * settings.max_drift * fraction() - settings.max_drift,
-    )
+    let offset = settings.max_offset.mul_f64(draw_extreme_fraction(rng));
+    let drift = 2.0 * settings.max_drift * draw_extreme_fraction(rng) - settings.max_drift;
+    Clock::new(offset, drift)
+}
+
+/// Draws 0 or 1, each with a probability of 40%, or else a number in between.
+fn draw_extreme_fraction(rng: &mut Rng) -> f64 {
+    (5.0 * rng.f64() - 2.0).clamp(0.0, 1.0)
 }
 
 #[cfg(test)]
@@ -256,8 +288,9 @@ mod tests {
     fn many_seeds_cut_the_power_during_slow_commits() {
         let settings = Settings::new(3, 1);
         let plans = (0..1000).map(|seed| Plan::draw(&settings, seed));
-        let is_aimed = |it: &&Episode| {
-            (it.fault, it.aim) == (Fault::PowerFailure, Aim::After(Trigger::SendDuringCommit))
+        let is_aimed = |episode: &&Episode| {
+            (episode.fault, episode.aim)
+                == (Fault::PowerFailure, Aim::After(Trigger::SendDuringCommit))
         };
         let count = plans
             .filter(|plan| plan.max_commit_time >= 10 * plan.max_latency)
@@ -273,7 +306,10 @@ mod tests {
             settings.faults.retain(|fault| *fault != disabled);
             for seed in 0..100 {
                 let episodes = Plan::draw(&settings, seed).episodes;
-                assert!(episodes.iter().all(|it| it.fault != disabled), "{seed}");
+                assert!(
+                    episodes.iter().all(|episode| episode.fault != disabled),
+                    "{seed}"
+                );
             }
         }
     }

@@ -1,6 +1,6 @@
 //! The report of a failed seed: a shrunk run, its faults and its diagram.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io, thread};
 
@@ -21,8 +21,13 @@ const NOT_REPRODUCIBLE: &str = "The same seed gave a different result when it wa
     `biased;`, a `watch` channel with several waiting tasks, and time or random numbers from the \
     operating system.";
 
-/// Repeats a run with another plan.
-pub(super) type Rerun<'a> = dyn Fn(&Plan, Level) -> (Option<Failure>, Trace) + 'a;
+pub(super) struct FailedRun {
+    pub(super) failure: Failure,
+    pub(super) trace: Trace,
+}
+
+/// Repeats a run with another plan. Returns `None` if that run passes.
+pub(super) type Rerun<'a> = dyn Fn(&Plan, Level) -> Option<FailedRun> + 'a;
 
 /// Shrinking must not turn one kind of failure into another.
 #[derive(Clone, Copy, PartialEq)]
@@ -59,37 +64,41 @@ fn timeline(failure: &Failure) -> Option<&Timeline> {
     }
 }
 
-pub(super) fn report(plan: Plan, first: (Failure, Trace), rerun: &Rerun<'_>) -> String {
-    let (seed, kind) = (plan.seed, Kind::of(&first.0));
+pub(super) fn report(plan: Plan, first: FailedRun, rerun: &Rerun<'_>) -> String {
+    let seed = plan.seed;
+    let kind = Kind::of(&first.failure);
     if kind == Kind::Other {
-        return first.0.to_string();
+        return first.failure.to_string();
     }
+
     // Shrinking can take minutes.
-    let headline = escape(&title(seed, &first.0));
+    let headline = escape(&title(seed, &first.failure));
     watchdog::report(&format!("{}: {headline}; shrinking...", test_name()));
-    let reproduce = |plan: &Plan, level| {
-        let (failure, trace) = rerun(plan, level);
-        Some((failure.filter(|failure| Kind::of(failure) == kind)?, trace))
-    };
+
+    let reproduce =
+        |plan: &Plan, level| rerun(plan, level).filter(|run| Kind::of(&run.failure) == kind);
     let Some(original) = reproduce(&plan, Level::Record) else {
         return report_unshrunk(&plan, &first);
     };
+
     let mut shrunk = plan.clone();
     // A system may need all of its clients to make progress.
     let removes_clients = kind != Kind::Liveness;
     shrink(&mut shrunk, removes_clients, &mut |plan| {
-        let (failure, trace) = reproduce(plan, Level::Faults)?;
-        Some(time_of(&failure, &trace))
+        let run = reproduce(plan, Level::Faults)?;
+        Some(time_of(&run.failure, &run.trace))
     });
-    let Some((failure, trace)) = reproduce(&shrunk, Level::Record) else {
+    let Some(FailedRun { failure, trace }) = reproduce(&shrunk, Level::Record) else {
         return report_unshrunk(&plan, &original);
     };
+
     let explanation = explain(seed, &failure, &trace);
     if seeds::is_single() {
         println!("\nThe same seed after shrinking, with the events that matter least folded:");
         println!("{}", explanation.excerpt.join("\n"));
     }
-    let injected = original.1.faults().len();
+
+    let injected = original.trace.faults().len();
     let mut lines = vec![format!("{failure}\n")];
     lines.push(match explanation.faults {
         0 => format!("It needs none of the seed's {injected} faults."),
@@ -100,6 +109,7 @@ pub(super) fn report(plan: Plan, first: (Failure, Trace), rerun: &Rerun<'_>) -> 
     });
     lines.extend(explanation.story);
     lines.extend(shrunk.clock_faults());
+
     let files = write_files(seed, &explanation.diagram, &trace);
     lines.push(format!("\n{files}"));
     if !seeds::is_single() {
@@ -111,10 +121,12 @@ pub(super) fn report(plan: Plan, first: (Failure, Trace), rerun: &Rerun<'_>) -> 
 }
 
 /// Reports a run that its seed does not repeat.
-fn report_unshrunk(plan: &Plan, (failure, trace): &(Failure, Trace)) -> String {
+fn report_unshrunk(plan: &Plan, run: &FailedRun) -> String {
+    let FailedRun { failure, trace } = run;
     let explanation = explain(plan.seed, failure, trace);
-    let mut lines = vec![format!("{failure}\n\n{NOT_REPRODUCIBLE}")];
     let story = [explanation.story, plan.clock_faults()].concat();
+
+    let mut lines = vec![format!("{failure}\n\n{NOT_REPRODUCIBLE}")];
     for (heading, section) in [
         ("The faults and latest notes of the failed run", story),
         ("Its latest operations", explanation.operations),
@@ -123,6 +135,7 @@ fn report_unshrunk(plan: &Plan, (failure, trace): &(Failure, Trace)) -> String {
         lines.push(format!("\n{heading}:{none}"));
         lines.extend(section);
     }
+
     let files = write_files(plan.seed, &explanation.diagram, trace);
     lines.push(format!("\n{files}"));
     lines.join("\n")
@@ -158,19 +171,25 @@ pub(super) fn explain(seed: u64, failure: &Failure, trace: &Trace) -> Explanatio
 /// are.
 pub(super) fn write_files(seed: u64, diagram: &str, trace: &Trace) -> String {
     let dir = env::diagram_dir();
-    let write = |extension, content: &str| -> io::Result<PathBuf> {
-        let path = dir.join(format!("{}-{seed}.{extension}", test_name()));
-        fs::create_dir_all(&dir)?;
-        fs::write(&path, content)?;
-        Ok(path)
-    };
-    match write("svg", diagram).and_then(|svg| Ok((svg, write("txt", &trace.text())?))) {
+    let paths = write_file(&dir, seed, "svg", diagram).and_then(|svg| {
+        let txt = write_file(&dir, seed, "txt", &trace.text())?;
+        Ok((svg, txt))
+    });
+
+    match paths {
         Ok((svg, txt)) => format!("Diagram: {}\nTrace: {}", svg.display(), txt.display()),
         Err(error) => format!(
             "Cannot write the diagram to {}: {error}. Set DIAGRAM_DIR to a writable directory.",
             dir.display()
         ),
     }
+}
+
+fn write_file(dir: &Path, seed: u64, extension: &str, content: &str) -> io::Result<PathBuf> {
+    let path = dir.join(format!("{}-{seed}.{extension}", test_name()));
+    fs::create_dir_all(dir)?;
+    fs::write(&path, content)?;
+    Ok(path)
 }
 
 /// Returns a file name for the current test. The test harness names each thread after its test.

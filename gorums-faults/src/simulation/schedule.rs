@@ -20,6 +20,10 @@ const UNTIL_NEXT: f64 = 5.0;
 /// The number of crashes per time scale in a crash loop.
 const CRASHES_PER_SCALE: f64 = 3.0;
 
+/// Repeated faults divide the fault phase into equal slots. Each starts within this first fraction
+/// of its slot.
+const SLOT_JITTER: f64 = 0.7;
+
 /// The kind of an [`Action`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Trigger {
@@ -101,10 +105,14 @@ impl Episode {
             Trigger::Request | Trigger::Reply if action.subject.is_empty() => 0,
             _ => pick(&mut Rng::with_seed(!self.seed), &[2, 2, 20]),
         };
+
         // Notes that differ only in their numbers are of one kind.
         let kind = action.subject.bytes().filter(|byte| !byte.is_ascii_digit());
-        let mix = |seed, byte| Rng::with_seed(seed ^ u64::from(byte)).u64(..);
-        kind.chain([action.trigger as u8]).fold(self.seed, mix) % 100 < percent
+        let mut hash = self.seed;
+        for byte in kind.chain([action.trigger as u8]) {
+            hash = Rng::with_seed(hash ^ u64::from(byte)).u64(..);
+        }
+        hash % 100 < percent
     }
 }
 
@@ -135,6 +143,7 @@ pub(super) fn draw_chain(allowed: &[Fault], rng: &mut Rng) -> Vec<Episode> {
     ];
     let mut kinds = pick(rng, &mixes).to_vec();
     kinds.retain(|(fault, _)| allowed.contains(fault));
+
     let links = (0..CHAIN_LENGTH).filter_map(|_| {
         let (fault, duration) = *rng.choice(&kinds)?;
         Some(Episode {
@@ -165,6 +174,7 @@ pub(super) fn draw_storm(
     if !faults.iter().all(|fault| allowed.contains(fault)) {
         return Vec::new();
     }
+
     let mut episodes = Vec::from(faults.map(|fault| Episode {
         fault,
         start: 0.0,
@@ -173,8 +183,12 @@ pub(super) fn draw_storm(
         target: Target::Calls,
         seed: rng.u64(..),
     }));
-    if allowed.contains(&Fault::Crash) && rng.bool() {
-        episodes.extend(Profile::Races.draw(&[Fault::Crash], replicas, horizon, rng));
+
+    if allowed.contains(&Fault::Crash) {
+        let adds_crashes = rng.bool();
+        if adds_crashes {
+            episodes.extend(Profile::Races.draw(&[Fault::Crash], replicas, horizon, rng));
+        }
     }
     episodes
 }
@@ -194,12 +208,13 @@ pub(super) fn draw_crash_loop(allowed: &[Fault], horizon: f64, rng: &mut Rng) ->
         (PowerFailure, SendDuringCommit),
     ];
     kinds.retain(|(fault, _)| allowed.contains(fault));
+
     let count = (horizon * CRASHES_PER_SCALE).ceil();
     let crashes = (0..count as u32).filter_map(|slot| {
         let (fault, trigger) = *rng.choice(&kinds)?;
         Some(Episode {
             fault,
-            start: horizon * (f64::from(slot) + 0.7 * rng.f64()) / count,
+            start: horizon * (f64::from(slot) + SLOT_JITTER * rng.f64()) / count,
             duration: 0.0,
             aim: Aim::After(trigger),
             target: Target::Any,
@@ -250,16 +265,24 @@ impl Profile {
         rng: &mut Rng,
     ) -> Vec<Episode> {
         let mut faults = allowed.to_vec();
-        faults.retain(|fault| rng.f64() < self.odds(*fault).0);
+        faults.retain(|&fault| {
+            let (probability, _) = self.odds(fault);
+            rng.f64() < probability
+        });
         if faults.is_empty() {
             faults.extend(rng.choice(allowed));
         }
+
         let mut kinds: Vec<_> = faults
             .into_iter()
-            .map(|fault| (fault, pick(rng, self.odds(fault).1)))
+            .map(|fault| {
+                let (_, durations) = self.odds(fault);
+                (fault, pick(rng, durations))
+            })
             .collect();
         // Long faults come first, so that brief ones can be placed inside them.
         kinds.sort_by(|(_, a), (_, b)| b.total_cmp(a));
+
         let lasting = kinds
             .iter()
             .filter(|(_, duration)| *duration > 0.0 && duration.is_finite())
@@ -276,6 +299,7 @@ impl Profile {
             },
             episodes: Vec::new(),
         };
+
         for (fault, duration) in kinds {
             schedule.add(fault, duration, rng);
         }
@@ -300,10 +324,10 @@ struct Schedule {
 }
 
 impl Schedule {
+    /// Adds all episodes of one kind of fault.
     fn add(&mut self, fault: Fault, typical_duration: f64, rng: &mut Rng) {
-        use Trigger::{CommitEnd, CommitStart, Reply, Request, SendDuringCommit};
         if typical_duration == THROUGHOUT {
-            return self.episodes.push(Episode {
+            self.episodes.push(Episode {
                 fault,
                 start: 0.0,
                 duration: self.horizon,
@@ -311,48 +335,37 @@ impl Schedule {
                 target: Target::Any,
                 seed: rng.u64(..),
             });
+            return;
         }
-        let max_rate = match (self.profile, fault) {
+
+        let max_per_scale = match (self.profile, fault) {
             (_, Fault::PowerFailure) => 0.5,
             (Profile::Races, _) => 4.0,
             (Profile::Outages, _) => 0.6,
             (Profile::Mixed, _) => 1.5,
         };
-        let count = (self.horizon * (self.share / typical_duration).min(max_rate)).ceil();
-        let triggers = [
-            Reply,
-            Reply,
-            Request,
-            SendDuringCommit,
-            SendDuringCommit,
-            CommitStart,
-            CommitEnd,
-        ];
-        let triggers = [(); 2].map(|()| Some(pick(rng, &triggers)).filter(|_| rng.u8(..5) > 0));
+        let count = (self.horizon * (self.share / typical_duration).min(max_per_scale)).ceil();
+
+        let aims = [draw_aim(rng), draw_aim(rng)];
         let victim = Target::Replica(rng.u32(1..=self.replicas));
         let usual_target = match self.profile {
             Profile::Outages if typical_duration > 0.0 => Target::Busiest,
             _ => pick(rng, &[victim, Target::Busiest, Target::Any, Target::Any]),
         };
+
         for slot in 0..count as u32 {
             let other_target = Target::Replica(rng.u32(1..=self.replicas));
-            let position = (f64::from(slot) + 0.7 * rng.f64()) / count;
-            let start = match rng.choice(&self.episodes).filter(|_| rng.u8(..4) == 0) {
-                // Many bugs need a second fault while the system reacts to the first, or to its
-                // repair.
-                Some(first) => {
-                    first.start
-                        + first.duration * (2.0 * rng.f64() - 0.5).clamp(0.0, 1.0)
-                        + 0.2 * rng.f64().powi(2)
-                }
-                None => self.horizon * position.powi(self.early_bias),
-            };
+            let position = (f64::from(slot) + SLOT_JITTER * rng.f64()) / count;
+            let start = self
+                .draw_follow_up(rng)
+                .unwrap_or_else(|| self.horizon * position.powi(self.early_bias));
             self.episodes.push(Episode {
                 fault,
                 start,
+                // Durations vary by up to 60% in either direction.
                 duration: typical_duration * (0.4 + 1.2 * rng.f64()),
-                aim: pick(rng, &triggers).map_or(Aim::AtOnce, Aim::After),
-                target: if rng.u8(..4) == 0 {
+                aim: pick(rng, &aims),
+                target: if one_in(4, rng) {
                     other_target
                 } else {
                     usual_target
@@ -361,8 +374,49 @@ impl Schedule {
             });
         }
     }
+
+    /// Draws a start close to another episode for one fault in four, and `None` for the others.
+    ///
+    /// Many bugs need a second fault while the system reacts to the first, or to its repair.
+    fn draw_follow_up(&self, rng: &mut Rng) -> Option<f64> {
+        let first = rng.choice(&self.episodes)?;
+        if !one_in(4, rng) {
+            return None;
+        }
+
+        // A quarter of these faults follow the injection of the first, and a quarter its repair.
+        let progress = (2.0 * rng.f64() - 0.5).clamp(0.0, 1.0);
+        let lag = 0.2 * rng.f64().powi(2);
+        Some(first.start + first.duration * progress + lag)
+    }
 }
 
+fn draw_aim(rng: &mut Rng) -> Aim {
+    use Trigger::{CommitEnd, CommitStart, Reply, Request, SendDuringCommit};
+    let triggers = [
+        Reply,
+        Reply,
+        Request,
+        SendDuringCommit,
+        SendDuringCommit,
+        CommitStart,
+        CommitEnd,
+    ];
+    let trigger = pick(rng, &triggers);
+
+    if one_in(5, rng) {
+        Aim::AtOnce
+    } else {
+        Aim::After(trigger)
+    }
+}
+
+/// Returns `true` with a probability of `1 / count`.
+fn one_in(count: u8, rng: &mut Rng) -> bool {
+    rng.u8(..count) == 0
+}
+
+/// Draws one of `choices`. Listing a choice several times makes it more likely.
 pub(super) fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
     choices[rng.u32(..choices.len() as u32) as usize]
 }

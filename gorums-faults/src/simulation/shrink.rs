@@ -28,34 +28,28 @@ type Run<'a> = dyn FnMut(&Plan) -> Option<Duration> + 'a;
 pub(super) fn shrink(plan: &mut Plan, removes_clients: bool, run: &mut Run<'_>) {
     let rng = &mut Rng::with_seed(plan.seed);
     let mut shrinker = Shrinker { plan, run, runs: 0 };
+    // A run of the unchanged plan sets the deadline.
     shrinker.adopt(shrinker.plan.clone());
-    while let Some(tolerated @ 1..) = shrinker.plan.settings.tolerated {
-        let mut candidate = shrinker.plan.clone();
-        candidate.settings.tolerated = Some(tolerated - 1);
-        if !shrinker.adopt(candidate) {
-            break;
-        }
-    }
+    shrinker.reduce_outage();
+
     loop {
         shrinker.remove_faults();
-        if removes_clients && shrinker.remove_clients() {
-            continue;
+        if removes_clients {
+            let has_removed = shrinker.remove_clients();
+            if has_removed {
+                continue;
+            }
         }
-        if shrinker.plan.episodes.len() <= FEW_FAULTS
-            || !(0..MAX_VARIATIONS).any(|_| shrinker.adopt(vary(shrinker.plan, rng)))
-        {
+
+        if shrinker.plan.episodes.len() <= FEW_FAULTS {
+            break;
+        }
+        if !shrinker.adopt_variation(rng) {
             break;
         }
     }
-    if !shrinker.plan.clock_faults().is_empty() {
-        let mut candidate = shrinker.plan.clone().with_accurate_clocks();
-        for _ in 0..MAX_CLOCK_VARIATIONS {
-            if shrinker.adopt(candidate.clone()) {
-                return shrinker.remove_faults();
-            }
-            candidate.noise = rng.u64(..);
-        }
-    }
+
+    shrinker.remove_clock_faults(rng);
 }
 
 struct Shrinker<'a, 'b> {
@@ -68,18 +62,55 @@ impl Shrinker<'_, '_> {
     /// Replaces the plan by `candidate` if that fails.
     fn adopt(&mut self, mut candidate: Plan) -> bool {
         self.runs += 1;
-        let Some(time) = (self.runs <= MAX_RUNS)
-            .then(|| (self.run)(&candidate))
-            .flatten()
-        else {
+        if self.runs > MAX_RUNS {
+            return false;
+        }
+        let Some(failure_time) = (self.run)(&candidate) else {
             return false;
         };
-        // Most candidates pass, and would run to the end.
-        candidate.deadline = candidate
-            .deadline
-            .min(time + time / 4 + Duration::from_secs(1));
+
+        // Most candidates pass, and would run to the end. Stop them soon after this time.
+        let margin = failure_time / 4 + Duration::from_secs(1);
+        candidate.deadline = candidate.deadline.min(failure_time + margin);
         *self.plan = candidate;
         true
+    }
+
+    /// Adopts the first [variation](vary) that fails, and returns whether there was one.
+    fn adopt_variation(&mut self, rng: &mut Rng) -> bool {
+        for _ in 0..MAX_VARIATIONS {
+            let candidate = vary(self.plan, rng);
+            if self.adopt(candidate) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Reduces the number of replicas that stay down after the faults.
+    fn reduce_outage(&mut self) {
+        while let Some(tolerated @ 1..) = self.plan.settings.tolerated {
+            let mut candidate = self.plan.clone();
+            candidate.settings.tolerated = Some(tolerated - 1);
+            if !self.adopt(candidate) {
+                break;
+            }
+        }
+    }
+
+    fn remove_clock_faults(&mut self, rng: &mut Rng) {
+        if self.plan.clock_faults().is_empty() {
+            return;
+        }
+
+        let mut candidate = self.plan.clone().with_accurate_clocks();
+        for _ in 0..MAX_CLOCK_VARIATIONS {
+            if self.adopt(candidate.clone()) {
+                self.remove_faults();
+                return;
+            }
+            candidate.noise = rng.u64(..);
+        }
     }
 
     fn remove_faults(&mut self) {
@@ -95,7 +126,7 @@ impl Shrinker<'_, '_> {
         let before = self.plan.idle_clients.clone();
         for client in (1..=self.plan.settings.clients)
             .rev()
-            .filter(|it| !before.contains(it))
+            .filter(|client| !before.contains(client))
         {
             let mut candidate = self.plan.clone();
             candidate.idle_clients.push(client);
@@ -112,15 +143,19 @@ impl Shrinker<'_, '_> {
 fn vary(plan: &Plan, rng: &mut Rng) -> Plan {
     let mut varied = plan.clone();
     varied.noise = rng.u64(..);
-    let (episodes, len) = (&mut varied.episodes, plan.episodes.len());
+
     // The last faults are the most likely to matter.
+    let episodes = &mut varied.episodes;
+    let len = episodes.len();
     let first = if rng.bool() { 0 } else { rng.usize(..len - 1) };
-    episodes.drain(first..rng.usize(first + 1..len));
+    let end = rng.usize(first + 1..len);
+    episodes.drain(first..end);
+
     if episodes[0].aim != Aim::Chained {
         let shift = (episodes[0].start - START_SCALES).max(0.0);
-        episodes
-            .iter_mut()
-            .for_each(|episode| episode.start -= shift);
+        for episode in episodes {
+            episode.start -= shift;
+        }
     }
     varied
 }
@@ -143,6 +178,7 @@ fn minimize<T: Clone>(mut items: Vec<T>, mut fails: impl FnMut(&[T]) -> bool) ->
             }
             end = start;
         }
+
         // A removal can make other items unnecessary.
         if size > 1 || items.len() == before {
             size /= 2;
@@ -170,7 +206,7 @@ mod tests {
                     true => plan.episodes.len() == original.episodes.len(),
                     false => plan.noise % 4 == 0,
                 };
-                let has_cause = plan.episodes.iter().any(|it| it.seed == needed);
+                let has_cause = plan.episodes.iter().any(|episode| episode.seed == needed);
                 (is_lucky && has_cause).then_some(Duration::ZERO)
             });
             assert_eq!(plan.episodes.len(), 1, "seed {}", plan.seed);

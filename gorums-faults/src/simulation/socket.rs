@@ -26,10 +26,8 @@ pub(super) type Configure = dyn Fn(ManagerBuilder) -> ManagerBuilder;
 /// Returns the ids and addresses of all replicas.
 pub(super) fn members(replicas: u32) -> impl Iterator<Item = (NodeId, String)> {
     (1..=replicas).map(|id| {
-        (
-            NodeId::new(id),
-            format!("{}:1", Ipv4Addr::from_bits(ADDRESS_PREFIX | id)),
-        )
+        let ip = Ipv4Addr::from_bits(ADDRESS_PREFIX | id);
+        (NodeId::new(id), format!("{ip}:1"))
     })
 }
 
@@ -40,25 +38,28 @@ pub(super) fn attach(
     manager: ManagerBuilder,
     options: &[Box<Configure>],
 ) -> ManagerBuilder {
-    let network = Arc::clone(network);
-    let connect = move |address: SocketAddr| {
-        let IpAddr::V4(ip) = address.ip() else {
-            return Err(io::Error::from(io::ErrorKind::AddrNotAvailable));
-        };
-        let id = lock(&network).connect(host, Host::Replica(ip.to_bits() ^ ADDRESS_PREFIX))?;
-        Ok(Socket {
-            network: Arc::clone(&network),
-            id,
-        })
-    };
     // Short, so that one operation can reach a replica both before and after a restart.
     let backoff = Backoff::new(Duration::from_millis(2), Duration::from_millis(100));
-    options
-        .iter()
-        .fold(manager.backoff(backoff), |manager, configure| {
-            configure(manager)
-        })
-        .connector(move |address| ready(connect(address)))
+    let mut manager = manager.backoff(backoff);
+    for configure in options {
+        manager = configure(manager);
+    }
+
+    let network = Arc::clone(network);
+    manager.connector(move |address| ready(connect(&network, host, address)))
+}
+
+fn connect(network: &SharedNetwork, from: Host, address: SocketAddr) -> io::Result<Socket> {
+    let IpAddr::V4(ip) = address.ip() else {
+        return Err(io::ErrorKind::AddrNotAvailable.into());
+    };
+    let replica = Host::Replica(ip.to_bits() ^ ADDRESS_PREFIX);
+
+    let id = lock(network).connect(from, replica)?;
+    Ok(Socket {
+        network: Arc::clone(network),
+        id,
+    })
 }
 
 /// Returns the incoming connections of `host`.
@@ -96,6 +97,7 @@ impl AsyncRead for Socket {
             end.reader = Some(cx.waker().clone());
             return Poll::Pending;
         }
+
         let len = end.received.len().min(buf.remaining());
         buf.put_slice(&end.received.make_contiguous()[..len]);
         end.received.drain(..len);
@@ -126,6 +128,7 @@ impl Drop for Socket {
     fn drop(&mut self) {
         let mut network = lock(&self.network);
         network.shut_down(self.id);
+
         // The waker would keep the memory of its runtime alive.
         let reader = network.end(self.id).reader.take();
         drop(network);

@@ -12,6 +12,13 @@ use crate::workload::{KindReport, MIN_LOSSES};
 
 const MAX_KINDS_CHARS: usize = 200;
 
+/// The operations of one kind, in all runs.
+#[derive(Default)]
+struct KindCounts {
+    returned: usize,
+    lost: usize,
+}
+
 #[derive(Default)]
 pub(super) struct Summary {
     /// The number of operations that returned in each run.
@@ -19,8 +26,7 @@ pub(super) struct Summary {
     invoked: usize,
     has_checks: bool,
     faults: BTreeMap<String, usize>,
-    /// The numbers of returned and of lost operations of each kind.
-    kinds: BTreeMap<String, [usize; 2]>,
+    kinds: BTreeMap<String, KindCounts>,
     /// The number of runs with a warning, and the one with the smallest seed.
     warnings: usize,
     first_warning: Option<(u64, Failure)>,
@@ -43,21 +49,25 @@ impl Summary {
         report: KindReport,
     ) {
         let entries = history.entries();
-        self.returned.push(
-            entries
-                .iter()
-                .filter(|entry| entry.returned.is_some())
-                .count(),
-        );
+        let returned = entries.iter().filter(|entry| entry.returned.is_some());
+        self.returned.push(returned.count());
         self.invoked += entries.len();
         self.has_checks |= clients.has_checks();
+
         // A kind that is too rare to stall one run still shows here.
         for entry in entries {
             if let Some(kind) = clients.kind(&entry.operation) {
-                self.kinds.entry(kind).or_default()[usize::from(entry.returned.is_none())] += 1;
+                let counts = self.kinds.entry(kind).or_default();
+                match entry.returned {
+                    Some(_) => counts.returned += 1,
+                    None => counts.lost += 1,
+                }
             }
         }
-        self.inconclusive += usize::from(report.is_inconclusive);
+
+        if report.is_inconclusive {
+            self.inconclusive += 1;
+        }
         if let Some(returned) = report.returned {
             self.proven.get_or_insert_default().extend(returned);
         }
@@ -71,11 +81,13 @@ impl Summary {
                 self.first_warning = Some((plan.seed, warning));
             }
         }
+
         if !clients.checks_recovery {
             self.without_outage = Some("the clients are `without_recovery`");
         } else if plan.settings.tolerated.is_none() {
             self.without_outage = Some("see `Simulation::tolerates`");
         }
+
         let clocks = plan
             .clock_faults()
             .into_iter()
@@ -96,27 +108,25 @@ impl Summary {
                 escape_lines(failure),
             ));
         }
-        let mut kinds = self.kinds.iter();
-        let (kind, [_, lost]) =
-            kinds.find(|(_, [returned, lost])| *returned == 0 && *lost >= MIN_LOSSES)?;
+
+        let (kind, KindCounts { lost, .. }) = self
+            .kinds
+            .iter()
+            .find(|(_, counts)| counts.returned == 0 && counts.lost >= MIN_LOSSES)?;
         Some(format!(
             "no `{kind}` returned in {lost} attempts. If that is correct, exempt it with `Clients::kinds`."
         ))
     }
-}
 
-impl Display for Summary {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+    /// Writes the first line. There must be at least one run.
+    fn write_verdict(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let mut returned = self.returned.clone();
         returned.sort_unstable();
         let (seeds, hold) = match returned.len() {
-            0 if self.undecided > 0 => {
-                return f.write_str("all seeds were undecided, so nothing was checked");
-            }
-            0 => return f.write_str("no seeds were run, so nothing was checked"),
             1 => ("1 seed".to_owned(), "holds"),
             count => (format!("{count} seeds"), "hold"),
         };
+
         let total: usize = returned.iter().sum();
         if total == 0 {
             write!(f, "{seeds} ran, but nothing was checked")?;
@@ -133,22 +143,29 @@ impl Display for Summary {
                 "{seeds} ran, but no outcome was checked (the clients have no model or invariant)"
             )?;
         }
+
         let median = returned[returned.len() / 2];
         writeln!(
             f,
             ": {total} of {} operations returned (per seed: min {}, median {median})",
             self.invoked, returned[0]
-        )?;
+        )
+    }
+
+    fn write_faults(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let faults: Vec<_> = self
             .faults
             .iter()
             .map(|(name, count)| format!("{name} {count}"))
             .collect();
         if faults.is_empty() {
-            f.write_str("no faults were injected")?;
+            f.write_str("no faults were injected")
         } else {
-            write!(f, "faults injected: {}", faults.join(", "))?;
+            write!(f, "faults injected: {}", faults.join(", "))
         }
+    }
+
+    fn write_kinds(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let kinds: Vec<_> = self.kinds.keys().map(String::as_str).collect();
         match kinds[..] {
             [] => {}
@@ -162,12 +179,12 @@ impl Display for Summary {
                 shorten(&kinds.join(", "), MAX_KINDS_CHARS)
             )?,
         }
+
+        let Some(proven) = &self.proven else {
+            return Ok(());
+        };
         let mut unproven = kinds;
-        unproven.retain(|kind| {
-            self.proven
-                .as_ref()
-                .is_some_and(|proven| !proven.contains(*kind))
-        });
+        unproven.retain(|kind| !proven.contains(*kind));
         if !unproven.is_empty() {
             let unproven = shorten(&unproven.join(", "), MAX_KINDS_CHARS);
             write!(
@@ -175,6 +192,10 @@ impl Display for Summary {
                 "\nkinds whose progress after the faults no seed has shown: {unproven}"
             )?;
         }
+        Ok(())
+    }
+
+    fn write_unchecked(&self, f: &mut Formatter<'_>) -> fmt::Result {
         if let Some(reason) = self.without_outage {
             write!(f, "\nprogress with replicas down was not checked; {reason}")?;
         }
@@ -193,5 +214,21 @@ impl Display for Summary {
             )?;
         }
         Ok(())
+    }
+}
+
+impl Display for Summary {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if self.returned.is_empty() {
+            return f.write_str(match self.undecided {
+                0 => "no seeds were run, so nothing was checked",
+                _ => "all seeds were undecided, so nothing was checked",
+            });
+        }
+
+        self.write_verdict(f)?;
+        self.write_faults(f)?;
+        self.write_kinds(f)?;
+        self.write_unchecked(f)
     }
 }

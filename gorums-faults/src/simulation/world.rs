@@ -24,6 +24,10 @@ use crate::trace::{Event, Trace, show_changes, truncate};
 /// The factor by which each message reduces the weight of earlier messages in [`Machine::load`].
 const LOAD_DECAY: f64 = 0.95;
 
+/// The load that a message adds. A leader differs from its followers mainly by sending requests.
+const REQUEST_LOAD: f64 = 3.0;
+const REPLY_LOAD: f64 = 1.0;
+
 const MAX_SPARE_EXECUTORS: usize = 128;
 
 type MakeReplica = dyn Fn(&System, Disk) -> Server + Send + Sync;
@@ -88,13 +92,20 @@ impl<'a> World<'a> {
             is_paused: false,
             load: 0.0,
         });
-        let restarts = plan.episodes.iter().map(|episode| match episode.fault {
-            Fault::Crash | Fault::DiskError => 1,
-            Fault::PowerFailure => plan.clocks.len(),
-            _ => 0,
-        });
-        let restarts = restarts.sum::<usize>() + plan.settings.tolerated.unwrap_or(0) as usize;
-        let processes = 1 + plan.clocks.len() + restarts.min(MAX_SPARE_EXECUTORS);
+
+        let restarts: usize = plan
+            .episodes
+            .iter()
+            .map(|episode| match episode.fault {
+                Fault::Crash | Fault::DiskError => 1,
+                Fault::PowerFailure => plan.clocks.len(),
+                _ => 0,
+            })
+            .sum();
+        let spares = restarts + plan.settings.tolerated.unwrap_or(0) as usize;
+        // The clients share one process.
+        let processes = 1 + plan.clocks.len() + spares.min(MAX_SPARE_EXECUTORS);
+
         Ok(Self {
             now: Duration::ZERO,
             hosts,
@@ -117,10 +128,24 @@ impl<'a> World<'a> {
 
     /// Returns the ids of the replicas, with the busiest last.
     pub(super) fn by_load(&self) -> Vec<u32> {
-        let load = |id: &u32| self.machines[*id as usize - 1].load;
         let mut ids: Vec<_> = self.replicas().collect();
-        ids.sort_by(|a, b| load(a).total_cmp(&load(b)));
+        ids.sort_by(|&a, &b| self.load(a).total_cmp(&self.load(b)));
         ids
+    }
+
+    fn load(&self, id: u32) -> f64 {
+        self.machines[id as usize - 1].load
+    }
+
+    /// Counts a message that replica `id` has sent.
+    fn add_load(&mut self, id: u32, trigger: Trigger) {
+        for machine in &mut self.machines {
+            machine.load *= LOAD_DECAY;
+        }
+        self.machine(id).load += match trigger {
+            Trigger::Request => REQUEST_LOAD,
+            _ => REPLY_LOAD,
+        };
     }
 
     pub(super) fn advance_to(&mut self, now: Duration) {
@@ -137,6 +162,7 @@ impl<'a> World<'a> {
         let process = machine
             .process
             .insert(self.executors.start(machine.clock, self.now)?);
+
         let options = &self.setup.replica_options;
         let main = async {
             let system = System::builder(NodeId::new(id), members)
@@ -150,18 +176,22 @@ impl<'a> World<'a> {
             });
             Ok::<_, SystemError>(())
         };
+
         let (result, statements) = facts::collect(|| capture(host, || process.block_on(main)));
         self.check(host, statements)?;
         result.inspect_err(|panicked| self.record_panic(host, panicked))??;
+
         // The replica may have installed a hook of its own.
         ensure_hook();
-        self.step(id).map(drop)
+        self.step(id)?;
+        Ok(())
     }
 
     pub(super) fn crash(&mut self, id: u32, rng: &mut Rng) {
         // The network and the disk go first, so that destructors can neither send nor commit.
         lock(&self.network).disconnect(Host::Replica(id), rng);
         self.fail_disk(id);
+
         let machine = self.machine(id);
         machine.is_paused = false;
         machine.load = 0.0;
@@ -191,25 +221,22 @@ impl<'a> World<'a> {
             return Ok(Vec::new());
         };
         let (result, statements) = facts::collect(|| capture(host, || process.step(self.now)));
+
         // Messages leave at the end of the step, after the commits that they acknowledge.
         let disk_actions = self.observe_disk(id);
         let mut actions = self.check(host, statements)?;
         let sends = lock(&self.network).flush(self.trace);
         for action in &sends {
-            for machine in &mut self.machines {
-                machine.load *= LOAD_DECAY;
-            }
-            // A leader differs from its followers mainly by sending requests.
-            self.machine(id).load += if action.trigger == Trigger::Request {
-                3.0
-            } else {
-                1.0
-            };
+            self.add_load(id, action.trigger);
         }
+
         let sends_early = !sends.is_empty() && self.machine(id).disk.has_pending();
         actions.extend(sends);
-        actions.extend(sends_early.then_some(Trigger::SendDuringCommit.into()));
+        if sends_early {
+            actions.push(Trigger::SendDuringCommit.into());
+        }
         actions.extend(disk_actions);
+
         if let Err(panicked) = result {
             self.record_panic(host, &panicked);
             if self.machine(id).disk.is_open() {
@@ -245,15 +272,18 @@ impl<'a> World<'a> {
                         subject: subject.clone(),
                         value: truncate(value.clone()),
                     });
-                    if !self.facts.state(host, self.now, subject, value)? {
+
+                    let is_new = self.facts.state(host, self.now, subject, value)?;
+                    if !is_new {
                         continue;
                     }
                     (Trigger::Fact, name.to_owned())
                 }
             };
             actions.push(Action {
+                trigger,
                 subject,
-                ..trigger.into()
+                label: None,
             });
         }
         Ok(actions)
