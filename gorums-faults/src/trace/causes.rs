@@ -23,16 +23,23 @@ pub(super) struct Causes {
 
 impl Causes {
     pub(super) fn new(events: &[(Duration, Event)]) -> Self {
-        let (mut origins, mut ends) = (Vec::new(), BTreeMap::new());
+        let mut origins = Vec::new();
+        let mut ends = BTreeMap::new();
         let mut steps = BTreeMap::<_, Vec<_>>::new();
         let mut commits = BTreeMap::<_, VecDeque<_>>::new();
-        let (mut requests, mut invocations) = (BTreeMap::new(), BTreeMap::new());
+        let mut requests = BTreeMap::new();
+        let mut invocations = BTreeMap::new();
+
         for (index, (time, event)) in events.iter().enumerate() {
             if let Some(host) = event.host() {
                 steps.entry((*time, host)).or_default().push(index);
             }
-            origins.push(match event {
-                Event::Invoke { invoked, .. } => invocations.insert(invoked, index),
+
+            let origin = match event {
+                Event::Invoke { invoked, .. } => {
+                    invocations.insert(invoked, index);
+                    None
+                }
                 Event::Return { invoked, .. } => invocations.get(invoked).copied(),
                 Event::Send { from, to, message } if message.is_reply => {
                     requests.get(&(to, from, &message.call)).copied()
@@ -53,13 +60,17 @@ impl Causes {
                         None
                     } else {
                         let start = pending.pop_front();
-                        ends.extend(start.map(|start| (start, index)));
+                        if let Some(start) = start {
+                            ends.insert(start, index);
+                        }
                         start
                     }
                 }
                 _ => None,
-            });
+            };
+            origins.push(origin);
         }
+
         Self {
             origins,
             ends,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
-use super::event::{Event, line};
+use super::event::{Event, Message, line};
 use super::excerpt::Excerpt;
 use crate::disk::DiskEvent;
 use crate::fault::Fault;
@@ -26,8 +26,18 @@ const FAULT_HEIGHT: usize = 22;
 const LINE_HEIGHT: usize = 17;
 const CHAR_WIDTH: usize = 7;
 const BADGE_WIDTH: usize = 18;
+const MIN_BAR_WIDTH: usize = 4;
+const TIME_LABEL_WIDTH: usize = 60;
+/// The arrow of a lost message has this width, and ends this far from its receiver's lane.
+const LOST_ARROW_WIDTH: usize = 12;
+const LOST_ARROW_GAP: usize = 24;
 
 const MAX_LABEL_CHARS: usize = 32;
+/// The part of a fact's label that comes before the first difference between its values.
+const FACT_CONTEXT_CHARS: usize = MAX_LABEL_CHARS / 3;
+/// The characters that fit on a line, at 10 pixels each in the title and 6.5 in a description.
+const MAX_TITLE_CHARS: usize = WIDTH / 10;
+const MAX_DESCRIPTION_CHARS: usize = (WIDTH - 40) * 2 / 13;
 
 const LEGEND: &str = "Red: where the failure shows. Blue: what it conflicts with. Arrows: requests and dashed replies (×: \
     never arrived). Green dots: commits (hollow: lost). Diamonds: facts. Triangles: restarts. Grey stripes: folded \
@@ -56,6 +66,7 @@ impl<'a> Diagram<'a> {
                 hosts.insert(*to);
             }
         }
+
         Self {
             excerpt,
             title,
@@ -64,8 +75,9 @@ impl<'a> Diagram<'a> {
     }
 
     fn shown(&self) -> impl Iterator<Item = (usize, Duration, &'a Event)> + use<'a> {
-        let (events, shown) = (self.excerpt.events, &self.excerpt.shown);
-        shown
+        let events = self.excerpt.events;
+        self.excerpt
+            .shown
             .iter()
             .map(|&index| (index, events[index].0, &events[index].1))
     }
@@ -95,13 +107,15 @@ impl<'a> Diagram<'a> {
     /// Returns the label of a conflicting fact, which starts shortly before the two values differ.
     fn distinguish(&self, value: &str) -> String {
         let culprits = self.excerpt.culprits.iter();
-        let equal = culprits.filter_map(|index| match &self.excerpt.events[*index].1 {
+        let differences = culprits.filter_map(|index| match &self.excerpt.events[*index].1 {
             Event::Fact { value: other, .. } => {
                 value.chars().zip(other.chars()).position(|(a, b)| a != b)
             }
             _ => None,
         });
-        match equal.min().unwrap_or(0).saturating_sub(MAX_LABEL_CHARS / 3) {
+        let first_difference = differences.min().unwrap_or(0);
+
+        match first_difference.saturating_sub(FACT_CONTEXT_CHARS) {
             0 => format!("states {value}"),
             skipped => format!("states …{}", String::from_iter(value.chars().skip(skipped))),
         }
@@ -132,15 +146,20 @@ impl<'a> Diagram<'a> {
         [start, end]: [Duration; 2],
         height: usize,
     ) -> fmt::Result {
-        let (x, y) = (self.x(start), self.y(host) - height / 2);
-        let width = (self.x(end) - x).max(4);
+        let x = self.x(start);
+        let y = self.y(host) - height / 2;
+        let width = (self.x(end) - x).max(MIN_BAR_WIDTH);
         let geometry = format!(r#"x="{x}" y="{y}" width="{width}" height="{height}" rx="3""#);
         self.shape(f, index, "rect", class, geometry)
     }
 
-    fn draw_axes(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let (events, height) = (self.excerpt.events, self.bottom() - AXIS);
-        let (mut free, mut previous) = (0, None);
+    /// Draws the times of the columns, and a stripe wherever events between them are folded.
+    fn draw_time_axis(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let events = self.excerpt.events;
+        let height = self.bottom() - AXIS;
+
+        let mut label_edge = 0;
+        let mut previous = None;
         for &time in &self.excerpt.columns {
             let x = self.x(time);
             let since = events.partition_point(|(other, _)| Some(*other) <= previous);
@@ -153,18 +172,19 @@ impl<'a> Diagram<'a> {
                     r#"<path class="fold" d="M{middle} {AXIS}v{height}">{title}</path>"#
                 )?;
             }
-            if x >= free {
-                free = x + 60;
+
+            if x >= label_edge {
+                label_edge = x + TIME_LABEL_WIDTH;
                 writeln!(f, r#"<path class="lane" d="M{x} {AXIS}v5"/>"#)?;
-                text(
-                    f,
-                    "small",
-                    (x - 12, AXIS - 4),
-                    &format!("{} ms", time.as_millis()),
-                )?;
+                let label = format!("{} ms", time.as_millis());
+                text(f, "small", (x - 12, AXIS - 4), &label)?;
             }
             previous = Some(time);
         }
+        Ok(())
+    }
+
+    fn draw_lanes(&self, f: &mut Formatter<'_>) -> fmt::Result {
         for &host in &self.hosts {
             let y = self.y(host);
             writeln!(
@@ -189,6 +209,7 @@ impl<'a> Diagram<'a> {
             else {
                 continue;
             };
+
             let class = match fault {
                 Fault::Crash | Fault::PowerFailure => "down",
                 Fault::Pause | Fault::DiskStall | Fault::DiskError => "fault stalled",
@@ -209,33 +230,24 @@ impl<'a> Diagram<'a> {
             let Event::Send { from, to, message } = event else {
                 continue;
             };
-            let (x, y, target) = (self.x(sent), self.y(*from), self.y(*to));
+
+            let x = self.x(sent);
+            let y = self.y(*from);
+            let target = self.y(*to);
             let (end_x, end_y, lost) = match self.excerpt.causes.end(index) {
                 Some(arrival) => (self.x(self.excerpt.events[arrival].0), target, ""),
-                None if from < to => (x + 12, target - 24, " dropped"),
-                None => (x + 12, target + 24, " dropped"),
+                None if from < to => (x + LOST_ARROW_WIDTH, target - LOST_ARROW_GAP, " dropped"),
+                None => (x + LOST_ARROW_WIDTH, target + LOST_ARROW_GAP, " dropped"),
             };
             let reply = if message.is_reply { " reply" } else { "" };
             let class = format!("message{reply}{lost}");
-            self.shape(
-                f,
-                index,
-                "path",
-                &class,
-                format_args!(r#"d="M{x} {y}L{end_x} {end_y}""#),
-            )?;
+            let geometry = format!(r#"d="M{x} {y}L{end_x} {end_y}""#);
+            self.shape(f, index, "path", &class, geometry)?;
+
             let request = self.excerpt.causes.origin(index);
             let is_named = request.is_some_and(|request| self.excerpt.shown.contains(&request));
             if !is_named && labelled.get(from).is_none_or(|edge| *edge <= x) {
-                let prefix = if message.is_reply { "reply to " } else { "" };
-                // A reply has the name of its request.
-                let send = request.and_then(|arrival| self.excerpt.causes.origin(arrival));
-                let named = match send.map(|send| &self.excerpt.events[send].1) {
-                    Some(Event::Send { message, .. }) => message,
-                    _ => message,
-                };
-                let name = named.label.as_ref().unwrap_or(&named.method);
-                let label = shorten(&format!("{prefix}{name}"), MAX_LABEL_CHARS);
+                let label = self.message_label(message, request);
                 labelled.insert(from, x + CHAR_WIDTH * label.len());
                 text(f, "small halo", (x, y + 22), &label)?;
             }
@@ -243,35 +255,39 @@ impl<'a> Diagram<'a> {
         Ok(())
     }
 
+    /// Returns the label of an arrow. A reply has the name of its request, whose arrival is at the
+    /// index `request`.
+    fn message_label(&self, message: &Message, request: Option<usize>) -> String {
+        let send = request.and_then(|arrival| self.excerpt.causes.origin(arrival));
+        let named = match send.map(|send| &self.excerpt.events[send].1) {
+            Some(Event::Send { message: sent, .. }) => sent,
+            _ => message,
+        };
+
+        let prefix = if message.is_reply { "reply to " } else { "" };
+        let name = named.label.as_ref().unwrap_or(&named.method);
+        shorten(&format!("{prefix}{name}"), MAX_LABEL_CHARS)
+    }
+
     /// Draws operations, commits, facts and restarts.
     fn draw_marks(&self, f: &mut Formatter<'_>) -> fmt::Result {
         for (index, time, event) in self.shown() {
             let Some(host) = event.host() else { continue };
-            let (x, y, highlight) = (self.x(time), self.y(host), self.highlight(index));
-            match (event, highlight) {
+            let x = self.x(time);
+            let y = self.y(host);
+
+            match (event, self.highlight(index)) {
                 (Event::Invoke { .. }, Some(class)) => {
                     let times = [time, Duration::MAX];
-                    self.bar(
-                        f,
-                        index,
-                        &format!("{class} lost"),
-                        host,
-                        times,
-                        OPERATION_HEIGHT,
-                    )?;
+                    let class = format!("{class} lost");
+                    self.bar(f, index, &class, host, times, OPERATION_HEIGHT)?;
                 }
                 (Event::Return { is_lost, .. }, Some(class)) => {
                     let invocation = self.excerpt.causes.origin(index).unwrap_or(index);
                     let times = [self.excerpt.events[invocation].0, time];
                     let lost = if *is_lost { " lost" } else { "" };
-                    self.bar(
-                        f,
-                        index,
-                        &format!("{class}{lost}"),
-                        host,
-                        times,
-                        OPERATION_HEIGHT,
-                    )?;
+                    let class = format!("{class}{lost}");
+                    self.bar(f, index, &class, host, times, OPERATION_HEIGHT)?;
                 }
                 (Event::Commit { stage, .. }, _) if *stage != DiskEvent::Started => {
                     let class = if *stage == DiskEvent::Lost {
@@ -279,13 +295,8 @@ impl<'a> Diagram<'a> {
                     } else {
                         "commit"
                     };
-                    self.shape(
-                        f,
-                        index,
-                        "circle",
-                        class,
-                        format_args!(r#"cx="{x}" cy="{y}" r="4""#),
-                    )?;
+                    let geometry = format!(r#"cx="{x}" cy="{y}" r="4""#);
+                    self.shape(f, index, "circle", class, geometry)?;
                 }
                 (Event::Fact { .. }, _) => {
                     let geometry = format!(r#"d="M{x} {y}m0 -10l4 4l-4 4l-4 -4z""#);
@@ -305,7 +316,7 @@ impl<'a> Diagram<'a> {
     fn draw_landmarks(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let events = self.excerpt.events;
         // The right edges of the latest labels in the two rows above each lane.
-        let mut edges = BTreeMap::<_, [usize; 2]>::new();
+        let mut lane_edges = BTreeMap::<_, [usize; 2]>::new();
         for (number, &index) in (1..).zip(&self.excerpt.landmarks) {
             let (time, event) = &events[index];
             let (class, label) = match event {
@@ -318,22 +329,25 @@ impl<'a> Diagram<'a> {
                 _ => ("note", String::new()),
             };
             let class = self.highlight(index).unwrap_or(class);
-            let baseline = self.bottom() + 8 + LINE_HEIGHT * number;
-            badge(f, class, (24, baseline), number)?;
-            let description = shorten(&line(events, index), (WIDTH - 40) * 2 / 13);
-            text(f, "label", (38, baseline), &description)?;
+
+            let list_baseline = self.bottom() + 8 + LINE_HEIGHT * number;
+            badge(f, class, (24, list_baseline), number)?;
+            let description = shorten(&line(events, index), MAX_DESCRIPTION_CHARS);
+            text(f, "label", (38, list_baseline), &description)?;
 
             let Some(host) = event.host() else { continue };
-            let (x, edges) = (self.x(*time), edges.entry(host).or_default());
-            let row = usize::from(edges[0] > x && edges[1] < edges[0]);
+            let x = self.x(*time);
+            let y = self.y(host);
+            let edges = lane_edges.entry(host).or_default();
+            // Use the upper row only if the lower one is taken, and the upper one has more room.
+            let [lower, upper] = *edges;
+            let row = if lower > x && upper < lower { 1 } else { 0 };
+
             let left = x.max(edges[row]).min(WIDTH - BADGE_WIDTH);
-            let baseline = self.y(host) - 16 - LINE_HEIGHT * row;
-            writeln!(
-                f,
-                r#"<path class="lane" d="M{x} {}L{left} {baseline}"/>"#,
-                self.y(host)
-            )?;
+            let baseline = y - 16 - LINE_HEIGHT * row;
+            writeln!(f, r#"<path class="lane" d="M{x} {y}L{left} {baseline}"/>"#)?;
             badge(f, class, (left, baseline), number)?;
+
             let space = (WIDTH - left - BADGE_WIDTH) / CHAR_WIDTH;
             let label = shorten(&label, MAX_LABEL_CHARS.min(space));
             text(f, "halo", (left + 11, baseline), &label)?;
@@ -356,9 +370,12 @@ impl Display for Diagram<'_> {
             include_str!("diagram.css")
         )?;
         writeln!(f, r#"<rect width="100%" height="100%" fill="white"/>"#)?;
-        text(f, "title", (16, 26), &shorten(self.title, WIDTH / 10))?;
+
+        text(f, "title", (16, 26), &shorten(self.title, MAX_TITLE_CHARS))?;
         text(f, "small", (16, 45), LEGEND)?;
-        self.draw_axes(f)?;
+
+        self.draw_time_axis(f)?;
+        self.draw_lanes(f)?;
         self.draw_faults(f)?;
         self.draw_marks(f)?;
         self.draw_messages(f)?;
@@ -398,14 +415,16 @@ fn xml(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::event::Message;
     use super::super::excerpt::Focus;
     use super::*;
 
     /// Returns operations that each send a message and cause a commit, with `text` wherever user
     /// text can appear.
     fn events(operations: u64, text: &str) -> Vec<(Duration, Event)> {
-        let (host, to, text) = (Host::Client(1), Host::Replica(1), || text.to_owned());
+        let host = Host::Client(1);
+        let to = Host::Replica(1);
+        let text = || text.to_owned();
+
         let mut events = Vec::new();
         for invoked in 0..operations {
             let message = Message {

@@ -159,5 +159,6 @@ pub(super) fn line(events: &[(Duration, Event)], index: usize) -> String {
         Event::Panic { text, .. } | Event::Repair(text) => text.clone(),
         Event::Phase(text) => (*text).to_owned(),
     };
+
     format!("{:>6} ms: {}", time.as_millis(), escape(text.trim_end()))
 }

@@ -55,16 +55,17 @@ pub(crate) struct Excerpt<'a> {
 impl<'a> Excerpt<'a> {
     pub(super) fn new(events: &'a [(Duration, Event)], focus: &Focus<'_>) -> Self {
         let culprits = culprits(events, focus);
-        // A history is checked after its run, which may have gone on long after the failure.
-        let has_returned = |index: &usize| matches!(events[*index].1, Event::Return { .. });
-        let last = culprits.iter().max().map(|index| events[*index].0);
-        let last = last.filter(|_| culprits.last().is_some_and(has_returned));
-        let len = events.partition_point(|(time, _)| last.is_none_or(|last| *time <= last));
-        let events = &events[..len];
-        let faults = latest(events, MAX_FAULTS, |it| matches!(it, Event::Fault { .. }));
-        let notes = latest(events, MAX_NOTES, |it| matches!(it, Event::Note { .. }));
-        let phases = latest(events, usize::MAX, |it| matches!(it, Event::Phase(_)));
+        let events = until_failure(events, &culprits);
+
+        let faults = latest(events, MAX_FAULTS, |event| {
+            matches!(event, Event::Fault { .. })
+        });
+        let notes = latest(events, MAX_NOTES, |event| {
+            matches!(event, Event::Note { .. })
+        });
+        let phases = latest(events, usize::MAX, |event| matches!(event, Event::Phase(_)));
         let landmarks = [&*culprits, &faults, &notes, &phases].concat();
+
         let mut excerpt = Self {
             events,
             causes: Causes::new(events),
@@ -79,6 +80,7 @@ impl<'a> Excerpt<'a> {
         for &index in &faults {
             excerpt.show_repair(index);
         }
+
         let mut queue = BTreeSet::new();
         for (distance, indices) in [
             (0, excerpt.with_their_messages(&excerpt.culprits)),
@@ -104,14 +106,20 @@ impl<'a> Excerpt<'a> {
 
     /// Returns a line for each of the latest invocations and returns.
     pub(crate) fn operations(&self) -> Vec<String> {
-        let is_operation = |it: &Event| matches!(it, Event::Invoke { .. } | Event::Return { .. });
-        let indices = latest(self.events, MAX_OPERATION_LINES, is_operation).into_iter();
-        indices.rev().map(|it| line(self.events, it)).collect()
+        let indices = latest(self.events, MAX_OPERATION_LINES, |event| {
+            matches!(event, Event::Invoke { .. } | Event::Return { .. })
+        });
+        indices
+            .into_iter()
+            .rev()
+            .map(|index| line(self.events, index))
+            .collect()
     }
 
     /// Returns a line for each shown event, and for each run of other events.
     pub(crate) fn lines(&self) -> Vec<String> {
-        let (mut lines, mut next) = (Vec::new(), 0);
+        let mut lines = Vec::new();
+        let mut next = 0;
         for &index in &self.shown {
             if index > next {
                 lines.push(format!("{:11}({} folded)", "", index - next));
@@ -138,7 +146,9 @@ impl<'a> Excerpt<'a> {
         let added = times.difference(&self.columns).count();
         let fits = added == 0 || self.columns.len() + added <= MAX_COLUMNS;
         if fits {
-            indices.into_iter().for_each(|index| self.show(index));
+            for index in indices {
+                self.show(index);
+            }
         }
         fits
     }
@@ -150,6 +160,7 @@ impl<'a> Excerpt<'a> {
         else {
             return;
         };
+
         for index in fault..self.events.len() {
             if let (time, Event::Restart { .. } | Event::Repair(_)) = self.events[index]
                 && time == until
@@ -169,11 +180,17 @@ impl<'a> Excerpt<'a> {
                 Event::Invoke { host, .. } => (index, host),
                 _ => continue,
             };
-            let own = (first..self.events.len())
-                .filter(|other| self.events[*other].1.host() == Some(host));
-            all.extend(own.take_while(|other| {
-                *other == first || !matches!(self.events[*other].1, Event::Invoke { .. })
-            }));
+
+            // Take the client's events up to its next operation.
+            for (other, (_, event)) in self.events.iter().enumerate().skip(first) {
+                if event.host() != Some(host) {
+                    continue;
+                }
+                if other != first && matches!(event, Event::Invoke { .. }) {
+                    break;
+                }
+                all.push(other);
+            }
         }
         all
     }
@@ -185,53 +202,80 @@ impl<'a> Excerpt<'a> {
             if !visited.insert(step) {
                 continue;
             }
+
+            let (_, host) = step;
             let indices = self.causes.events_in(step).to_vec();
             // The fate of these steps' messages and commits explains as much as their causes.
             let shows_effects =
-                distance == 0 || indices.iter().any(|it| self.landmarks.contains(it));
-            let is_answered = |excerpt: &Self, request| {
-                indices
-                    .iter()
-                    .any(|it| excerpt.causes.origin(*it) == Some(request))
-            };
+                distance == 0 || indices.iter().any(|index| self.landmarks.contains(index));
+
             for &index in &indices {
-                let origin = self.causes.origin(index);
-                match (&self.events[index].1, origin) {
-                    (Event::Send { .. } | Event::Commit { .. }, _) if shows_effects => {
+                match self.events[index].1 {
+                    Event::Send { .. } | Event::Commit { .. } if shows_effects => {
                         let end = self.causes.end(index);
                         self.show_if_it_fits([index, end.unwrap_or(index)]);
                     }
-                    (Event::Send { .. }, _) if !self.shown.contains(&index) => continue,
+                    Event::Send { .. } if !self.shown.contains(&index) => continue,
                     // Other operations of the client would look as if they mattered.
-                    (Event::Invoke { .. } | Event::Return { .. }, _)
-                        if matches!(step.1, Host::Client(_)) && !self.is_culprit(index) =>
+                    Event::Invoke { .. } | Event::Return { .. }
+                        if matches!(host, Host::Client(_)) && !self.is_culprit(index) =>
                     {
                         continue;
                     }
                     // A request that is answered at once matters only if its reply does.
-                    (Event::Arrive { .. }, _) if !shows_effects && is_answered(self, index) => {
+                    Event::Arrive { .. }
+                        if !shows_effects && self.is_origin_of_any(index, &indices) =>
+                    {
                         continue;
                     }
-                    (Event::Arrive { .. }, _) => {}
-                    _ => drop(self.show_if_it_fits([index; 2])),
+                    // An arrival is shown only together with its send, below.
+                    Event::Arrive { .. } => {}
+                    _ => {
+                        self.show_if_it_fits([index, index]);
+                    }
                 }
-                if let Some(origin) = origin
+
+                if let Some(origin) = self.causes.origin(index)
                     && distance < MAX_DISTANCE
-                    && self.show_if_it_fits([origin, index])
                 {
-                    queue.extend(self.step(origin).map(|step| (distance + 1, step)));
+                    let is_shown = self.show_if_it_fits([origin, index]);
+                    if is_shown && let Some(cause) = self.step(origin) {
+                        queue.insert((distance + 1, cause));
+                    }
                 }
             }
         }
     }
 
+    fn is_origin_of_any(&self, index: usize, others: &[usize]) -> bool {
+        others
+            .iter()
+            .any(|&other| self.causes.origin(other) == Some(index))
+    }
+
     fn is_culprit(&self, index: usize) -> bool {
-        let mut culprits = self.culprits.iter();
-        culprits.any(|it| *it == index || self.causes.origin(*it) == Some(index))
+        self.culprits.contains(&index) || self.is_origin_of_any(index, &self.culprits)
     }
 }
 
-/// Returns the indices of the last `max` events that match.
+/// Cuts off the events after the culprits, if the offending event is a return. A history is checked
+/// after its run, which may have gone on long after the failure.
+fn until_failure<'a>(
+    events: &'a [(Duration, Event)],
+    culprits: &[usize],
+) -> &'a [(Duration, Event)] {
+    if let Some(&offending) = culprits.last()
+        && matches!(events[offending].1, Event::Return { .. })
+        && let Some(&last) = culprits.iter().max()
+    {
+        let (end, _) = events[last];
+        &events[..events.partition_point(|(time, _)| *time <= end)]
+    } else {
+        events
+    }
+}
+
+/// Returns the indices of the last `max` events that match, newest first.
 fn latest(
     events: &[(Duration, Event)],
     max: usize,
@@ -247,24 +291,29 @@ fn latest(
 /// Finds the events of a focus. An operation is represented by its return, or by its invocation if
 /// it has none.
 fn culprits(events: &[(Duration, Event)], focus: &Focus<'_>) -> Vec<usize> {
-    let operation = |id: &u64| {
-        events.iter().rposition(|(_, event)| {
-            matches!(event, Event::Invoke { invoked, .. } | Event::Return { invoked, .. } if invoked == id)
-        })
-    };
     match focus {
-        Focus::Operations(ids) => ids.iter().filter_map(operation).collect(),
+        Focus::Operations(ids) => ids
+            .iter()
+            .filter_map(|&id| last_event_of(events, id))
+            .collect(),
         Focus::Fact(fact) => {
-            let is_on_it =
-                |it: &Event| matches!(it, Event::Fact { subject, .. } if subject == fact);
-            let statements = latest(events, usize::MAX, is_on_it);
-            statements
-                .last()
-                .into_iter()
-                .chain(statements.first())
-                .copied()
-                .collect()
+            let statements = latest(
+                events,
+                usize::MAX,
+                |event| matches!(event, Event::Fact { subject, .. } if subject == fact),
+            );
+            match (statements.last(), statements.first()) {
+                (Some(&oldest), Some(&newest)) => vec![oldest, newest],
+                _ => Vec::new(),
+            }
         }
-        Focus::End => latest(events, 1, |it| matches!(it, Event::Panic { .. })),
+        Focus::End => latest(events, 1, |event| matches!(event, Event::Panic { .. })),
     }
+}
+
+fn last_event_of(events: &[(Duration, Event)], operation: u64) -> Option<usize> {
+    events.iter().rposition(|(_, event)| match event {
+        Event::Invoke { invoked, .. } | Event::Return { invoked, .. } => *invoked == operation,
+        _ => false,
+    })
 }

@@ -36,6 +36,23 @@ struct Envelope {
     payload: Vec<u8>,
 }
 
+impl Envelope {
+    /// Returns whether a metadata key starts with `prefix`.
+    fn has_key(&self, prefix: &str) -> bool {
+        self.metadata
+            .iter()
+            .any(|entry| entry.key.starts_with(prefix))
+    }
+
+    fn is_cancel(&self) -> bool {
+        self.has_key("gorums-cancel")
+    }
+
+    fn is_end(&self) -> bool {
+        self.has_key("gorums-end")
+    }
+}
+
 #[derive(prost::Message)]
 #[prost(prost_path = "prost")]
 struct Status {
@@ -55,11 +72,16 @@ struct MetadataEntry {
 type Format = fn(&[u8]) -> Option<String>;
 type Label = dyn Fn(&[u8]) -> Option<String> + Send + Sync;
 
+#[derive(Clone)]
+struct MethodFormats {
+    request: Format,
+    reply: Format,
+}
+
 /// The formats of known methods, by the methods' names on the wire.
 #[derive(Clone, Default)]
 pub(crate) struct Formats {
-    /// For the request and the reply.
-    contents: BTreeMap<String, [Format; 2]>,
+    contents: BTreeMap<String, MethodFormats>,
     labels: BTreeMap<String, Arc<Label>>,
 }
 
@@ -72,7 +94,11 @@ impl Formats {
         fn format<T: prost::Message + Default + Debug>(bytes: &[u8]) -> Option<String> {
             Some(format!("{:?}", T::decode(bytes).ok()?))
         }
-        let formats = [format::<M::Request>, format::<M::Reply>];
+
+        let formats = MethodFormats {
+            request: format::<M::Request>,
+            reply: format::<M::Reply>,
+        };
         self.contents.insert(wire_name::<M>(), formats);
     }
 
@@ -80,8 +106,13 @@ impl Formats {
         &mut self,
         label: impl Fn(&M::Request) -> String + Send + Sync + 'static,
     ) {
-        let label = move |bytes: &[u8]| Some(truncate(label(&M::Request::decode(bytes).ok()?)));
-        self.labels.insert(wire_name::<M>(), Arc::new(label));
+        self.labels.insert(
+            wire_name::<M>(),
+            Arc::new(move |bytes: &[u8]| {
+                let request = M::Request::decode(bytes).ok()?;
+                Some(truncate(label(&request)))
+            }),
+        );
     }
 
     /// Decodes a gRPC message. Returns `None` for keepalives and other housekeeping of a node
@@ -93,16 +124,10 @@ impl Formats {
         trace: &Trace,
     ) -> Option<Message> {
         let envelope = Envelope::decode(bytes).unwrap_or_default();
-        let has = |prefix| {
-            envelope
-                .metadata
-                .iter()
-                .any(|entry| entry.key.starts_with(prefix))
-        };
         let method = match envelope.method.rsplit_once('.') {
             Some((_, method)) => method,
-            None if has("gorums-cancel") => "cancel",
-            None if has("gorums-") => return None,
+            None if envelope.is_cancel() => "cancel",
+            None if envelope.has_key("gorums-") => return None,
             None => {
                 return Some(Message {
                     is_reply: !is_from_dialer,
@@ -113,43 +138,59 @@ impl Formats {
                 });
             }
         };
-        let is_reply = is_from_dialer == (envelope.number & REVERSE_CALL != 0);
-        let content = trace.content(|| match &envelope.status {
-            Some(status) if status.code != 0 => {
-                format!("{:?}: {:?}", Code::from(status.code), status.message)
-            }
-            _ if has("gorums-cancel") => String::new(),
-            _ if has("gorums-end") => "(end of stream)".to_owned(),
-            _ => {
-                let format = self
-                    .contents
-                    .get(&envelope.method)
-                    .map(|formats| formats[usize::from(is_reply)]);
-                let typed = format.and_then(|format| format(&envelope.payload));
-                typed
-                    .or_else(|| show_fields(&envelope.payload, MAX_NESTING))
-                    .unwrap_or_else(|| show_hex(&envelope.payload))
-            }
-        });
-        let is_request = !is_reply && !has("gorums-cancel") && !has("gorums-end");
-        let label = self.labels.get(&envelope.method);
-        let label = label.filter(|_| is_request && trace.is_detailed());
+
+        // The dialer sends requests, except in a reverse call, where it sends the replies.
+        let is_reverse = envelope.number & REVERSE_CALL != 0;
+        let is_reply = is_from_dialer == is_reverse;
+        let content = trace.content(|| self.show_content(&envelope, is_reply));
+
+        let is_request = !is_reply && !envelope.is_cancel() && !envelope.is_end();
+        let label = match self.labels.get(&envelope.method) {
+            Some(label_of) if is_request && trace.is_detailed() => label_of(&envelope.payload),
+            _ => None,
+        };
+
         Some(Message {
             is_reply,
             method: method.to_owned(),
-            label: label.and_then(|label| label(&envelope.payload)),
+            label,
             // The high bits of the number are flags.
             call: format!("{method} #{}", envelope.number as u32),
             content: truncate(content),
         })
     }
+
+    fn show_content(&self, envelope: &Envelope, is_reply: bool) -> String {
+        if let Some(status) = &envelope.status
+            && status.code != 0
+        {
+            return format!("{:?}: {:?}", Code::from(status.code), status.message);
+        }
+        if envelope.is_cancel() {
+            return String::new();
+        }
+        if envelope.is_end() {
+            return "(end of stream)".to_owned();
+        }
+
+        let payload = &envelope.payload;
+        let typed = match self.contents.get(&envelope.method) {
+            Some(formats) if is_reply => (formats.reply)(payload),
+            Some(formats) => (formats.request)(payload),
+            None => None,
+        };
+        typed
+            .or_else(|| show_fields(payload, MAX_NESTING))
+            .unwrap_or_else(|| show_hex(payload))
+    }
 }
 
 pub(crate) fn show_changes(changes: &[Change]) -> String {
     let changes = changes.iter().map(|(key, value)| {
-        let value = value.as_ref().map_or("(removed)".to_owned(), |value| {
-            show_bytes(value, MAX_NESTING)
-        });
+        let value = match value {
+            Some(value) => show_bytes(value, MAX_NESTING),
+            None => "(removed)".to_owned(),
+        };
         format!("{} = {value}", show_bytes(key, 0))
     });
     truncate(changes.collect::<Vec<_>>().join(", "))
@@ -166,6 +207,7 @@ fn show_bytes(bytes: &[u8], depth: u32) -> String {
 /// Shows a protobuf message by its field numbers, as `protoc --decode_raw` does.
 fn show_fields(mut bytes: &[u8], depth: u32) -> Option<String> {
     let depth = depth.checked_sub(1)?;
+
     let mut fields = Vec::new();
     while !bytes.is_empty() {
         let (number, wire_type) = decode_key(&mut bytes).ok()?;
@@ -194,15 +236,12 @@ fn show_hex(bytes: &[u8]) -> String {
         .take(MAX_HEX_BYTES)
         .map(|byte| format!("{byte:02x}"))
         .collect();
-    format!(
-        "0x{}{}",
-        digits.concat(),
-        if bytes.len() > MAX_HEX_BYTES {
-            "..."
-        } else {
-            ""
-        }
-    )
+    let ellipsis = if bytes.len() > MAX_HEX_BYTES {
+        "..."
+    } else {
+        ""
+    };
+    format!("0x{}{ellipsis}", digits.concat())
 }
 
 pub(crate) fn truncate(text: String) -> String {

@@ -143,9 +143,13 @@ impl Trace {
     pub(crate) fn explain(&self, title: &str, focus: &Focus<'_>) -> Explanation {
         let events = self.events.borrow();
         let excerpt = excerpt::Excerpt::new(&events, focus);
-        let is_fault = |(_, event): &&(_, Event)| matches!(event, Event::Fault { .. });
+        let faults = excerpt
+            .events
+            .iter()
+            .filter(|(_, event)| matches!(event, Event::Fault { .. }));
+
         Explanation {
-            faults: excerpt.events.iter().filter(is_fault).count(),
+            faults: faults.count(),
             story: excerpt.story(),
             operations: excerpt.operations(),
             excerpt: excerpt.lines(),
