@@ -67,9 +67,8 @@ struct Contained<T> {
 
 impl<T> Contained<T> {
     fn new(value: T, is_simulated: bool) -> Self {
-        let value = Some(value);
         Self {
-            value,
+            value: Some(value),
             is_simulated,
         }
     }
@@ -124,17 +123,16 @@ impl<'a, C: Client> Workload<'a, C> {
     /// [`check`](Self::check).
     pub(crate) async fn run(&self, environment: Environment<'_>) -> Result<(), Failure> {
         let mut rng = Rng::with_seed(environment.seed);
+        let is_simulated = environment.pacer.is_some();
         let sessions = (1..)
             .zip(environment.managers)
             .map(|(number, manager)| Session {
                 number,
-                client: Contained::new(
-                    (self.clients.make_client)(manager),
-                    environment.pacer.is_some(),
-                ),
+                client: Contained::new((self.clients.make_client)(manager), is_simulated),
                 rng: rng.fork(),
                 has_recovered: false,
             });
+
         // Idle clients last as long as the others, so that their destructors cannot fail the run
         // first.
         let (_idle, mut sessions): (Vec<_>, Vec<_>) =
@@ -148,6 +146,7 @@ impl<'a, C: Client> Workload<'a, C> {
             recovery = environment.faults => recovery?,
             Err(failure) = try_join_all(operations) => return Err(failure),
         };
+
         if !self.clients.checks_recovery {
             return Ok(());
         }
@@ -161,15 +160,20 @@ impl<'a, C: Client> Workload<'a, C> {
 
     /// Returns the operations that decide whether the run passes.
     pub(crate) fn history(&self) -> HistoryOf<C> {
-        let passed = self.passed.get().cloned();
-        passed.unwrap_or_else(|| self.recorder.history())
+        match self.passed.get() {
+            Some(history) => history.clone(),
+            None => self.recorder.history(),
+        }
     }
 
     /// Completes an [outline](crate::trace::Level::Outline) from the history.
     pub(crate) fn describe_operations(&self) {
         self.recorder.with_history(|history| {
-            let entries = history.entries().iter();
-            let entries: BTreeMap<_, _> = entries.map(|it| (it.invoked, it)).collect();
+            let entries: BTreeMap<_, _> = history
+                .entries()
+                .iter()
+                .map(|entry| (entry.invoked, entry))
+                .collect();
             self.trace.describe_operations(|invoked, has_outcome| {
                 let entry = entries[&invoked];
                 let returned = entry.returned.as_ref().filter(|_| has_outcome);
@@ -182,38 +186,47 @@ impl<'a, C: Client> Workload<'a, C> {
     /// Checks the history against the models, and combines that with the result of the run.
     pub(crate) fn check(&self, run: Result<(), Failure>) -> Result<HistoryOf<C>, Failure> {
         let history = self.history();
-        let check = || {
-            let mut result = Ok(());
-            for check in &self.clients.models {
-                match check(&history, &self.times.borrow()) {
-                    Ok(()) => {}
-                    // Another model may still find a violation.
-                    undecided @ Err(CheckError::Undecided { .. }) => result = undecided,
-                    violation => return violation,
-                }
-            }
-            result
-        };
         let Err(mut failure) = run else {
-            check()?;
+            self.check_models(&history)?;
             return Ok(history);
         };
+
         if (failure.is::<InvariantFailed>() || failure.is::<NotRecovered>())
-            && let Err(CheckError::Violation(violation)) = check()
+            && let Err(CheckError::Violation(violation)) = self.check_models(&history)
         {
-            match failure.downcast_mut::<InvariantFailed>() {
-                // Only a model can tell which earlier operations matter.
-                Some(failed)
-                    if failed.timeline.highlighted().last()
-                        == violation.timeline.highlighted().last() =>
-                {
-                    failed.timeline = violation.timeline;
-                }
-                Some(_) => {}
-                None => return Err(CheckError::Violation(violation).into()),
+            let Some(failed) = failure.downcast_mut::<InvariantFailed>() else {
+                return Err(CheckError::Violation(violation).into());
+            };
+            // If both blame the same operation, use the model's timeline: only a model can tell
+            // which earlier operations matter.
+            if failed.timeline.highlighted().last() == violation.timeline.highlighted().last() {
+                failed.timeline = violation.timeline;
             }
         }
         Err(failure)
+    }
+
+    fn check_models(&self, history: &HistoryOf<C>) -> Result<(), CheckError> {
+        let mut result = Ok(());
+        for check in &self.clients.models {
+            match check(history, &self.times.borrow()) {
+                Ok(()) => {}
+                // Another model may still find a violation.
+                undecided @ Err(CheckError::Undecided { .. }) => result = undecided,
+                violation => return violation,
+            }
+        }
+        result
+    }
+
+    fn check_invariants(&self, history: &HistoryOf<C>) -> Result<(), InvariantFailed> {
+        for invariant in &self.clients.invariants {
+            invariant(history).map_err(|reason| InvariantFailed {
+                reason,
+                timeline: self.recent_operations(history),
+            })?;
+        }
+        Ok(())
     }
 
     /// Performs random operations until an invariant fails. If the future is dropped, the operation
@@ -223,11 +236,13 @@ impl<'a, C: Client> Workload<'a, C> {
         session: &mut Session<C>,
         pacer: Option<&Pacer>,
     ) -> Result<Infallible, Failure> {
-        let (mut lost, mut outage_start) = (0, Duration::ZERO);
+        let mut lost = 0;
+        let mut outage_start = Duration::ZERO;
         loop {
             // Operations that fail at once would otherwise fill the history, and lost operations
             // make the check slow.
-            for _ in 0..=(lost / LOST_PER_EXTRA_PAUSE).min(MAX_EXTRA_PAUSES) {
+            let extra_pauses = (lost / LOST_PER_EXTRA_PAUSE).min(MAX_EXTRA_PAUSES);
+            for _ in 0..=extra_pauses {
                 let now = self.elapsed();
                 match (self.clients.max_pause, pacer) {
                     (None, Some(pacer)) => pacer.pause(now, &mut session.rng).await,
@@ -236,26 +251,30 @@ impl<'a, C: Client> Workload<'a, C> {
                     }
                 }
             }
+
             if lost == 0 {
                 outage_start = self.elapsed();
             }
             let operation = self.next_operation(session);
-            if !self.perform(session, &operation).await? {
+            let has_returned = self.perform(session, &operation).await?;
+            if !has_returned {
                 lost += 1;
-            } else if std::mem::take(&mut lost) > 0
+                continue;
+            }
+
+            if lost > 0
                 && let Some(pacer) = pacer
             {
                 pacer.end_outage(self.elapsed() - outage_start);
             }
+            lost = 0;
         }
     }
 
     fn next_operation(&self, session: &mut Session<C>) -> C::Operation {
-        self.last_number.set(self.last_number.get() + 1);
-        session
-            .client
-            .get()
-            .next(self.last_number.get(), &mut session.rng)
+        let number = self.last_number.get() + 1;
+        self.last_number.set(number);
+        session.client.get().next(number, &mut session.rng)
     }
 
     /// Performs and records an operation. Returns `false` if it was lost.
@@ -269,15 +288,12 @@ impl<'a, C: Client> Workload<'a, C> {
             .recorder
             .invoke(session.number.into(), operation.clone());
         let invoked = self.record_time();
-        let describe = |outcome: Option<&C::Outcome>| {
-            self.trace
-                .content(|| self.clients.describe(operation, outcome))
-        };
         self.trace.detail(|| Event::Invoke {
             host,
             invoked,
-            text: describe(None),
+            text: self.trace_text(operation, None),
         });
+
         let is_simulated = session.client.is_simulated;
         let performing = Box::pin(session.client.get().perform(operation));
         let outcome = Contained::new(performing, is_simulated).get().await;
@@ -285,29 +301,26 @@ impl<'a, C: Client> Workload<'a, C> {
             host,
             invoked,
             is_lost: outcome.is_none(),
-            text: describe(outcome.as_ref()),
+            text: self.trace_text(operation, outcome.as_ref()),
         });
+
         let Some(outcome) = outcome else {
             pending.lost();
             return Ok(false);
         };
         pending.returned(outcome);
         self.record_time();
-        if self.has_passed() {
-            return Ok(true);
+
+        if !self.has_passed() {
+            self.recorder
+                .with_history(|history| self.check_invariants(history))?;
         }
-        self.recorder.with_history(|history| {
-            let result = self
-                .clients
-                .invariants
-                .iter()
-                .try_for_each(|invariant| invariant(history));
-            result.map_err(|reason| InvariantFailed {
-                reason,
-                timeline: self.recent_operations(history),
-            })
-        })?;
         Ok(true)
+    }
+
+    fn trace_text(&self, operation: &C::Operation, outcome: Option<&C::Outcome>) -> String {
+        self.trace
+            .content(|| self.clients.describe(operation, outcome))
     }
 
     fn elapsed(&self) -> Duration {
@@ -323,13 +336,12 @@ impl<'a, C: Client> Workload<'a, C> {
 
     fn recent_operations(&self, history: &HistoryOf<C>) -> Timeline {
         let mut entries: Vec<_> = history.entries().iter().collect();
-        entries.sort_by_key(|entry| {
-            entry
-                .returned
-                .as_ref()
-                .map_or(entry.invoked, |returned| returned.at)
+        entries.sort_by_key(|entry| match &entry.returned {
+            Some(returned) => returned.at,
+            None => entry.invoked,
         });
         let recent = &entries[entries.len().saturating_sub(SHOWN_OPERATIONS)..];
+
         let mut bars: Vec<_> = recent
             .iter()
             .map(|entry| {

@@ -32,6 +32,7 @@ pub(crate) fn kind_of(operation: &impl Debug) -> String {
         // The cut did not cause this panic, so repeat it for the report.
         let _ = write!(Prefix::default(), "{operation:?}");
     }
+
     let words = prefix
         .text
         .split(|c: char| !c.is_alphanumeric() && c != '\'');
@@ -42,6 +43,7 @@ pub(crate) fn kind_of(operation: &impl Debug) -> String {
             kind.push(word);
         }
     }
+
     if kind.is_empty() {
         kind.push("operation");
     }
@@ -68,7 +70,8 @@ impl Prefix {
     fn push(&mut self, c: char) {
         if c.is_whitespace() || "()[]{}<>,:;".contains(c) {
             self.text.push(c);
-            (self.token_start, self.token_chars) = (self.text.len(), 0);
+            self.token_start = self.text.len();
+            self.token_chars = 0;
         } else if self.token_chars < MAX_TOKEN_CHARS {
             self.text.push(c);
             self.token_chars += 1;
@@ -84,9 +87,12 @@ impl Write for Prefix {
         if self.is_full() {
             return Err(fmt::Error);
         }
+
+        // Skip a piece that lies entirely inside a string.
         if self.is_quoted && !self.is_escaped && !piece.contains('"') && !piece.contains('\\') {
             return Ok(());
         }
+
         for c in piece.chars() {
             match c {
                 _ if self.is_escaped => self.is_escaped = false,
@@ -145,6 +151,7 @@ impl Progress {
         let Some((kind, start)) = self.pending.remove(&client) else {
             return;
         };
+
         let attempts = self.kinds.entry(kind).or_default();
         attempts.has_returned |= has_returned;
         if !has_returned {
@@ -155,12 +162,14 @@ impl Progress {
     }
 
     pub(super) fn has_returned(&self, kind: &str) -> bool {
-        self.kinds.get(kind).is_some_and(|it| it.has_returned)
+        self.kinds
+            .get(kind)
+            .is_some_and(|attempts| attempts.has_returned)
     }
 
     pub(super) fn returned(&self) -> Vec<String> {
-        let kinds = self.kinds.keys();
-        kinds
+        self.kinds
+            .keys()
             .filter(|kind| self.has_returned(kind))
             .cloned()
             .collect()
@@ -178,7 +187,7 @@ impl Progress {
         knows_kinds
             && self.kinds.iter().all(|(kind, attempts)| {
                 let is_untried = attempts.losses == 0 && self.starts(kind).next().is_none();
-                attempts.has_returned || is_untried && self.has_searched()
+                attempts.has_returned || (is_untried && self.has_searched())
             })
     }
 
@@ -237,6 +246,7 @@ mod tests {
                 f.write_str("Put")
             }
         }
+
         let formatted = Cell::new(0);
         let long = (0..10 * MAX_DEBUG_PIECES).map(|_| Counted(&formatted));
         let long = Mutex::new(Vec::from_iter(long));
@@ -253,12 +263,14 @@ mod tests {
                 self.0(f)
             }
         }
+
         let prebuilt = Custom(|f| f.write_str(&format!("Put({:?}, {:?})", "A", vec![1; 100_000])));
         let unwrapping = Custom(|f| {
             (0..10 * MAX_DEBUG_PIECES).for_each(|_| f.write_str("Put ").unwrap());
             Ok(())
         });
         let base64 = Custom(|f| write!(f, "{{ blob: {}, op: Put }}", "QUJD+Rg/".repeat(10_000)));
+
         panics::ensure_hook();
         panics::capture("", || kind_of(&Custom(|_| panic!("broken")))).unwrap_err();
         for operation in [prebuilt, unwrapping, base64] {
@@ -286,6 +298,7 @@ mod tests {
         lose("unlucky", &[9; MIN_LOSSES - 1]);
         lose("failing", &[9; MIN_LOSSES]);
         lose("recovered", &[9; MIN_LOSSES]);
+
         progress.expect("recovered".to_owned(), true);
         progress.expect("never drawn".to_owned(), false);
         progress.invoke(2, Some("hanging".to_owned()), at(1));
@@ -293,6 +306,7 @@ mod tests {
         progress.invoke(4, Some("slow".to_owned()), at(2));
         progress.finish(4, false, at(6));
         progress.invoke(4, Some("slow".to_owned()), at(7));
+
         assert_eq!(
             progress.stalled(at(10), at(10)),
             ["failing", "hanging", "slow"]

@@ -23,6 +23,9 @@ const RECOVERY_OPERATIONS: usize = 3;
 /// expects to use.
 const MAX_WARNING_TIME: Duration = Duration::from_secs(100);
 
+/// The back-off stops growing after this many attempts.
+const MAX_BACKOFF_ATTEMPTS: u32 = 10;
+
 type EntryOf<C> = Entry<<C as Client>::Operation, <C as Client>::Outcome>;
 
 /// The conditions after the fault phase.
@@ -76,6 +79,15 @@ pub(crate) struct NotRecovered {
     pub(crate) example: Option<u64>,
 }
 
+/// One check of the progress.
+struct Check<'a> {
+    /// The index in the history of the check's first operation.
+    first: usize,
+    limit: Duration,
+    /// Describes the faults that have healed.
+    healed: &'a str,
+}
+
 impl<C: Client> Workload<'_, C> {
     /// Checks the progress during the outage, if there is one, and then with all replicas.
     pub(super) async fn check_recovery(
@@ -92,6 +104,7 @@ impl<C: Client> Workload<'_, C> {
                 .await?;
             end.await;
         }
+
         self.check_progress(sessions, recovery.limit, "all faults healed")
             .await
     }
@@ -100,76 +113,121 @@ impl<C: Client> Workload<'_, C> {
     async fn check_progress(
         &self,
         sessions: &mut [Session<C>],
-        mut limit: Duration,
+        limit: Duration,
         healed: &str,
     ) -> Result<(), Failure> {
-        let first = self.recorder.with_history(|it| it.entries().len());
-        let not_recovered = |limit, symptom, shows_it: &dyn Fn(&EntryOf<C>) -> bool| {
-            self.recorder.with_history(|history| {
-                let entries = history.entries();
-                let lost = entries[first..]
-                    .iter()
-                    .filter(|it| it.returned.is_none() && shows_it(it));
-                let lost: Vec<_> = lost.map(|entry| entry.invoked).collect();
-                Failure::from(NotRecovered {
-                    waited: limit,
-                    healed: healed.to_owned(),
-                    symptom,
-                    returned: entries.iter().filter(|it| it.returned.is_some()).count(),
-                    invoked: entries.len(),
-                    // The first may have failed for a passing reason, and the last was cut short.
-                    example: lost.get(lost.len().saturating_sub(1) / 2).copied(),
-                })
-            })
+        let first = self
+            .recorder
+            .with_history(|history| history.entries().len());
+        let mut check = Check {
+            first,
+            limit,
+            healed,
         };
-        let recovering = try_join_all(sessions.iter_mut().map(|session| self.recover(session)));
-        let Ok(result) = timeout(limit, recovering).await else {
-            let waiting = sessions.iter().filter(|session| !session.has_recovered);
-            let waiting: Vec<_> = waiting.map(|it| Host::Client(it.number)).collect();
-            let symptom = format!("it had still not served {}", Host::list(&waiting));
-            return Err(not_recovered(limit, symptom, &|it| {
-                waiting.contains(&Host::Client(it.client as u32))
-            }));
-        };
-        result?;
+        self.check_clients(sessions, &check).await?;
+
         match self.kind_check {
             KindCheck::Skip => return Ok(()),
             KindCheck::Warn => {
                 self.passed.get_or_init(|| self.recorder.history());
-                limit = limit.min(MAX_WARNING_TIME);
+                check.limit = limit.min(MAX_WARNING_TIME);
             }
             KindCheck::Require => {}
         }
+        self.check_kinds(sessions, &check).await
+    }
 
+    /// Requires the system to serve every client.
+    async fn check_clients(
+        &self,
+        sessions: &mut [Session<C>],
+        check: &Check<'_>,
+    ) -> Result<(), Failure> {
+        let recovering = try_join_all(sessions.iter_mut().map(|session| self.recover(session)));
+        if let Ok(result) = timeout(check.limit, recovering).await {
+            return result.map(drop);
+        }
+
+        let waiting: Vec<_> = sessions
+            .iter()
+            .filter(|session| !session.has_recovered)
+            .map(|session| Host::Client(session.number))
+            .collect();
+        let symptom = format!("it had still not served {}", Host::list(&waiting));
+        Err(self.not_recovered(check, symptom, &|entry| {
+            waiting.contains(&Host::Client(entry.client as u32))
+        }))
+    }
+
+    /// Checks that the system serves every kind of operation, and updates the report.
+    async fn check_kinds(
+        &self,
+        sessions: &mut [Session<C>],
+        check: &Check<'_>,
+    ) -> Result<(), Failure> {
+        let Check { first, limit, .. } = *check;
         let progress = RefCell::new(self.progress_since(first));
         // This allows for a client that fails over in every operation.
         let patience = limit / 10 + 2 * self.slowest_since(first);
         let trying = sessions
             .iter_mut()
-            .map(|it| self.try_all_kinds(it, &progress, patience));
+            .map(|session| self.try_all_kinds(session, &progress, patience));
         let result = timeout(limit, try_join_all(trying)).await;
-        let (progress, mut report) = (progress.into_inner(), self.report.borrow_mut());
+
+        let progress = progress.into_inner();
+        let mut report = self.report.borrow_mut();
         let returned = report.returned.get_or_insert_with(|| progress.returned());
         returned.retain(|kind| progress.has_returned(kind));
         if let Ok(result) = result {
             return result.map(drop);
         }
+
         let stalled = progress.stalled(self.elapsed(), limit);
         if stalled.is_empty() {
             report.is_inconclusive |= !progress.is_complete();
             return Ok(());
         }
+
         let symptom = format!("no `{}` had returned", stalled.join("` or `"));
-        let failure = not_recovered(limit, symptom, &|entry| {
+        let failure = self.not_recovered(check, symptom, &|entry| {
             self.clients
                 .kind(&entry.operation)
-                .is_some_and(|kind| stalled.contains(&&*kind))
+                .is_some_and(|kind| stalled.contains(&kind.as_str()))
         });
         if self.kind_check == KindCheck::Require {
             return Err(failure);
         }
         report.warning = Some(failure);
         Ok(())
+    }
+
+    /// Creates the failure of a check, with a lost operation that shows the symptom as its example.
+    fn not_recovered(
+        &self,
+        check: &Check<'_>,
+        symptom: String,
+        shows_symptom: &dyn Fn(&EntryOf<C>) -> bool,
+    ) -> Failure {
+        self.recorder.with_history(|history| {
+            let entries = history.entries();
+            let returned = entries.iter().filter(|entry| entry.returned.is_some());
+            let lost: Vec<_> = entries[check.first..]
+                .iter()
+                .filter(|entry| entry.returned.is_none() && shows_symptom(entry))
+                .map(|entry| entry.invoked)
+                .collect();
+            // The first may have failed for a passing reason, and the last was cut short.
+            let middle = lost.len().saturating_sub(1) / 2;
+
+            Failure::from(NotRecovered {
+                waited: check.limit,
+                healed: check.healed.to_owned(),
+                symptom,
+                returned: returned.count(),
+                invoked: entries.len(),
+                example: lost.get(middle).copied(),
+            })
+        })
     }
 
     /// Returns the kinds in the history. Only the operations from the index `first` on count as
@@ -191,7 +249,8 @@ impl<C: Client> Workload<'_, C> {
         let times = self.times.borrow();
         self.recorder.with_history(|history| {
             let durations = history.entries()[first..].iter().filter_map(|entry| {
-                Some(times[entry.returned.as_ref()?.at as usize] - times[entry.invoked as usize])
+                let returned = entry.returned.as_ref()?;
+                Some(times[returned.at as usize] - times[entry.invoked as usize])
             });
             durations.max().unwrap_or_default()
         })
@@ -205,18 +264,21 @@ impl<C: Client> Workload<'_, C> {
         } else {
             last.len()
         };
+
         for index in 0..required {
             for attempt in 1.. {
-                let operation = last
-                    .get(index)
-                    .cloned()
-                    .unwrap_or_else(|| self.next_operation(session));
-                if self.perform(session, &operation).await? {
+                let operation = match last.get(index) {
+                    Some(operation) => operation.clone(),
+                    None => self.next_operation(session),
+                };
+                let has_returned = self.perform(session, &operation).await?;
+                if has_returned {
                     break;
                 }
                 back_off(attempt, &mut session.rng).await;
             }
         }
+
         session.has_recovered = true;
         Ok(())
     }
@@ -235,14 +297,15 @@ impl<C: Client> Workload<'_, C> {
         while !progress.borrow().is_complete() {
             let operation = self.next_operation(session);
             let kind = self.clients.kind(&operation);
-            let matters = kind
+            let can_show_progress = kind
                 .as_ref()
                 .is_some_and(|kind| !progress.borrow().has_returned(kind));
             progress
                 .borrow_mut()
                 .invoke(session.number, kind, self.elapsed());
+
             let performing = self.perform(session, &operation);
-            let has_returned = if matters {
+            let has_returned = if can_show_progress {
                 performing.await?
             } else if let Ok(result) = timeout(patience, performing).await {
                 result?
@@ -251,6 +314,7 @@ impl<C: Client> Workload<'_, C> {
                 self.trace.detail(|| Event::Cancel { host });
                 false
             };
+
             progress
                 .borrow_mut()
                 .finish(session.number, has_returned, self.elapsed());
@@ -266,5 +330,6 @@ impl<C: Client> Workload<'_, C> {
 /// Sleeps for a random, growing time, which keeps competing clients from blocking each other
 /// forever.
 async fn back_off(attempt: u32, rng: &mut Rng) {
-    sleep((DEFAULT_PAUSE * attempt.min(10)).mul_f64(rng.f64())).await;
+    let max = DEFAULT_PAUSE * attempt.min(MAX_BACKOFF_ATTEMPTS);
+    sleep(max.mul_f64(rng.f64())).await;
 }
