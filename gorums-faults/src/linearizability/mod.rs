@@ -98,15 +98,11 @@ pub fn check_within<M: Model>(
     model: &M,
     steps: u64,
 ) -> Result<(), CheckError> {
-    check_keys(
-        history,
-        model,
-        steps,
-        &Presentation {
-            recorded: None,
-            times: &[],
-        },
-    )
+    let presentation = Presentation {
+        recorded: None,
+        times: &[],
+    };
+    check_keys(history, model, steps, &presentation)
 }
 
 /// Checks a recorded history after [settling](Model::settle) it. `times` maps logical times to
@@ -120,12 +116,8 @@ pub(crate) fn settle_and_check<M: Model<Operation: Clone, Outcome: Clone>>(
         recorded: Some(history.entries()),
         times,
     };
-    check_keys(
-        &model.settle(history.clone()),
-        model,
-        MAX_STEPS,
-        &presentation,
-    )
+    let settled = model.settle(history.clone());
+    check_keys(&settled, model, MAX_STEPS, &presentation)
 }
 
 fn check_keys<M: Model>(
@@ -135,30 +127,33 @@ fn check_keys<M: Model>(
     presentation: &Presentation<'_, M>,
 ) -> Result<(), CheckError> {
     let mut partitions: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for indexed in history.entries().iter().enumerate() {
-        let key = model.key(&indexed.1.operation);
-        partitions.entry(key).or_default().push(indexed);
+    for (index, entry) in history.entries().iter().enumerate() {
+        let key = model.key(&entry.operation);
+        partitions.entry(key).or_default().push((index, entry));
     }
-    let mut undecided = Ok(());
+
+    let mut result = Ok(());
     for (key, entries) in partitions {
-        let search =
-            |until, budget: &mut u64| Search::new(model, &key, &entries, until).run(budget);
         let mut budget = steps;
-        match search(u64::MAX, &mut budget) {
+        match Search::new(model, &key, &entries, u64::MAX).run(&mut budget) {
             Verdict::Linearizable => {}
+            // Keep the first undecided key, but go on: a later key may have a violation.
             Verdict::Undecided => {
-                undecided = undecided.and(Err(CheckError::Undecided {
+                let lost = entries.iter().filter(|(_, entry)| entry.returned.is_none());
+                result = result.and(Err(CheckError::Undecided {
                     key: format!("{key:?}"),
                     operations: entries.len(),
                     concurrent: max_concurrency::<M>(&entries),
-                    lost: entries.iter().filter(|it| it.1.returned.is_none()).count(),
+                    lost: lost.count(),
                     steps,
                 }));
             }
             Verdict::Stuck(stuck) => {
+                // The searches that locate the violation share a new budget.
                 budget = steps;
-                let search = |until| search(until, &mut budget);
-                let (last, stuck) = violation::smallest_prefix::<M>(&entries, stuck, search);
+                let (last, stuck) = violation::smallest_prefix::<M>(&entries, stuck, |until| {
+                    Search::new(model, &key, &entries, until).run(&mut budget)
+                });
                 let violation = Violation::new(
                     model,
                     &key,
@@ -172,23 +167,27 @@ fn check_keys<M: Model>(
             }
         }
     }
-    undecided
+    result
 }
 
 /// Returns the max number of returned operations that were in flight at once.
 fn max_concurrency<M: Model>(entries: &[(usize, &EntryOf<M>)]) -> usize {
-    let returned = entries
-        .iter()
-        .filter_map(|(_, it)| Some((it.invoked, it.returned.as_ref()?.at)));
-    let mut changes: Vec<(u64, isize)> = returned
-        .flat_map(|(invoked, returned)| [(invoked, 1), (returned, -1)])
-        .collect();
+    let mut changes: Vec<(u64, isize)> = Vec::new();
+    for (_, entry) in entries {
+        if let Some(returned) = &entry.returned {
+            changes.extend([(entry.invoked, 1), (returned.at, -1)]);
+        }
+    }
+    // Invocations come first: an operation that returns at the same time counts as concurrent.
     changes.sort_unstable_by_key(|&(time, change)| (time, -change));
-    let in_flight = changes.iter().scan(0, |in_flight, (_, change)| {
-        *in_flight += change;
-        Some(*in_flight)
-    });
-    in_flight.max().unwrap_or(0).unsigned_abs()
+
+    let mut in_flight = 0;
+    let mut max: isize = 0;
+    for (_, change) in changes {
+        in_flight += change;
+        max = max.max(in_flight);
+    }
+    max.unsigned_abs()
 }
 
 #[cfg(test)]
@@ -212,6 +211,7 @@ mod tests {
         recorder
             .invoke(2, Operation::Read(()))
             .returned(Outcome::Read(1));
+
         let times: Vec<_> = (100..200).map(Duration::from_millis).collect();
         let report = settle_and_check(&recorder.history(), &Registers::new(0), &times)
             .unwrap_err()

@@ -27,6 +27,8 @@ pub(super) struct Search<'a, M: Model> {
 /// The set of linearized lost operations, as a bitmap.
 type LostSet = Rc<[u64]>;
 
+const WORD_BITS: usize = u64::BITS as usize;
+
 /// Copying or comparing this many words of a [`LostSet`] costs one step, so that steps bound both
 /// time and memory.
 const WORDS_PER_STEP: usize = 8;
@@ -67,6 +69,16 @@ enum Next {
     Lost,
 }
 
+/// The effect of a returned operation that can come next, in order of preference.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    KeepsState,
+    IsFrontier,
+    /// The outcome of the frontier fits after it.
+    EnablesFrontier,
+    Other,
+}
+
 /// The result of a search.
 pub(super) enum Verdict<T> {
     Linearizable,
@@ -98,10 +110,15 @@ impl<'a, M: Model> Search<'a, M> {
             .partition(|operation| operation.returned_at() <= until && !operation.is_lost());
         operations.sort_by_key(Numbered::returned_at);
         let returned = operations.len();
-        let mut earliest: Vec<_> = operations.iter().map(|it| it.entry.invoked).collect();
+
+        let mut earliest: Vec<_> = operations
+            .iter()
+            .map(|operation| operation.entry.invoked)
+            .collect();
         for index in (1..returned).rev() {
             earliest[index - 1] = earliest[index - 1].min(earliest[index]);
         }
+
         operations.extend(lost);
         Self {
             model,
@@ -130,12 +147,14 @@ impl<'a, M: Model> Search<'a, M> {
             ahead: Vec::new(),
             state: self.initial.clone(),
         };
+        let lost_count = self.operations.len() - self.returned;
+        let no_lost = vec![0; lost_count.div_ceil(WORD_BITS)];
         let mut stack = Vec::new();
+        if let Some(step) = self.visit(None, start, no_lost.into()) {
+            stack.push((step, Next::Returned));
+        }
+
         let mut furthest = 0;
-        let lost = self.operations.len() - self.returned;
-        let lost = vec![0; lost.div_ceil(u64::BITS as usize)];
-        let start = self.visit(None, start, lost.into());
-        stack.extend(start.map(|step| (step, Next::Returned)));
         while let Some((step, next)) = stack.pop() {
             let frontier = self.path[step].position.frontier;
             if frontier == self.returned {
@@ -147,21 +166,23 @@ impl<'a, M: Model> Search<'a, M> {
             if self.steps > self.max_steps {
                 return Verdict::Undecided;
             }
+
             let children = match next {
                 Next::Returned => {
-                    let (children, is_decided) = self.after_returned(step);
-                    if !is_decided {
+                    let (children, skips_lost) = self.after_returned(step);
+                    if !skips_lost {
                         stack.extend([(step, Next::Lost), (step, Next::Fitting)]);
                     }
                     children
                 }
-                Next::Fitting => self.after_lost(step, true),
-                Next::Lost => self.after_lost(step, false),
+                Next::Fitting | Next::Lost => self.after_lost(step, next),
             };
+
             // The best one is popped first.
             let children = children.into_iter().rev();
             stack.extend(children.map(|child| (child, Next::Returned)));
         }
+
         Verdict::Stuck(Stuck {
             frontier: self.path[furthest].position.frontier,
             linearization: self.linearization(furthest),
@@ -175,12 +196,14 @@ impl<'a, M: Model> Search<'a, M> {
         let lost = Rc::clone(&self.path[step].lost);
         let frontier = position.frontier;
         let limit = self.operations[frontier].returned_at();
+
         let mut candidates = Vec::new();
         for number in frontier..self.returned {
             if self.earliest[number] > limit {
                 break;
             }
             self.steps += 1;
+
             let entry = self.operations[number].entry;
             if entry.invoked > limit || position.ahead.binary_search(&number).is_ok() {
                 continue;
@@ -188,12 +211,14 @@ impl<'a, M: Model> Search<'a, M> {
             let Some(state) = self.apply(&position.state, number) else {
                 continue;
             };
+
             if self.changes_nothing(entry) {
                 let child = self.visit(Some((step, number)), position.with(number, state), lost);
                 return (child.into_iter().collect(), true);
             }
             candidates.push((self.rank(&position, number, &state), number, state));
         }
+
         candidates.sort_by_key(|(rank, ..)| *rank);
         let children = candidates.into_iter().filter_map(|(_, number, state)| {
             let lost = Rc::clone(&lost);
@@ -202,40 +227,43 @@ impl<'a, M: Model> Search<'a, M> {
         (children.collect(), false)
     }
 
-    /// Tries the lost operations that can come next: those that make the frontier's outcome fit, or
-    /// the others.
-    fn after_lost(&mut self, step: usize, fitting: bool) -> Vec<usize> {
+    /// Tries the lost operations that can come next: those that make the frontier's outcome fit if
+    /// `next` is [`Next::Fitting`], or else the others.
+    fn after_lost(&mut self, step: usize, next: Next) -> Vec<usize> {
+        let wants_fitting = matches!(next, Next::Fitting);
         let position = Rc::clone(&self.path[step].position);
         let lost = Rc::clone(&self.path[step].lost);
         let limit = self.operations[position.frontier].returned_at();
+
         let mut children = Vec::new();
         for (index, number) in (self.returned..self.operations.len()).enumerate() {
             if self.operations[number].entry.invoked > limit {
                 break;
             }
             self.steps += 1;
-            let (word, bit) = (
-                index / u64::BITS as usize,
-                1 << (index % u64::BITS as usize),
-            );
+
+            let word = index / WORD_BITS;
+            let bit = 1 << (index % WORD_BITS);
             if lost[word] & bit != 0 {
                 continue;
             }
             let Some(state) = self.apply(&position.state, number) else {
                 continue;
             };
-            if self.apply(&state, position.frontier).is_some() != fitting {
+            let is_fitting = self.apply(&state, position.frontier).is_some();
+            if is_fitting != wants_fitting {
                 continue;
             }
-            let with_state = Position {
+
+            let next_position = Position {
                 frontier: position.frontier,
                 ahead: position.ahead.clone(),
                 state,
             };
-            let mut lost = lost.to_vec();
-            lost[word] |= bit;
-            self.steps += (lost.len() / WORDS_PER_STEP) as u64;
-            children.extend(self.visit(Some((step, number)), with_state, lost.into()));
+            let mut next_lost = lost.to_vec();
+            next_lost[word] |= bit;
+            self.steps += (next_lost.len() / WORDS_PER_STEP) as u64;
+            children.extend(self.visit(Some((step, number)), next_position, next_lost.into()));
         }
         children
     }
@@ -245,27 +273,33 @@ impl<'a, M: Model> Search<'a, M> {
     fn apply(&self, state: &M::State, number: usize) -> Option<M::State> {
         let entry = self.operations[number].entry;
         let (state, outcome) = self.model.apply(state, &entry.operation);
-        let fits = number >= self.returned
-            || (entry.returned.as_ref()).is_some_and(|returned| returned.outcome == outcome);
+
+        let is_lost = number >= self.returned;
+        let fits = is_lost
+            || entry
+                .returned
+                .as_ref()
+                .is_some_and(|returned| returned.outcome == outcome);
         fits.then_some(state)
     }
 
     fn changes_nothing(&self, entry: &EntryOf<M>) -> bool {
         entry.returned.as_ref().is_some_and(|returned| {
-            (self.model).changes_nothing(&entry.operation, &returned.outcome)
+            self.model
+                .changes_nothing(&entry.operation, &returned.outcome)
         })
     }
 
     /// Ranks a candidate. Lower ranks are tried first.
-    fn rank(&self, position: &Position<M::State>, number: usize, state: &M::State) -> u8 {
+    fn rank(&self, position: &Position<M::State>, number: usize, state: &M::State) -> Rank {
         if *state == position.state {
-            0
+            Rank::KeepsState
         } else if number == position.frontier {
-            1
+            Rank::IsFrontier
         } else if self.apply(state, position.frontier).is_some() {
-            2
+            Rank::EnablesFrontier
         } else {
-            3
+            Rank::Other
         }
     }
 
@@ -279,15 +313,18 @@ impl<'a, M: Model> Search<'a, M> {
         let mut size = ByteCount(0);
         position.state.hash(&mut size);
         self.steps += size.finish() / STATE_BYTES_PER_STEP;
+
         let position = Rc::new(position);
         let sets = self.seen.entry(Rc::clone(&position)).or_default();
         // With n interchangeable lost operations, there can be n choose n/2 minimal sets.
         let subset = sets.iter().rev().position(|set| is_subset(set, &lost));
+        // Without a subset, each set is compared twice: above, and in `retain` below.
         let compared = subset.unwrap_or(2 * sets.len());
         self.steps += (compared * lost.len() / WORDS_PER_STEP) as u64;
         if subset.is_some() {
             return None;
         }
+
         sets.retain(|set| !is_subset(&lost, set));
         sets.push(Rc::clone(&lost));
         self.path.push(Step {
@@ -328,14 +365,19 @@ impl<T> Position<T> {
         let mut frontier = self.frontier;
         let mut ahead = self.ahead.clone();
         if number == frontier {
+            // The frontier also passes the operations right after it that are already linearized.
             frontier += 1;
-            let next = ahead.iter().zip(frontier..);
-            let passed = next.take_while(|(number, next)| **number == *next).count();
+            let passed = ahead
+                .iter()
+                .zip(frontier..)
+                .take_while(|&(&linearized, next)| linearized == next)
+                .count();
             ahead.drain(..passed);
             frontier += passed;
         } else {
             ahead.insert(ahead.partition_point(|other| *other < number), number);
         }
+
         Self {
             frontier,
             ahead,

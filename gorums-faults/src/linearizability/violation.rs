@@ -32,6 +32,21 @@ pub(super) struct Presentation<'a, M: Model> {
     pub(super) times: &'a [Duration],
 }
 
+impl<M: Model> Presentation<'_, M> {
+    /// Returns the bar of an operation as it was recorded.
+    fn bar(&self, model: &M, entry: &EntryOf<M>) -> Bar {
+        let original = self
+            .recorded
+            .unwrap_or_default()
+            .iter()
+            .find(|recorded| recorded.invoked == entry.invoked)
+            .unwrap_or(entry);
+        Bar::new(original, |operation, outcome| {
+            model.show(operation, outcome)
+        })
+    }
+}
+
 impl Violation {
     /// `last` is the index of the operation whose return ends the smallest prefix, and `entries`
     /// are those of the key.
@@ -46,32 +61,37 @@ impl Violation {
     ) -> Self {
         let until = returned_at::<M>(&history[last]);
         let invoked = history[last].invoked;
-        let around = entries
+        let overlapping: Vec<_> = entries
             .iter()
-            .filter(|(_, entry)| entry.invoked <= until && returned_at::<M>(entry) >= invoked);
-        let around: Vec<_> = around.map(|(index, _)| *index).collect();
+            .filter(|(_, entry)| entry.invoked <= until && returned_at::<M>(entry) >= invoked)
+            .map(|(index, _)| *index)
+            .collect();
+
         let state = match stuck.linearization.last() {
             Some((_, state)) => state.clone(),
             None => model.initial(key),
         };
         let causes = Causes::find(model, key, &history[last], entries, &stuck.linearization);
-        let linearization = stuck.linearization.into_iter().map(|(index, _)| index);
-        let linearization: Vec<usize> = linearization.collect();
+        let linearization: Vec<usize> = stuck
+            .linearization
+            .into_iter()
+            .map(|(index, _)| index)
+            .collect();
+
         let before = &linearization[linearization.len().saturating_sub(SHOWN_OPERATIONS)..];
         // All earlier lost operations are concurrent, and there may be too many to draw.
-        let (returned, lost): (Vec<usize>, Vec<usize>) =
-            (around.iter().copied()).partition(|index| history[*index].returned.is_some());
+        let (returned, lost): (Vec<usize>, Vec<usize>) = overlapping
+            .iter()
+            .copied()
+            .partition(|&index| history[index].returned.is_some());
         let mut shown = [before, &returned].concat();
-        shown.extend(causes.producer.into_iter().chain(causes.overwriter));
+        shown.extend(causes.producer);
+        shown.extend(causes.overwriter);
         shown.sort_unstable();
         shown.dedup();
+
         let bars = shown.iter().map(|&index| {
-            let entry = &history[index];
-            let mut recorded = presentation.recorded.into_iter().flatten();
-            let entry = recorded
-                .find(|recorded| recorded.invoked == entry.invoked)
-                .unwrap_or(entry);
-            let mut bar = Bar::new(entry, |operation, outcome| model.show(operation, outcome));
+            let mut bar = presentation.bar(model, &history[index]);
             if index == last {
                 bar.blame("no valid order explains this outcome");
             } else if Some(index) == causes.producer {
@@ -81,10 +101,14 @@ impl Violation {
             }
             bar
         });
+
         Self {
             key: format!("{key:?}"),
             operation: last,
-            concurrent: around.into_iter().filter(|index| *index != last).collect(),
+            concurrent: overlapping
+                .into_iter()
+                .filter(|index| *index != last)
+                .collect(),
             linearization,
             state: format!("{state:?}"),
             lost: lost.iter().filter(|index| !shown.contains(index)).count(),
@@ -125,6 +149,7 @@ impl Display for Violation {
             write!(f, "key {}", self.key)?;
         }
         writeln!(f, "\n{}", self.timeline)?;
+
         if self.lost > 0 {
             writeln!(
                 f,
@@ -164,6 +189,7 @@ impl Causes {
                 .as_ref()
                 .is_some_and(|returned| returned.outcome == outcome)
         };
+
         let mut causes = Self::default();
         let initial = model.initial(key);
         let mut state = &initial;
@@ -180,12 +206,14 @@ impl Causes {
             }
             state = next;
         }
+
         if causes.overwriter.is_none() && !fits(state) {
             // The state never occurred, for example because its write failed or came later.
             let producer = entries.iter().find(|(_, entry)| {
-                [state, &initial]
-                    .into_iter()
-                    .any(|state| fits(&model.apply(state, &entry.operation).0))
+                [state, &initial].into_iter().any(|before| {
+                    let (after, _) = model.apply(before, &entry.operation);
+                    fits(&after)
+                })
             });
             causes.producer = producer.map(|(index, _)| *index);
         }
@@ -208,18 +236,22 @@ pub(super) fn smallest_prefix<M: Model>(
     mut stuck: Stuck<M::State>,
     mut search: impl FnMut(u64) -> Verdict<M::State>,
 ) -> (usize, Stuck<M::State>) {
-    let returned = entries.iter().filter(|(_, entry)| entry.returned.is_some());
-    let mut returned: Vec<_> = returned
+    let mut returned: Vec<_> = entries
+        .iter()
+        .filter(|(_, entry)| entry.returned.is_some())
         .map(|(index, entry)| (returned_at::<M>(entry), *index))
         .collect();
     returned.sort_unstable();
+
     // A prefix of a linearizable history is linearizable, so bisection finds the border. It is
     // usually close to the low end.
-    let (mut low, mut high) = (stuck.frontier, returned.len() - 1);
+    let mut low = stuck.frontier;
+    let mut high = returned.len() - 1;
     let mut distance = 0;
     while low < high {
         let probe = low.midpoint(high).min(low + distance);
-        match search(returned[probe].0) {
+        let (until, _) = returned[probe];
+        match search(until) {
             Verdict::Stuck(earlier) => {
                 high = probe;
                 stuck = earlier;
@@ -230,5 +262,7 @@ pub(super) fn smallest_prefix<M: Model>(
             }
         }
     }
-    (returned[high].1, stuck)
+
+    let (_, last) = returned[high];
+    (last, stuck)
 }

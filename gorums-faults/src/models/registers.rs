@@ -130,9 +130,9 @@ where
             (Operation::Read(_), _) => "read".to_owned(),
             (Operation::Write(_, value), _) => format!("write {value:?}"),
             (Operation::CompareAndSwap { expected, new, .. }, outcome) => {
-                let failed = outcome == Some(&Outcome::Swapped(false));
-                let failed = if failed { " failed" } else { "" };
-                format!("swap {expected:?} for {new:?}{failed}")
+                let has_failed = outcome == Some(&Outcome::Swapped(false));
+                let suffix = if has_failed { " failed" } else { "" };
+                format!("swap {expected:?} for {new:?}{suffix}")
             }
         }
     }

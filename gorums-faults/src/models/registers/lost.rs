@@ -20,14 +20,16 @@ pub(super) fn settle<K: Clone + Ord, V: Clone + Eq + Hash>(
     // A settled compare-and-swap has itself observed a value, so repeat until nothing changes.
     loop {
         let seen = Observations::of(&entries, initial);
-        let settled = entries.iter().map(|entry| seen.settle(entry)).collect();
-        let settled: Vec<Option<_>> = settled;
+        let settled: Vec<_> = entries.iter().map(|entry| seen.settle(entry)).collect();
         if settled.iter().all(Option::is_none) {
             let kept = entries.iter().filter(|entry| seen.is_needed(entry));
             return kept.cloned().collect();
         }
+
         for (entry, returned) in entries.iter_mut().zip(settled) {
-            entry.returned = returned.or(entry.returned.take());
+            if returned.is_some() {
+                entry.returned = returned;
+            }
         }
     }
 }
@@ -48,7 +50,7 @@ struct Value {
     /// The number of operations that may have written the value.
     writes: usize,
     /// The earliest return of an operation that observed the value.
-    first: Option<u64>,
+    first_observed: Option<u64>,
     /// Whether a lost compare-and-swap may have observed the value.
     maybe_observed: bool,
 }
@@ -56,18 +58,16 @@ struct Value {
 impl<'a, K: Ord, V: Clone + Eq + Hash> Observations<'a, K, V> {
     fn of(entries: &'a [Entry<K, V>], initial: &'a V) -> Self {
         let mut registers = BTreeMap::new();
-        for Entry {
-            operation,
-            returned,
-            ..
-        } in entries
-        {
-            let register = registers.entry(operation.key());
-            let register = register.or_insert_with(|| Register::new(initial));
+        for entry in entries {
+            let operation = &entry.operation;
+            let register = registers
+                .entry(operation.key())
+                .or_insert_with(|| Register::new(initial));
+
             if let Some((value, _)) = operation.effect() {
                 register.value(value).writes += 1;
             }
-            match (operation, returned) {
+            match (operation, &entry.returned) {
                 (Operation::CompareAndSwap { expected, .. }, None) => {
                     register.value(expected).maybe_observed = true;
                 }
@@ -83,10 +83,11 @@ impl<'a, K: Ord, V: Clone + Eq + Hash> Observations<'a, K, V> {
         if entry.returned.is_some() {
             return None;
         }
-        let (value, outcome) = entry.operation.effect()?;
-        let value = &self.registers[entry.operation.key()].values[value];
+
+        let (written, outcome) = entry.operation.effect()?;
+        let value = &self.registers[entry.operation.key()].values[written];
         // A value seen before it was written is a violation, which the checker reports.
-        let at = value.first.filter(|at| *at > entry.invoked)?;
+        let at = value.first_observed.filter(|at| *at > entry.invoked)?;
         (value.writes == 1).then_some(Returned { at, outcome })
     }
 
@@ -95,12 +96,13 @@ impl<'a, K: Ord, V: Clone + Eq + Hash> Observations<'a, K, V> {
         if entry.returned.is_some() {
             return true;
         }
-        let Some((value, _)) = entry.operation.effect() else {
+        let Some((written, _)) = entry.operation.effect() else {
             return false;
         };
+
         let register = &self.registers[entry.operation.key()];
-        let value = &register.values[value];
-        register.has_failed_swap || value.first.is_some() || value.maybe_observed
+        let value = &register.values[written];
+        register.has_failed_swap || value.first_observed.is_some() || value.maybe_observed
     }
 }
 
@@ -130,7 +132,10 @@ impl<'a, V: Clone + Eq + Hash> Register<'a, V> {
             }
             _ => return,
         };
-        let first = &mut self.value(seen).first;
-        *first = Some(first.map_or(returned.at, |first| first.min(returned.at)));
+
+        let value = self.value(seen);
+        if value.first_observed.is_none_or(|first| returned.at < first) {
+            value.first_observed = Some(returned.at);
+        }
     }
 }
