@@ -108,14 +108,19 @@ impl<C: Client> Clients<C> {
     where
         M: Model<Operation = C::Operation, Outcome = C::Outcome> + Clone + 'static,
     {
-        let (formatter, keys) = (model.clone(), model.clone());
-        self.show_key = Box::new(
-            move |operation| match format!("{:?}", keys.key(operation)) {
-                key if key == "()" => String::new(),
-                key => format!(" on key {key}"),
-            },
-        );
+        let formatter = model.clone();
         self.show = Box::new(move |operation, outcome| formatter.show(operation, outcome));
+
+        let keys = model.clone();
+        self.show_key = Box::new(move |operation| {
+            let key = format!("{:?}", keys.key(operation));
+            if key == "()" {
+                String::new()
+            } else {
+                format!(" on key {key}")
+            }
+        });
+
         self.models.push(Box::new(move |history, times| {
             settle_and_check(history, &model, times)
         }));
@@ -188,6 +193,7 @@ impl<C: Client> Clients<C> {
         for number in 1..=self.count {
             managers.push(manager(number).await?);
         }
+
         let environment = Environment {
             seed,
             managers,
@@ -202,9 +208,11 @@ impl<C: Client> Clients<C> {
             pacer: None,
             idle_clients: &[],
         };
+
         let trace = Trace::new(Level::Faults, Formats::default());
         let workload = Workload::new(&self, &trace, KindCheck::Skip);
-        workload.check(workload.run(environment).await)
+        let result = workload.run(environment).await;
+        workload.check(result)
     }
 
     pub(crate) fn names_kinds(&self) -> bool {

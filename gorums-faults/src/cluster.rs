@@ -70,18 +70,23 @@ impl Cluster {
         // The runtime draws its jitter from this generator.
         fastrand::seed(seed);
         let token = lockstep::start_cluster(seed);
-        let disks = (0..u64::from(n)).map(|at| SimulatedDisk::new(seed ^ (at << 48)));
+
+        // The index in the high bits gives each disk its own seed.
+        let disks = (0..u64::from(n)).map(|index| SimulatedDisk::new(seed ^ (index << 48)));
         let disks: Arc<Vec<_>> = Arc::new(disks.collect());
-        let opened = Arc::clone(&disks);
+
+        let replica_disks = Arc::clone(&disks);
         let systems = testing::systems_on(
             n,
             lockstep::start_process,
             move |_, builder| builder.manager(|manager| configure(manager.backoff(backoff()))),
             move |system| {
-                let (id, disk) = (system.id().get(), disk(&opened, system.id()).open());
-                lockstep::with_facts(Host::Replica(id), || replica(system, disk))
+                let host = Host::Replica(system.id().get());
+                let opened = disk(&replica_disks, system.id()).open();
+                lockstep::with_facts(host, || replica(system, opened))
             },
         );
+
         Ok(Self {
             systems: systems.await?,
             disks,

@@ -15,7 +15,7 @@ use tokio::task::AbortHandle;
 use crate::sync::lock;
 
 /// The max commit time of a fast disk.
-const FAST: Duration = Duration::from_millis(2);
+const FAST_COMMIT_TIME: Duration = Duration::from_millis(2);
 
 /// A key and its new value, or `None` to remove the key.
 pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
@@ -33,9 +33,9 @@ type DiskEvents = Vec<(DiskEvent, Arc<[Change]>)>;
 /// Draws the speed of a disk. Most are fast, so that most runs complete many operations.
 pub(crate) fn draw_max_commit_time(rng: &mut Rng) -> Duration {
     match rng.u8(..10) {
-        0 => 25 * FAST,
-        1..4 => 5 * FAST,
-        _ => FAST,
+        0 => 25 * FAST_COMMIT_TIME,
+        1..4 => 5 * FAST_COMMIT_TIME,
+        _ => FAST_COMMIT_TIME,
     }
 }
 
@@ -97,10 +97,12 @@ impl SimulatedDisk {
     /// Outside a tokio runtime.
     pub fn open(&self) -> Disk {
         self.crash();
+
         let mut state = self.state();
         let wake = Arc::new(Notify::new());
         let writer = tokio::spawn(self.clone().write(state.generation, Arc::clone(&wake)));
         state.writer = Some((writer.abort_handle(), wake));
+
         Disk {
             disk: self.clone(),
             generation: state.generation,
@@ -115,6 +117,7 @@ impl SimulatedDisk {
             return;
         };
         state.generation += 1;
+
         let pending = mem::take(&mut state.pending);
         // Losing everything is the case that reveals the most bugs.
         let survivors = if state.rng.bool() {
@@ -128,6 +131,7 @@ impl SimulatedDisk {
         for commit in pending.range(survivors..) {
             state.record(DiskEvent::Lost, commit);
         }
+
         // The callbacks must be dropped without the lock.
         drop(state);
         writer.abort();
@@ -142,11 +146,10 @@ impl SimulatedDisk {
     }
 
     pub(crate) fn take_events(&self) -> DiskEvents {
-        self.state()
-            .events
-            .as_mut()
-            .map(mem::take)
-            .unwrap_or_default()
+        match &mut self.state().events {
+            Some(events) => mem::take(events),
+            None => Vec::new(),
+        }
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -173,7 +176,7 @@ impl SimulatedDisk {
     }
 
     pub(crate) fn speed_up(&self) {
-        self.state().max_commit_time = FAST;
+        self.state().max_commit_time = FAST_COMMIT_TIME;
     }
 
     /// Writes pending commits in batches, as a database with group commit does.
@@ -182,14 +185,18 @@ impl SimulatedDisk {
             while !self.is_writing() {
                 wake.notified().await;
             }
-            let batch = self.state().pending.len();
+
+            let batch_len = self.state().pending.len();
             let time = self.state().draw_commit_time();
             tokio::time::sleep(time).await;
-            for _ in 0..batch {
+
+            for _ in 0..batch_len {
                 let Some(commit) = self.state().write_next(generation) else {
                     break;
                 };
-                commit.written.into_iter().for_each(|written| written());
+                for written in commit.written {
+                    written();
+                }
             }
         }
     }
@@ -210,6 +217,7 @@ impl State {
         if self.is_stalled || self.generation != generation {
             return None;
         }
+
         let commit = self.pending.pop_front()?;
         self.apply(&commit);
         Some(commit)
@@ -288,12 +296,14 @@ impl Disk {
         changes: impl IntoIterator<Item = (K, Option<V>)>,
         written: impl FnOnce() + Send + 'static,
     ) {
-        let changes = changes.into_iter();
-        let changes = changes.map(|(key, value)| (key.into(), value.map(Into::into)));
+        let changes = changes
+            .into_iter()
+            .map(|(key, value)| (key.into(), value.map(Into::into)));
         let commit = Commit {
             changes: changes.collect(),
             written: vec![Box::new(written)],
         };
+
         let mut state = self.disk.state();
         if state.generation == self.generation {
             state.record(DiskEvent::Started, &commit);
@@ -312,6 +322,7 @@ impl Disk {
         if state.generation != self.generation {
             return;
         }
+
         if let Some(last) = state.pending.back_mut() {
             last.written.push(Box::new(ready));
         } else {
@@ -365,6 +376,7 @@ mod tests {
         written.await.expect("commit");
         let changed = disk.commit([("a", Some([2])), ("b", None)]);
         changed.await.expect("commit");
+
         machine.crash();
         let disk = machine.open();
         assert_eq!(value(&disk, "a"), Some(2));
@@ -382,6 +394,7 @@ mod tests {
             for commit in commits {
                 assert_eq!(commit.await, Err(DiskFailed));
             }
+
             let disk = machine.open();
             let there = ["1", "2", "3"].map(|key| value(&disk, key).is_some());
             assert!(there.is_sorted_by(|earlier, later| earlier >= later));

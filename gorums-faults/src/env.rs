@@ -16,6 +16,7 @@ pub(crate) fn diagram_dir() -> PathBuf {
     if let Some(dir) = env::var_os("DIAGRAM_DIR") {
         return dir.into();
     }
+
     let program = env::current_exe().unwrap_or_default();
     let target = program
         .ancestors()

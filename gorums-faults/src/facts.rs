@@ -27,6 +27,16 @@ struct Claim {
     value: String,
 }
 
+impl Claim {
+    fn new(author: impl Display, time: Duration, value: String) -> Self {
+        Self {
+            author: author.to_string(),
+            time,
+            value,
+        }
+    }
+}
+
 /// The failure of a run in which a [fact](gorums_runtime::facts::agree) had two values.
 pub struct Disagreement {
     /// The fact's name and key.
@@ -51,20 +61,15 @@ impl Facts {
         subject: String,
         value: String,
     ) -> Result<bool, Failure> {
-        let claim = |value| Claim {
-            author: author.to_string(),
-            time,
-            value,
-        };
         match self.0.entry(subject) {
             Entry::Vacant(entry) => {
-                entry.insert(claim(value));
+                entry.insert(Claim::new(author, time, value));
                 Ok(true)
             }
             Entry::Occupied(entry) if entry.get().value == value => Ok(false),
             Entry::Occupied(entry) => Err(Box::new(Disagreement {
                 subject: entry.key().clone(),
-                claims: [entry.get().clone(), claim(value)],
+                claims: [entry.get().clone(), Claim::new(author, time, value)],
             })),
         }
     }
@@ -100,14 +105,18 @@ impl ClusterFacts {
         now: Duration,
         statements: Vec<Statement>,
     ) {
-        let is_current = cluster == self.current();
-        let Some(facts) = self.facts.as_mut().filter(|_| is_current) else {
+        if cluster != self.current() {
+            return;
+        }
+        let Some(facts) = &mut self.facts else {
             return;
         };
+
         for statement in statements {
-            if let Statement::Fact { name, key, value } = statement
-                && let Err(failure) = facts.state(&author, now, subject(name, &key), value)
-            {
+            let Statement::Fact { name, key, value } = statement else {
+                continue;
+            };
+            if let Err(failure) = facts.state(&author, now, subject(name, &key), value) {
                 self.disagreement.get_or_insert(failure);
             }
         }
@@ -118,17 +127,20 @@ impl Display for Disagreement {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let subject = shorten(&self.subject, MAX_VALUE_CHARS);
         write!(f, "the fact {} has two values:", escape(&subject))?;
+
         let [first, second] = self.claims.each_ref().map(|claim| claim.value.chars());
-        let equal = first.zip(second).take_while(|(a, b)| a == b).count();
-        let (skipped, ellipsis) = if equal + CONTEXT_CHARS > MAX_VALUE_CHARS {
-            (equal - CONTEXT_CHARS, "…")
+        let equal_chars = first.zip(second).take_while(|(a, b)| a == b).count();
+        let (skipped, ellipsis) = if equal_chars + CONTEXT_CHARS > MAX_VALUE_CHARS {
+            (equal_chars - CONTEXT_CHARS, "…")
         } else {
             (0, "")
         };
+
         for claim in &self.claims {
             let value: String = claim.value.chars().skip(skipped).collect();
             let value = escape(&shorten(&value, MAX_VALUE_CHARS));
-            let (millis, author) = (claim.time.as_millis(), &claim.author);
+            let millis = claim.time.as_millis();
+            let author = &claim.author;
             write!(f, "\n{millis:>6} ms: {author} states {ellipsis}{value}")?;
         }
         Ok(())
@@ -157,6 +169,7 @@ mod tests {
         };
         assert!(state("first").unwrap());
         assert!(!state("first").unwrap());
+
         let report = state("second\x1b").unwrap_err().to_string();
         for part in ["log[7]", "éfirstz", r"ésecond\u{1b}z"] {
             assert!(report.contains(part), "{report}");

@@ -45,6 +45,7 @@ impl<O, R> Recorder<O, R> {
             invoked,
             returned: None,
         });
+
         Pending {
             recorder: self.clone(),
             index: recording.history.entries.len() - 1,
@@ -137,20 +138,16 @@ impl<O, R> History<O, R> {
 impl<O, R> FromIterator<Entry<O, R>> for History<O, R> {
     fn from_iter<I: IntoIterator<Item = Entry<O, R>>>(entries: I) -> Self {
         let mut entries: Vec<_> = entries.into_iter().collect();
-        for (
-            index,
-            Entry {
-                invoked, returned, ..
-            },
-        ) in entries.iter().enumerate()
-        {
-            if let Some(Returned { at, .. }) = returned {
+        for (index, entry) in entries.iter().enumerate() {
+            let invoked = entry.invoked;
+            if let Some(Returned { at, .. }) = entry.returned {
                 assert!(
                     at >= invoked,
                     "operation {index} returns at {at}, before its invocation at {invoked}; take both times from one monotonic clock"
                 );
             }
         }
+
         entries.sort_by_key(|entry| entry.invoked);
         Self { entries }
     }
@@ -192,6 +189,7 @@ mod tests {
         let second = recorder.invoke(2, "second");
         second.returned(20);
         first.returned(10);
+
         let history = recorder.history();
         let times = history.entries().iter().map(|entry| {
             let returned = entry.returned.as_ref().expect("both returned");
@@ -211,6 +209,7 @@ mod tests {
         recorder.invoke(1, "lost").lost();
         drop(recorder.invoke(1, "dropped"));
         let _in_flight = recorder.invoke(1, "in flight");
+
         let history = recorder.history();
         assert_eq!(history.entries().len(), 3);
         assert!(
@@ -234,9 +233,11 @@ mod tests {
                 });
             }
         });
+
         let history = recorder.history();
         let invoked = history.entries().iter().map(|entry| entry.invoked);
         assert!(invoked.clone().is_sorted());
+
         let returned = history.entries().iter().map(|entry| {
             let returned = entry.returned.as_ref().expect("all returned");
             assert_eq!(entry.operation, returned.outcome);

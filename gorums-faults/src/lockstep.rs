@@ -49,6 +49,19 @@ struct Process {
     handle: Arc<Handle>,
 }
 
+impl Process {
+    fn is_killed(&self) -> bool {
+        Arc::strong_count(&self.handle) == 1
+    }
+
+    fn step(&self, now: Duration) -> Result<(), Failure> {
+        let result = with_facts(self.host, || capture(self.host, || self.executor.step(now)));
+        // A disagreement takes precedence over a panic in the same step.
+        verdict()?;
+        Ok(result?)
+    }
+}
+
 /// Runs a test on the current thread in simulated time, so that sleeps and timeouts do not wait in
 /// real time.
 ///
@@ -81,6 +94,7 @@ pub(crate) fn with_facts<T>(author: impl Display, run: impl FnOnce() -> T) -> T 
     let Some(cluster) = with_spawner(|spawner| spawner.facts.current()) else {
         return run();
     };
+
     let (output, statements) = facts::collect(run);
     with_spawner(|spawner| {
         let now = spawner.now;
@@ -90,9 +104,10 @@ pub(crate) fn with_facts<T>(author: impl Display, run: impl FnOnce() -> T) -> T 
 }
 
 fn verdict() -> Result<(), Failure> {
-    with_spawner(|spawner| spawner.facts.disagreement.take())
-        .flatten()
-        .map_or(Ok(()), Err)
+    match with_spawner(|spawner| spawner.facts.disagreement.take()) {
+        Some(Some(disagreement)) => Err(disagreement),
+        _ => Ok(()),
+    }
 }
 
 /// Starts a process that lives as long as the returned handle. Returns `None` outside [`simulate`].
@@ -100,8 +115,9 @@ pub(crate) fn start_process(id: NodeId) -> Option<Arc<Handle>> {
     with_spawner(|spawner| {
         let executor = spawner
             .executors
-            .start(Clock::default(), spawner.start.elapsed());
-        let executor = executor.expect("a runtime without I/O needs no resources of the OS");
+            .start(Clock::default(), spawner.start.elapsed())
+            .expect("a runtime without I/O needs no resources of the OS");
+
         let handle = Arc::new(executor.handle().clone());
         spawner.started.push(Process {
             host: Host::Replica(id.get()),
@@ -110,6 +126,14 @@ pub(crate) fn start_process(id: NodeId) -> Option<Arc<Handle>> {
         });
         spawner.waker.wake_by_ref();
         handle
+    })
+}
+
+/// Returns the seed of the latest cluster, if a process is waiting for its first step.
+fn started_seed() -> Option<u64> {
+    SPAWNER.with_borrow(|spawner| match spawner {
+        Some(spawner) if !spawner.started.is_empty() => Some(spawner.seed),
+        _ => None,
     })
 }
 
@@ -150,16 +174,15 @@ fn run(mut test: Pin<Box<dyn Future<Output = ()> + '_>>) -> Result<(), Failure> 
     let mut processes = Processes(Vec::new());
 
     // Until there is a second process, tokio can skip from timer to timer.
-    let cluster_seed = main.block_on(poll_fn(|cx| {
-        let seed = with_spawner(|spawner| (!spawner.started.is_empty()).then_some(spawner.seed));
-        match seed.flatten() {
-            Some(seed) => Poll::Ready(Some(seed)),
-            None => test.as_mut().poll(cx).map(|()| None),
-        }
+    let cluster_seed = main.block_on(poll_fn(|cx| match started_seed() {
+        Some(seed) => Poll::Ready(Some(seed)),
+        None => test.as_mut().poll(cx).map(|()| None),
     }));
     let Some(seed) = cluster_seed else {
+        // The test has ended without a replica to run.
         return verdict();
     };
+
     let mut test = MainFuture::new(test);
     let result = processes.run(&main, &mut test, &Watchdog::exit_on_hang(seed));
     main.block_on(async { drop(test) });
@@ -183,32 +206,37 @@ impl Processes {
                 if test.output.is_some() {
                     return Ok(());
                 }
-                let running = self.0.len();
-                with_spawner(|spawner| self.0.append(&mut spawner.started));
-                if self.0.len() > running {
-                    ensure_hook();
-                }
-                for killed in self
-                    .0
-                    .extract_if(.., |process| Arc::strong_count(&process.handle) == 1)
-                {
-                    killed.executor.kill();
-                }
+
+                self.adopt_started();
+                self.remove_killed();
+
                 // The test may have advanced the clock itself.
                 now = main.local_now();
                 for process in &self.0 {
                     if step == 0 || process.executor.is_woken() {
-                        let step = || capture(process.host, || process.executor.step(now));
-                        let result = with_facts(process.host, step);
-                        verdict()?;
-                        result?;
+                        process.step(now)?;
                     }
                 }
+
                 if !main.is_woken() && !test.is_woken() {
                     break;
                 }
             }
             now += TICK;
+        }
+    }
+
+    fn adopt_started(&mut self) {
+        let before = self.0.len();
+        with_spawner(|spawner| self.0.append(&mut spawner.started));
+        if self.0.len() > before {
+            ensure_hook();
+        }
+    }
+
+    fn remove_killed(&mut self) {
+        for process in self.0.extract_if(.., |process| process.is_killed()) {
+            process.executor.kill();
         }
     }
 }

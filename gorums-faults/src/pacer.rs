@@ -14,6 +14,9 @@ use tokio::time::{sleep, timeout};
 /// The number of operations that start without a pause after an outage.
 const RUSH_OPERATIONS: u32 = 16;
 
+/// One in this many pauses is skipped.
+const PAUSES_PER_SKIP: u8 = 5;
+
 /// The pacing that a seed has drawn.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
@@ -61,17 +64,26 @@ impl Pacer {
     /// Waits until a client should start its next operation.
     pub(crate) async fn pause(&self, now: Duration, rng: &mut Rng) {
         if let Some(remaining) = self.rush_remaining.get().checked_sub(1) {
-            return self.rush_remaining.set(remaining);
+            self.rush_remaining.set(remaining);
+            return;
         }
-        if !now.is_zero() && rng.u8(..5) > 0 {
+
+        let is_skipped = if now.is_zero() {
+            true
+        } else {
+            rng.u8(..PAUSES_PER_SKIP) == 0
+        };
+        if !is_skipped {
             let max = self.time_scale.get().mul_f64(self.pace.max_pause);
             let fraction = if self.pace.in_bursts {
+                // All clients wait for the next multiple of `max`.
                 1.0 - now.div_duration_f64(max).fract()
             } else {
                 rng.f64()
             };
             let _ = timeout(max.mul_f64(fraction), self.wake.notified()).await;
         }
+
         sleep(self.pace.jitter.mul_f64(rng.f64())).await;
     }
 }

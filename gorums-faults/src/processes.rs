@@ -1,6 +1,7 @@
 //! Fault injection for real processes, with signals.
 
 use std::io::{self, BufRead, BufReader};
+use std::ops::Range;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -11,6 +12,9 @@ use tokio::time::{Instant, sleep};
 
 /// The max length of a pause, which exceeds most timeouts.
 const MAX_PAUSE: Duration = Duration::from_secs(4);
+
+/// The time between two actions of [`unrest`].
+const INTERVAL_MILLIS: Range<u64> = 50..1500;
 
 /// A replica in a child process. Dropping it kills the process.
 #[derive(Debug)]
@@ -37,15 +41,19 @@ impl Process {
     ///
     /// If the process cannot be spawned, or exits before it is ready.
     pub fn start(&mut self) -> io::Result<String> {
+        if self.child.is_some() {
+            return Ok(String::new());
+        }
+
+        let child = self.child.insert(self.command.spawn()?);
+        let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+
         let mut line = String::new();
-        if self.child.is_none() {
-            let child = self.child.insert(self.command.spawn()?);
-            let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
-            if BufReader::new(output).read_line(&mut line)? == 0 {
-                self.kill()?;
-                let ended = format!("process exited before it was ready: {:?}", self.command);
-                return Err(io::Error::other(ended));
-            }
+        BufReader::new(output).read_line(&mut line)?;
+        if line.is_empty() {
+            self.kill()?;
+            let message = format!("process exited before it was ready: {:?}", self.command);
+            return Err(io::Error::other(message));
         }
         Ok(line)
     }
@@ -108,14 +116,15 @@ pub async fn unrest(processes: &mut [Process], duration: Duration) -> io::Result
     let mut rng = Rng::new();
     let start = Instant::now();
     while start.elapsed() < duration {
-        sleep(Duration::from_millis(rng.u64(50..1500))).await;
-        let at = rng.usize(..processes.len());
+        sleep(Duration::from_millis(rng.u64(INTERVAL_MILLIS))).await;
+
+        let victim = rng.usize(..processes.len());
         match rng.u32(0..4) {
-            0 => processes[at].kill()?,
+            0 => processes[victim].kill()?,
             1 => {
-                processes[at].pause()?;
+                processes[victim].pause()?;
                 sleep(MAX_PAUSE.mul_f64(rng.f64())).await;
-                processes[at].resume()?;
+                processes[victim].resume()?;
             }
             2 => {
                 processes.iter_mut().try_for_each(Process::kill)?;
@@ -124,13 +133,15 @@ pub async fn unrest(processes: &mut [Process], duration: Duration) -> io::Result
             _ => start_all(processes)?,
         }
     }
+
     start_all(processes)
 }
 
 fn start_all(processes: &mut [Process]) -> io::Result<()> {
-    processes
-        .iter_mut()
-        .try_for_each(|process| process.start().map(drop))
+    for process in processes {
+        process.start()?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ pub fn all_hold(seeds: Range<u64>, run: impl Fn(u64) -> Result<(), Failure> + Sy
     if let Some((seed, failure)) = first_failure(&seeds, &run) {
         panic!("SEED={seed}: {}", escape_lines(&failure));
     }
+
     match seeds.count {
         0 => println!("no seeds were run, so nothing was checked"),
         1 => println!("1 seed holds"),
@@ -103,40 +104,21 @@ pub(crate) fn first_failure(
     seeds: &Seeds,
     run: &(dyn Fn(u64) -> Result<(), Failure> + Sync),
 ) -> Option<(u64, Failure)> {
-    let next = AtomicU64::new(0);
-    let end = AtomicU64::new(seeds.count);
-    let search = || {
-        let mut undecided = None;
-        loop {
-            let index = next.fetch_add(1, Ordering::Relaxed);
-            if index >= end.load(Ordering::Relaxed) {
-                return undecided;
-            }
-            let seed = seeds.first + index;
-            let _watchdog = Watchdog::warn_if_slow(seed);
-            match panic::catch_unwind(panic::AssertUnwindSafe(|| run(seed))) {
-                Ok(Ok(())) => {}
-                Ok(Err(failure)) if is_undecided(&failure) => {
-                    undecided = undecided.or(Some((seed, failure)))
-                }
-                Ok(Err(failure)) => {
-                    end.fetch_min(index, Ordering::Relaxed);
-                    return Some((seed, failure));
-                }
-                Err(payload) => {
-                    end.store(0, Ordering::Relaxed);
-                    eprintln!("SEED={seed} panicked");
-                    panic::resume_unwind(payload);
-                }
-            }
-        }
+    let search = Search {
+        run,
+        first: seeds.first,
+        next: AtomicU64::new(0),
+        end: AtomicU64::new(seeds.count),
     };
     if seeds.count == 1 {
-        return search();
+        return search.work();
     }
-    let threads = thread::available_parallelism().map_or(1, NonZero::get);
+
+    let processors = thread::available_parallelism().map_or(1, NonZero::get);
     thread::scope(|scope| {
-        let threads: Vec<_> = (0..threads).map(|_| scope.spawn(search)).collect();
+        let threads: Vec<_> = (0..processors)
+            .map(|_| scope.spawn(|| search.work()))
+            .collect();
         let failures = threads.into_iter().filter_map(|thread| {
             thread
                 .join()
@@ -144,6 +126,48 @@ pub(crate) fn first_failure(
         });
         failures.min_by_key(|(seed, failure)| (is_undecided(failure), *seed))
     })
+}
+
+/// The state that the threads of [`first_failure`] share.
+struct Search<'a> {
+    run: &'a (dyn Fn(u64) -> Result<(), Failure> + Sync),
+    /// The seed with the index 0.
+    first: u64,
+    /// The index of the next seed to run.
+    next: AtomicU64,
+    /// The index at which to stop. A failure lowers it, because larger seeds no longer matter.
+    end: AtomicU64,
+}
+
+impl Search<'_> {
+    /// Runs seeds until one fails, and returns that one, or else the first that was undecided.
+    fn work(&self) -> Option<(u64, Failure)> {
+        let mut undecided = None;
+        loop {
+            let index = self.next.fetch_add(1, Ordering::Relaxed);
+            if index >= self.end.load(Ordering::Relaxed) {
+                return undecided;
+            }
+
+            let seed = self.first + index;
+            let _watchdog = Watchdog::warn_if_slow(seed);
+            match panic::catch_unwind(panic::AssertUnwindSafe(|| (self.run)(seed))) {
+                Ok(Ok(())) => {}
+                Ok(Err(failure)) if is_undecided(&failure) => {
+                    undecided.get_or_insert((seed, failure));
+                }
+                Ok(Err(failure)) => {
+                    self.end.fetch_min(index, Ordering::Relaxed);
+                    return Some((seed, failure));
+                }
+                Err(payload) => {
+                    self.end.store(0, Ordering::Relaxed);
+                    eprintln!("SEED={seed} panicked");
+                    panic::resume_unwind(payload);
+                }
+            }
+        }
+    }
 }
 
 #[cfg(test)]

@@ -72,10 +72,12 @@ mod tests {
         let disk = Disk::from(machine.open());
         let batch = Batch::new().put([1], [1]).put([2], [2]).delete([1]);
         assert_eq!(disk.commit(batch).await, Ok(()));
+
         let unfinished = disk.commit(Batch::new().delete([3]));
         machine.crash();
         assert_eq!(unfinished.await, Err(DiskFailed));
         assert_eq!(disk.commit(Batch::new().delete([2])).await, Err(DiskFailed));
+
         let pairs = Disk::from(machine.open()).load().unwrap();
         assert_eq!(pairs, [(vec![2], vec![2])]);
     }

@@ -25,6 +25,8 @@ pub(crate) fn shorten(text: &str, max_chars: usize) -> String {
     if text.chars().nth(max_chars).is_none() {
         return text.to_owned();
     }
+
     let kept = text.chars().take(max_chars.saturating_sub(1));
+    // With a limit of 0, not even the ellipsis fits.
     kept.chain(['…']).take(max_chars).collect()
 }

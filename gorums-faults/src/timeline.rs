@@ -20,14 +20,12 @@ pub(crate) struct Bar {
 impl Bar {
     pub(crate) fn new<O, R>(entry: &Entry<O, R>, show: impl Fn(&O, Option<&R>) -> String) -> Self {
         let returned = entry.returned.as_ref();
+        let outcome = returned.map(|returned| &returned.outcome);
         Self {
             client: entry.client,
             invoked: entry.invoked,
             returned: returned.map(|returned| returned.at),
-            label: escape(&show(
-                &entry.operation,
-                returned.map(|returned| &returned.outcome),
-            )),
+            label: escape(&show(&entry.operation, outcome)),
             note: None,
             is_offending: false,
         }
@@ -60,6 +58,7 @@ impl Timeline {
     pub(crate) fn new(mut bars: Vec<Bar>, times: &[Duration]) -> Self {
         bars.sort_by_key(|bar| bar.invoked);
         let text = format!("{}\n\n{}", picture(&bars), list(&bars, times));
+
         bars.retain(|bar| bar.note.is_some());
         bars.sort_by_key(|bar| bar.is_offending);
         let offending = bars.last().and_then(|bar| bar.returned);
@@ -83,6 +82,13 @@ impl fmt::Display for Timeline {
     }
 }
 
+/// One end of a bar. At equal times, invocations are drawn first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Edge {
+    Invocation,
+    Return,
+}
+
 #[derive(Default)]
 struct Row {
     client: u64,
@@ -93,8 +99,16 @@ struct Row {
 }
 
 impl Row {
+    /// Returns whether the row can take an edge of the bar at `index`.
+    fn accepts(&self, edge: Edge, index: usize) -> bool {
+        match edge {
+            Edge::Invocation => self.open.is_none(),
+            Edge::Return => self.open.is_some_and(|(open, _)| open == index),
+        }
+    }
+
     /// Draws the edge of a bar at `column` or as soon after it as possible, and returns its column.
-    fn edge(&mut self, column: usize, fill: char) -> usize {
+    fn draw_edge(&mut self, column: usize, fill: char) -> usize {
         let width = self.text.chars().count();
         self.text
             .extend(std::iter::repeat_n(fill, column.saturating_sub(width)));
@@ -103,36 +117,44 @@ impl Row {
     }
 }
 
-fn picture(bars: &[Bar]) -> String {
+/// Draws the bars into rows. A client has several rows if its operations overlap.
+fn draw_rows(bars: &[Bar]) -> Vec<Row> {
     let mut edges = Vec::new();
     for (index, bar) in bars.iter().enumerate() {
-        edges.push((bar.invoked, false, index));
-        edges.extend(bar.returned.map(|at| (at, true, index)));
+        edges.push((bar.invoked, Edge::Invocation, index));
+        if let Some(returned) = bar.returned {
+            edges.push((returned, Edge::Return, index));
+        }
     }
     edges.sort_unstable();
+
     let mut rows: Vec<Row> = Vec::new();
     let mut column = 0;
-    for (_, is_return, index) in edges {
+    for (_, edge, index) in edges {
         let bar = &bars[index];
-        let fits = |row: &Row| {
-            row.client == bar.client && row.open.map(|(open, _)| open) == is_return.then_some(index)
+        let existing = rows
+            .iter()
+            .position(|row| row.client == bar.client && row.accepts(edge, index));
+        let position = match existing {
+            Some(position) => position,
+            None => {
+                rows.push(Row {
+                    client: bar.client,
+                    ..Row::default()
+                });
+                rows.len() - 1
+            }
         };
-        let position = rows.iter().position(fits).unwrap_or_else(|| {
-            rows.push(Row {
-                client: bar.client,
-                ..Row::default()
-            });
-            rows.len() - 1
-        });
+
         let row = &mut rows[position];
         if let Some((_, start)) = row.open.take() {
-            column = row.edge(column, '-');
+            column = row.draw_edge(column, '-');
             row.text.push(' ');
             if bar.is_offending {
                 row.underline = Some(" ".repeat(start) + &"^".repeat(column - start + 1));
             }
         } else {
-            column = row.edge(column, ' ');
+            column = row.draw_edge(column, ' ');
             row.text.push_str(&bar.label);
             match bar.returned {
                 Some(_) => row.open = Some((index, column)),
@@ -141,38 +163,48 @@ fn picture(bars: &[Bar]) -> String {
         }
         column += 1;
     }
+    rows
+}
+
+fn picture(bars: &[Bar]) -> String {
+    let mut rows = draw_rows(bars);
     rows.sort_by_key(|row| row.client);
     let digits = rows.last().map_or(0, |row| row.client.to_string().len());
+
     let mut lines = Vec::new();
     for row in rows {
         let name = format!("client {:>digits$}  ", row.client);
         lines.push(format!("{name}{}", row.text.trim_end()));
-        lines.extend(
-            row.underline
-                .map(|underline| " ".repeat(name.len()) + &underline),
-        );
+        if let Some(underline) = row.underline {
+            lines.push(" ".repeat(name.len()) + &underline);
+        }
     }
     lines.join("\n")
 }
 
 fn list(bars: &[Bar], times: &[Duration]) -> String {
-    let time = |logical: u64| match times.get(logical as usize) {
-        Some(time) => format!("{} ms", time.as_millis()),
-        None => logical.to_string(),
-    };
     let mut lines = vec!["  invoked  returned".to_owned()];
     for bar in bars {
-        let returned = bar.returned.map_or("lost".to_owned(), time);
-        let note = bar
-            .note
-            .map(|note| format!("  <- {note}"))
-            .unwrap_or_default();
+        let invoked = show_time(bar.invoked, times);
+        let returned = match bar.returned {
+            Some(time) => show_time(time, times),
+            None => "lost".to_owned(),
+        };
+        let note = match bar.note {
+            Some(note) => format!("  <- {note}"),
+            None => String::new(),
+        };
         lines.push(format!(
-            "{:>9} {returned:>9}  client {}: {}{note}",
-            time(bar.invoked),
-            bar.client,
-            bar.label
+            "{invoked:>9} {returned:>9}  client {}: {}{note}",
+            bar.client, bar.label
         ));
     }
     lines.join("\n")
+}
+
+fn show_time(logical: u64, times: &[Duration]) -> String {
+    match times.get(logical as usize) {
+        Some(time) => format!("{} ms", time.as_millis()),
+        None => logical.to_string(),
+    }
 }

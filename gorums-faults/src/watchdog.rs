@@ -11,6 +11,9 @@ use crate::env;
 
 const DEFAULT_HANG_SECONDS: u64 = 30;
 
+/// The exit code of a Rust program that panics, and of a test binary that fails.
+const PANIC_EXIT_CODE: i32 = 101;
+
 /// Watches a run from another thread until it is dropped.
 pub(crate) struct Watchdog {
     idle_seconds: Arc<AtomicU64>,
@@ -26,7 +29,7 @@ impl Watchdog {
                 "SEED={seed}: the run hangs: simulated time has not advanced for {seconds} s. Look for a loop that never \
                  yields, or a blocking call such as a deadlock on a mutex. Set HANG_SECONDS to wait longer"
             ));
-            process::exit(101);
+            process::exit(PANIC_EXIT_CODE);
         })
     }
 
@@ -47,15 +50,19 @@ impl Watchdog {
             .max(1);
         let (stop, stopped) = mpsc::channel();
         let idle_seconds = Arc::new(AtomicU64::new(0));
+
         let idle = Arc::clone(&idle_seconds);
         // Counts wake-ups instead of elapsed time, so that a stop in a debugger is not a hang.
         thread::spawn(move || {
             while stopped.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
-                if idle.fetch_add(1, Ordering::Relaxed) >= limit {
-                    return on_timeout(limit);
+                let seconds = idle.fetch_add(1, Ordering::Relaxed);
+                if seconds >= limit {
+                    on_timeout(limit);
+                    return;
                 }
             }
         });
+
         Self {
             idle_seconds,
             _stop: stop,

@@ -19,16 +19,19 @@ thread_local! {
 /// [offset](crate::Simulation::clock_offset) and [drift](crate::Simulation::clock_drift), and keeps
 /// running while the replica is down.
 pub fn wall_clock() -> SystemTime {
-    CURRENT.get().map_or_else(SystemTime::now, |reading| {
-        SystemTime::UNIX_EPOCH + START + reading.local_now()
-    })
+    match CURRENT.get() {
+        Some(reading) => SystemTime::UNIX_EPOCH + START + reading.local_now(),
+        None => SystemTime::now(),
+    }
 }
 
 /// A machine's local time as a function of true time.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Clock {
-    /// The true time at which the rate was last set, and the local time then.
-    since: (Duration, Duration),
+    /// The true time at which the rate was last set.
+    since: Duration,
+    /// The local time at `since`.
+    base: Duration,
     /// The rate minus 1.
     pub(crate) drift: f64,
 }
@@ -36,25 +39,26 @@ pub(crate) struct Clock {
 impl Clock {
     pub(crate) fn new(offset: Duration, drift: f64) -> Self {
         Self {
-            since: (Duration::ZERO, offset),
+            since: Duration::ZERO,
+            base: offset,
             drift,
         }
     }
 
     pub(crate) fn local(self, now: Duration) -> Duration {
-        let (start, local) = self.since;
-        let elapsed = now - start;
+        let elapsed = now - self.since;
         let error = elapsed.mul_f64(self.drift.abs());
         if self.drift < 0.0 {
-            local + elapsed - error
+            self.base + elapsed - error
         } else {
-            local + elapsed + error
+            self.base + elapsed + error
         }
     }
 
     pub(crate) fn set_drift(&mut self, now: Duration, drift: f64) {
         *self = Self {
-            since: (now, self.local(now)),
+            since: now,
+            base: self.local(now),
             drift,
         };
     }

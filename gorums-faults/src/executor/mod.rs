@@ -53,39 +53,41 @@ impl Executors {
 
     /// Starts a process at the true time `now`.
     pub(crate) fn start(&mut self, clock: Clock, now: Duration) -> io::Result<Executor> {
-        let runtime = self.spare.next().map_or_else(|| builder().build(), Ok)?;
+        let runtime = match self.spare.next() {
+            Some(runtime) => runtime,
+            None => builder().build()?,
+        };
         Ok(self.align(runtime, clock, now))
     }
 
     /// Starts a process that can also use real I/O.
     pub(crate) fn start_with_io(&self) -> io::Result<Executor> {
-        Ok(self.align(
-            builder().enable_all().build()?,
-            Clock::default(),
-            Duration::ZERO,
-        ))
+        let runtime = builder().enable_all().build()?;
+        Ok(self.align(runtime, Clock::default(), Duration::ZERO))
     }
 
     fn align(&self, runtime: Runtime, clock: Clock, now: Duration) -> Executor {
-        let round = |gap: Duration| {
-            Duration::from_millis(gap.as_millis() as u64 / ALIGNMENT_MILLIS * ALIGNMENT_MILLIS)
-        };
         let local = clock.local(now);
         let instant = {
             let _runtime = runtime.enter();
             let built = Instant::now();
-            let behind = round(self.epoch.saturating_duration_since(built));
-            let ahead = round(built.saturating_duration_since(self.epoch));
+            let behind = round_to_alignment(self.epoch.saturating_duration_since(built));
+            let ahead = round_to_alignment(built.saturating_duration_since(self.epoch));
             // The first poll moves the clock.
             advance((local + behind).saturating_sub(ahead)).now_or_never();
             Instant::now()
         };
+
         Executor {
             runtime,
             clock,
             start: Reading { instant, local },
         }
     }
+}
+
+fn round_to_alignment(gap: Duration) -> Duration {
+    Duration::from_millis(gap.as_millis() as u64 / ALIGNMENT_MILLIS * ALIGNMENT_MILLIS)
 }
 
 fn builder() -> Builder {
@@ -136,7 +138,9 @@ impl Executor {
     pub(crate) fn step_with(&self, now: Duration, poll: &mut dyn FnMut() -> bool) {
         let mut has_input = self.is_woken();
         self.block_on(async {
-            advance(self.clock.local(now).saturating_sub(self.start.local_now())).await;
+            let lag = self.clock.local(now).saturating_sub(self.start.local_now());
+            advance(lag).await;
+
             for round in 1..ROUNDS_WITH_INPUT {
                 has_input |= poll();
                 if round == ROUNDS_WITHOUT_INPUT && !has_input {
@@ -176,9 +180,14 @@ impl<'a, T> MainFuture<'a, T> {
 
     /// Polls the future if it was woken, and returns whether it was.
     pub(crate) fn poll(&mut self) -> bool {
-        if self.output.is_some() || !self.woken.0.swap(false, Ordering::AcqRel) {
+        if self.output.is_some() {
             return false;
         }
+        let was_woken = self.woken.0.swap(false, Ordering::AcqRel);
+        if !was_woken {
+            return false;
+        }
+
         let waker = Waker::from(Arc::clone(&self.woken));
         if let Poll::Ready(output) = self.future.poll_unpin(&mut Context::from_waker(&waker)) {
             self.output = Some(output);

@@ -29,6 +29,16 @@ struct Installed {
     token: Weak<()>,
 }
 
+impl Installed {
+    fn is(&self, hook: &Hook) -> bool {
+        self.token.strong_count() > 0 && self.address == address(hook)
+    }
+}
+
+fn address(hook: &Hook) -> usize {
+    ptr::from_ref(&**hook).addr()
+}
+
 /// A panic in a simulated process.
 #[derive(Debug, thiserror::Error)]
 #[error("{process} panicked: {message}")]
@@ -46,6 +56,7 @@ pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Res
     let was_capturing = IS_CAPTURING.replace(true);
     let result = panic::catch_unwind(AssertUnwindSafe(run));
     IS_CAPTURING.set(was_capturing);
+
     let message = match (FIRST_PANIC.take(), result) {
         (None, Ok(output)) => return Ok(output),
         (None, Err(payload)) => message(&*payload).to_owned(),
@@ -62,11 +73,13 @@ pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Res
 pub(crate) fn contain(destructor: impl FnOnce()) {
     let earlier = FIRST_PANIC.take();
     let payload = panic::catch_unwind(AssertUnwindSafe(destructor)).err();
+
     // `resume_unwind` bypasses the hook.
     let unseen = payload
         .filter(|_| IS_CAPTURING.get())
-        .map(|it| message(&*it).to_owned());
+        .map(|payload| message(&*payload).to_owned());
     let own = FIRST_PANIC.take().or(unseen);
+
     if earlier.is_none() {
         IS_CONTAINED.set(own.is_some());
     }
@@ -75,10 +88,13 @@ pub(crate) fn contain(destructor: impl FnOnce()) {
 
 /// Runs `run`, and hides any panic in it from the enclosing [`capture`].
 pub(crate) fn ignore(run: impl FnOnce()) {
-    let earlier = (FIRST_PANIC.take(), IS_CONTAINED.take());
+    let earlier = FIRST_PANIC.take();
+    let was_contained = IS_CONTAINED.take();
+
     let _ = capture("", run);
-    FIRST_PANIC.set(earlier.0);
-    IS_CONTAINED.set(earlier.1);
+
+    FIRST_PANIC.set(earlier);
+    IS_CONTAINED.set(was_contained);
 }
 
 /// Installs the hook that [`capture`] needs, unless it is the current one. A test may replace it at
@@ -90,12 +106,12 @@ pub(crate) fn ensure_hook() {
     if thread::panicking() {
         return;
     }
+
     let is_single = seeds::is_single();
     let mut installed = lock(&INSTALLED);
-    let address = |hook: &Hook| ptr::from_ref(&**hook).addr();
     let mut hook = panic::take_hook();
-    let is_current = |it: &Installed| it.token.strong_count() > 0 && it.address == address(&hook);
-    if !installed.as_ref().is_some_and(is_current) {
+    let is_current = installed.as_ref().is_some_and(|last| last.is(&hook));
+    if !is_current {
         // Shrinking repeats a panic many times, so the default hook prints it only for a single
         // seed, where a backtrace is useful. A hook that a test has installed since expects every
         // panic.
@@ -113,9 +129,11 @@ pub(crate) fn ensure_hook() {
 
 fn wrap(previous: Hook, forwards: bool, token: Arc<()>) -> Hook {
     Box::new(move |info| {
+        // Moves the token into the hook, so that they are dropped together.
         let _owned = &token;
+
         if IS_CAPTURING.get() {
-            let location = info.location().map(|at| format!(" ({at})"));
+            let location = info.location().map(|location| format!(" ({location})"));
             let text = message(info.payload()).to_owned() + &location.unwrap_or_default();
             FIRST_PANIC.set(FIRST_PANIC.take().or(Some(text)));
         }
@@ -126,8 +144,11 @@ fn wrap(previous: Hook, forwards: bool, token: Arc<()>) -> Hook {
 }
 
 fn message(payload: &(dyn Any + Send)) -> &str {
-    let owned = payload.downcast_ref::<String>().map(String::as_str);
-    owned
-        .or(payload.downcast_ref().copied())
-        .unwrap_or("no message")
+    if let Some(text) = payload.downcast_ref::<String>() {
+        text
+    } else if let Some(text) = payload.downcast_ref::<&str>() {
+        text
+    } else {
+        "no message"
+    }
 }
