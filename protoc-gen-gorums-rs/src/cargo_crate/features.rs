@@ -53,10 +53,14 @@ fn imports(sources: &Sources) -> HashMap<&str, BTreeSet<&str>> {
         .iter()
         .map(|file| (file.name(), file.package()))
         .collect();
+
     let mut imports = HashMap::<&str, BTreeSet<&str>>::new();
     for file in sources.iter().filter(|file| file.package() != "gorums") {
-        let imported = file.proto.dependency.iter();
-        let imported = imported.filter_map(|name| package_of.get(name.as_str()));
+        let imported = file
+            .proto
+            .dependency
+            .iter()
+            .filter_map(|name| package_of.get(name.as_str()));
         imports.entry(file.package()).or_default().extend(imported);
     }
     imports
@@ -69,10 +73,11 @@ fn needs<'a>(
     imports: &HashMap<&'a str, BTreeSet<&'a str>>,
     with_code: &BTreeSet<&str>,
 ) -> HashSet<&'a str> {
-    let imports = |package| imports.get(package).into_iter().flatten().copied();
-    let mut needs = reachable(imports(package), |import| {
+    let imports_of = |importer| imports.get(importer).into_iter().flatten().copied();
+    let mut needs = reachable(imports_of(package), |import| {
+        // The search ends at a package with code.
         let has_code = with_code.contains(import);
-        imports(import).filter(move |_| !has_code)
+        imports_of(import).filter(move |_| !has_code)
     });
     needs.retain(|import| with_code.contains(import) && *import != package);
     needs
@@ -98,6 +103,7 @@ mod tests {
         let sources = sources(&files, &[]);
         let with_code = BTreeSet::from(["", "acme.types.v1", "a", "b", "google.protobuf"]);
         let parameters = Parameters::new().default_package_filename("root");
+
         let features = Features::new(&sources, &with_code, &parameters);
         let features: Vec<_> = features
             .iter()
