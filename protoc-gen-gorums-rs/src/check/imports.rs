@@ -26,37 +26,42 @@ pub(crate) fn missing_packages(sources: &Sources, parameters: &Parameters) -> Mi
     if parameters.included_by().is_none() {
         return missing;
     }
+
     let packages = model::read(sources, parameters, &mut Problems::default());
-    let is_generated = |file: &Source| packages.iter().any(|it| it.name == file.package());
-    let absent = (sources.iter()).filter(|it| !is_generated(it) && has_module(it, parameters));
-    let mut file_of_type = HashMap::new();
-    for file in absent.clone() {
-        let root = file.element();
-        let messages = root.all_messages().into_iter().map(|it| it.full_name);
-        let types = messages.chain(root.all_enums().into_iter().map(|it| it.full_name));
-        let types = types.filter(|it| !parameters.is_extern(it));
-        file_of_type.extend(types.map(|it| (it, file)));
-    }
+    let absent: Vec<_> = sources
+        .iter()
+        .filter(|file| {
+            packages
+                .iter()
+                .all(|package| package.name != file.package())
+        })
+        .filter(|file| has_module(file, parameters))
+        .collect();
+    let file_of_type = declared_types(&absent, parameters);
+
     let mut reported = HashSet::new();
-    for (file, name) in packages.iter().flat_map(|it| used_types(it, parameters)) {
+    for (file, name) in packages
+        .iter()
+        .flat_map(|package| used_types(package, parameters))
+    {
         let name = name.trim_start_matches('.');
         let Some(import) = file_of_type.get(name) else {
             continue;
         };
-        let index_of = |import: &Source| {
-            let mut imports = file.proto.dependency.iter().zip(0..);
-            imports.find_map(|(name, index)| (name == import.name()).then_some(index))
-        };
-        let is_error = absent.clone().find_map(index_of).is_some();
+
+        let is_error = absent
+            .iter()
+            .any(|other| import_index(file, other).is_some());
         if !reported.insert((import.package(), is_error)) {
             continue;
         }
+
         let text = format!(
             "package `{}` is imported but not generated, so `{name}` would be missing from the include file; \
              pass its files to the same protoc run (for buf, set `strategy: all`), or set `extern_path`",
             import.package()
         );
-        let line = index_of(import).and_then(|index| file.line(&[DEPENDENCY, index]));
+        let line = import_index(file, import).and_then(|index| file.line(&[DEPENDENCY, index]));
         let problem = Problem::in_file(file.name(), text).at(line);
         if is_error {
             missing.errors.push(problem);
@@ -64,7 +69,37 @@ pub(crate) fn missing_packages(sources: &Sources, parameters: &Parameters) -> Mi
             missing.warnings.push(problem);
         }
     }
+
     missing
+}
+
+/// Maps the full name of each type in `files` to its file. Extern types are omitted.
+fn declared_types<'a>(
+    files: &[&'a Source],
+    parameters: &Parameters,
+) -> HashMap<String, &'a Source> {
+    let mut file_of_type = HashMap::new();
+    for &file in files {
+        let root = file.element();
+        let messages = root
+            .all_messages()
+            .into_iter()
+            .map(|message| message.full_name);
+        let enums = root.all_enums().into_iter().map(|item| item.full_name);
+
+        for name in messages.chain(enums) {
+            if !parameters.is_extern(&name) {
+                file_of_type.insert(name, file);
+            }
+        }
+    }
+    file_of_type
+}
+
+/// Returns the position of `import` among the direct imports of `file`.
+fn import_index(file: &Source, import: &Source) -> Option<i32> {
+    let mut imports = file.proto.dependency.iter().zip(0..);
+    imports.find_map(|(name, index)| (name == import.name()).then_some(index))
 }
 
 /// Returns each file of `package` with each type that its generated fields and methods name.
@@ -73,13 +108,20 @@ fn used_types<'a>(package: &'a Package<'_>, parameters: &Parameters) -> Vec<(&'a
     let mut services = package.services.iter();
     for &file in &package.files {
         let mut messages = file.element().all_messages();
-        messages.retain(|it| parameters.messages && !parameters.is_extern(&it.full_name));
-        let fields = messages.iter().flat_map(|it| &it.proto.field);
-        used.extend(fields.map(|it| (file, it.type_name())));
+        messages.retain(|message| parameters.messages && !parameters.is_extern(&message.full_name));
+        let fields = messages.iter().flat_map(|message| &message.proto.field);
+        used.extend(fields.map(|field| (file, field.type_name())));
+
         for (declared, service) in file.proto.service.iter().zip(&mut services) {
-            let sent = (declared.method.iter()).flat_map(|it| [it.input_type(), it.output_type()]);
-            let custom = (service.methods.iter()).filter_map(|it| it.custom_return_type.as_deref());
-            used.extend(sent.chain(custom).map(|it| (file, it)));
+            for method in &declared.method {
+                used.push((file, method.input_type()));
+                used.push((file, method.output_type()));
+            }
+            for method in &service.methods {
+                if let Some(custom_type) = &method.custom_return_type {
+                    used.push((file, custom_type.as_str()));
+                }
+            }
         }
     }
     used

@@ -13,6 +13,9 @@ use crate::names;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
 
+/// The field number of the value in a map entry.
+const MAP_VALUE: i32 = 2;
+
 /// Reports names that collide or are not valid in Rust. `proto` is the lowered file, and `scope` is
 /// the package's module.
 pub(super) fn check(
@@ -28,6 +31,7 @@ pub(super) fn check(
         parameters,
         problems,
     };
+
     let declared = Element::file(proto);
     for message in declared.messages() {
         walk.message(&message, scope);
@@ -50,13 +54,14 @@ impl<'a> Walk<'a> {
         let Element {
             path, full_name, ..
         } = element;
-        Named::new(self.source, path, full_name, (kind, name), self.problems)
+        Named::new(self.source, path, full_name, kind, name, self.problems)
     }
 
     fn message(&mut self, message: &Element<'_, DescriptorProto>, scope: &mut Scope) {
         if self.parameters.is_extern(&message.full_name) {
             return;
         }
+
         let name = message.proto.name();
         if let Some(named) = self.named("message", message, name) {
             let is_free = scope.item(names::upper_camel(name), &named, self.problems);
@@ -64,6 +69,7 @@ impl<'a> Walk<'a> {
                 scope.companions("module", [names::snake(name)], &named, self.problems);
             }
         }
+
         let mut inner = Scope::default();
         for nested in message.messages() {
             if !is_map_entry(nested.proto) {
@@ -73,6 +79,7 @@ impl<'a> Walk<'a> {
         for item in message.enums() {
             self.enumeration(&item, &mut inner);
         }
+
         let mut fields = Scope::default();
         self.fields(message, &mut fields);
         self.oneofs(message, &mut fields, &mut inner);
@@ -89,9 +96,11 @@ impl<'a> Walk<'a> {
             let Some(named) = self.named("field", &field, name) else {
                 continue;
             };
-            if !fields.item(names::snake(name), &named, self.problems) {
+            let is_free = fields.item(names::snake(name), &named, self.problems);
+            if !is_free {
                 continue;
             }
+
             match self.functions(message, field.proto) {
                 Some(names) => functions.companions("function", names, &named, self.problems),
                 None => named.report(
@@ -111,6 +120,7 @@ impl<'a> Walk<'a> {
     ) {
         let mut members = message.fields();
         members.retain(|field| in_oneof(field.proto));
+
         for (oneof, index) in message.oneofs().iter().zip(0..) {
             let variants: Vec<_> = members
                 .iter()
@@ -119,12 +129,15 @@ impl<'a> Walk<'a> {
             if variants.is_empty() {
                 continue;
             }
+
             let name = oneof.proto.name();
-            if let Some(named) = self.named("oneof", oneof, name)
-                && fields.item(names::snake(name), &named, self.problems)
-            {
-                module.item(oneof_type(message.proto, name), &named, self.problems);
+            if let Some(named) = self.named("oneof", oneof, name) {
+                let is_free = fields.item(names::snake(name), &named, self.problems);
+                if is_free {
+                    module.item(oneof_type(message.proto, name), &named, self.problems);
+                }
             }
+
             let mut scope = Scope::default();
             for field in variants {
                 let name = field.proto.name();
@@ -144,22 +157,32 @@ impl<'a> Walk<'a> {
     ) -> Option<Vec<String>> {
         let name = names::snake(field.name());
         let bare = name.strip_prefix("r#").unwrap_or(&name);
-        let repeated = field.label() == Label::Repeated;
+
         let entry = message.messages().into_iter().find(|nested| {
             is_map_entry(nested.proto) && field.type_name() == format!(".{}", nested.full_name)
         });
         if let Some(entry) = entry {
-            let mut fields = entry.proto.field.iter();
-            let to_enum = fields.any(|field| field.number() == 2 && field.r#type() == Type::Enum);
-            if !to_enum {
+            let has_enum_values = entry
+                .proto
+                .field
+                .iter()
+                .any(|member| member.number() == MAP_VALUE && member.r#type() == Type::Enum);
+            if !has_enum_values {
                 return Some(Vec::new());
             }
-            return (bare == name).then(|| vec![format!("get_{name}"), format!("insert_{name}")]);
+
+            let is_keyword = bare != name;
+            if is_keyword {
+                return None;
+            }
+            return Some(vec![format!("get_{name}"), format!("insert_{name}")]);
         }
+
+        let is_repeated = field.label() == Label::Repeated;
         let is_optional =
             field.proto3_optional() || (self.is_proto2 && field.label() == Label::Optional);
         Some(match field.r#type() {
-            Type::Enum if repeated => vec![format!("push_{bare}"), name],
+            Type::Enum if is_repeated => vec![format!("push_{bare}"), name],
             Type::Enum => vec![format!("set_{bare}"), name],
             Type::Message | Type::Group => Vec::new(),
             _ if is_optional => vec![name],
@@ -171,10 +194,12 @@ impl<'a> Walk<'a> {
         if self.parameters.is_extern(&item.full_name) {
             return;
         }
+
         let name = item.proto.name();
         if let Some(named) = self.named("enum", item, name) {
             scope.item(names::upper_camel(name), &named, self.problems);
         }
+
         let mut variants = Scope::default();
         let mut numbers = HashSet::new();
         for value in item.values() {
@@ -196,10 +221,11 @@ fn oneof_type(message: &DescriptorProto, oneof: &str) -> String {
     let name = names::upper_camel(oneof);
     let messages = message.nested_type.iter().map(DescriptorProto::name);
     let enums = message.enum_type.iter().map(EnumDescriptorProto::name);
-    if messages
+    let is_taken = messages
         .chain(enums)
-        .any(|other| names::upper_camel(other) == name)
-    {
+        .any(|other| names::upper_camel(other) == name);
+
+    if is_taken {
         format!("{name}OneOf")
     } else {
         name

@@ -27,25 +27,26 @@ pub(crate) use paths::check_paths;
 use scope::{Named, Scope};
 
 /// Runs all checks. `lowered` starts with the files of `packages`, in order, followed by their
-/// imports. Problems that only affect message code go to `of_messages`.
+/// imports. Problems that only affect message code go to `message_problems`.
 pub(crate) fn check(
     packages: &[Package<'_>],
     sources: &Sources,
     lowered: &[FileDescriptorProto],
     parameters: &Parameters,
     problems: &mut Problems,
-    of_messages: &mut Problems,
+    message_problems: &mut Problems,
 ) {
     packages::check(packages, parameters, problems);
     problems.extend(missing_packages(sources, parameters).errors);
     references::check(packages, sources, problems);
     wrappers::check(packages, sources, parameters, problems);
-    required::check(packages, lowered, of_messages);
+    required::check(packages, lowered, message_problems);
+
     let mut lowered = lowered.iter();
     for package in packages {
         let mut scope = packages::scope(package, sources, parameters);
         for (source, proto) in package.files.iter().zip(lowered.by_ref()) {
-            messages::check(source, proto, &mut scope, parameters, of_messages);
+            messages::check(source, proto, &mut scope, parameters, message_problems);
         }
         services::check(package, &mut scope, parameters, problems);
     }
@@ -66,9 +67,10 @@ pub(crate) fn empty_input(sources: &Sources, parameters: &Parameters) -> Option<
             && proto.extension.is_empty()
             && proto.public_dependency.is_empty()
     });
+    if !is_empty {
+        return None;
+    }
+
     let text = "no messages, enums or services found; if the file has CR-only line endings, convert them to LF";
-    files
-        .first()
-        .filter(|_| is_empty)
-        .map(|file| Problem::in_file(file.name(), text))
+    Some(Problem::in_file(files.first()?.name(), text))
 }

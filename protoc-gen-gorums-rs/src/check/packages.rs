@@ -24,9 +24,10 @@ pub(super) fn check(packages: &[Package<'_>], parameters: &Parameters, problems:
             let text =
                 format!("segment `{part}` cannot be converted to a Rust identifier; use letters");
             let files = package.files.iter();
-            problems.extend(files.map(|file| of_package(file, &text)));
+            problems.extend(files.map(|file| package_problem(file, &text)));
             continue;
         }
+
         let Some(file) = package.files.first() else {
             continue;
         };
@@ -34,18 +35,19 @@ pub(super) fn check(packages: &[Package<'_>], parameters: &Parameters, problems:
         let subject = format!("package `{}`", package.name);
         if let Some(other) = owners.insert(name.clone(), subject) {
             let text = format!("output file `{name}` conflicts with {other}; rename one");
-            problems.push(of_package(file, &text));
+            problems.push(package_problem(file, &text));
         }
+
         let feature = feature_name(&package.name, parameters);
         if parameters.gen_crate.is_some() && RESERVED.contains(&feature.as_str()) {
             let text = format!("the feature name `{feature}` is reserved; rename the package");
-            problems.push(of_package(file, &text));
+            problems.push(package_problem(file, &text));
         }
     }
 }
 
 /// Creates a problem located at the file's `package` statement.
-fn of_package(file: &Source, text: &str) -> Problem {
+fn package_problem(file: &Source, text: &str) -> Problem {
     let subject = format!("package `{}`", file.package());
     file.problem(&[PACKAGE], &subject, text)
 }
@@ -60,14 +62,13 @@ fn taken_names(parameters: &Parameters) -> HashMap<String, String> {
         };
         taken.insert(name.to_owned(), owner.to_owned());
     }
+
     if parameters.gen_crate.is_some() {
-        for program in ["src/main.rs", "src/bin/bin.rs"] {
-            taken.insert(
-                program.to_owned(),
-                "a binary target of the crate".to_owned(),
-            );
+        for binary in ["src/main.rs", "src/bin/bin.rs"] {
+            taken.insert(binary.to_owned(), "a binary target of the crate".to_owned());
         }
     }
+
     taken
 }
 
@@ -94,6 +95,7 @@ pub(super) fn has_module(file: &Source, parameters: &Parameters) -> bool {
         "google.protobuf" if !parameters.compile_well_known_types => true,
         _ => parameters.is_extern(package),
     };
+
     let proto = &file.proto;
     let has_types = !proto.message_type.is_empty() || !proto.enum_type.is_empty();
     !is_elsewhere && (has_types || !proto.service.is_empty())

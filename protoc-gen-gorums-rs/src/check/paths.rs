@@ -34,6 +34,15 @@ pub enum Coverage {
     Part,
 }
 
+/// The paths of one parameter, and the elements that they can match.
+struct Rule<'a> {
+    parameter: &'static str,
+    paths: Vec<&'a String>,
+    kinds: &'static [Kind],
+    /// The description of `kinds` in a warning.
+    expected: &'static str,
+}
+
 /// Returns each `parameter=path`, with a warning if it matches nothing in `sources` and cannot
 /// match in other runs.
 pub(crate) fn check_paths(
@@ -41,106 +50,174 @@ pub(crate) fn check_paths(
     parameters: &Parameters,
     coverage: Coverage,
 ) -> Vec<(String, Option<Problem>)> {
+    let elements = elements(sources, parameters);
+
+    let mut checked = Vec::new();
+    for rule in rules(parameters) {
+        // `.` cannot be misspelled, and is often shared by runs with different input.
+        for path in rule.paths.iter().filter(|path| path.as_str() != ".") {
+            let warning = rule.check(path, &elements, coverage);
+            checked.push((format!("{}={path}", rule.parameter), warning));
+        }
+    }
+    checked
+}
+
+impl Rule<'_> {
+    /// Returns a warning if `path` matches none of `elements` and cannot match in other runs.
+    fn check(
+        &self,
+        path: &str,
+        elements: &[(Kind, String)],
+        coverage: Coverage,
+    ) -> Option<Problem> {
+        let Self {
+            parameter,
+            kinds,
+            expected,
+            ..
+        } = self;
+
+        let mut names = elements
+            .iter()
+            .filter(|(kind, _)| kinds.contains(kind))
+            .map(|(_, name)| name);
+        if names.clone().any(|name| matches(path, name)) {
+            return None;
+        }
+        if coverage == Coverage::Part && !is_in_declaration(path, elements) {
+            return None;
+        }
+
+        let last = path.rsplit('.').next().unwrap_or(path);
+        let remedy = match names.find(|name| matches(last, name)) {
+            Some(name) => format!("did you mean `.{name}`?"),
+            None => "check the spelling, and start a package name with a dot".to_owned(),
+        };
+        let text = format!("parameter `{parameter}`: `{path}` matches no {expected}; {remedy}");
+        Some(Problem::new(text))
+    }
+}
+
+/// Returns whether `path` leads to or into a type or service among `elements`. Such a path cannot
+/// match in another run, because a type or service is declared in one file, with all its members.
+fn is_in_declaration(path: &str, elements: &[(Kind, String)]) -> bool {
+    let Some(full_name) = path.strip_prefix('.') else {
+        return false;
+    };
+
+    elements.iter().any(|(kind, name)| {
+        matches!(kind, Kind::Message | Kind::Enum | Kind::Service)
+            && matches(&format!(".{name}"), full_name)
+    })
+}
+
+/// Returns a rule for each parameter that takes paths, in the order of the warnings.
+fn rules(parameters: &Parameters) -> Vec<Rule<'_>> {
     use Kind::*;
 
-    fn keys(pairs: &[(String, String)]) -> Vec<String> {
-        pairs.iter().map(|(path, _)| path.clone()).collect()
-    }
+    vec![
+        Rule {
+            parameter: "btree_map",
+            paths: parameters.btree_map.iter().collect(),
+            kinds: &[MapField],
+            expected: "map field",
+        },
+        Rule {
+            parameter: "bytes",
+            paths: parameters.bytes.iter().collect(),
+            kinds: &[BytesField],
+            expected: "bytes field",
+        },
+        Rule {
+            parameter: "boxed",
+            paths: parameters.boxed.iter().collect(),
+            kinds: &[MessageField],
+            expected: "singular message field",
+        },
+        Rule {
+            parameter: "skip_debug",
+            paths: parameters.skip_debug.iter().collect(),
+            kinds: &[Message, Enum],
+            expected: "type",
+        },
+        Rule {
+            parameter: "disable_comments",
+            paths: parameters.disable_comments.iter().collect(),
+            kinds: &[Message, Enum, Member, Service, Commented],
+            expected: "element",
+        },
+        Rule {
+            parameter: "extern_path",
+            paths: keys(&parameters.extern_path),
+            kinds: &[Message, Enum],
+            expected: "type",
+        },
+        Rule {
+            parameter: "extern_traits",
+            paths: keys(&parameters.extern_traits),
+            kinds: &[ExternMessage],
+            expected: "message covered by `extern_path`",
+        },
+        Rule {
+            parameter: "type_attribute",
+            paths: keys(&parameters.type_attribute),
+            kinds: &[Message, Enum, Oneof],
+            expected: "type",
+        },
+        Rule {
+            parameter: "enum_attribute",
+            paths: keys(&parameters.enum_attribute),
+            kinds: &[Enum, Oneof],
+            expected: "enum or oneof",
+        },
+        Rule {
+            parameter: "field_attribute",
+            paths: keys(&parameters.field_attribute),
+            kinds: &[Member],
+            expected: "field",
+        },
+        Rule {
+            parameter: "message_attribute",
+            paths: keys(&parameters.message_attribute),
+            kinds: &[Message],
+            expected: "message",
+        },
+        Rule {
+            parameter: "type_name_domain",
+            paths: keys(&parameters.type_name_domain),
+            kinds: &[Message],
+            expected: "message",
+        },
+        Rule {
+            parameter: "client_attribute",
+            paths: keys(&parameters.client_attribute),
+            kinds: &[Service],
+            expected: "service",
+        },
+        Rule {
+            parameter: "server_attribute",
+            paths: keys(&parameters.server_attribute),
+            kinds: &[Service],
+            expected: "service",
+        },
+        Rule {
+            parameter: "client_mod_attribute",
+            paths: keys(&parameters.client_mod_attribute),
+            kinds: &[ServicePackage],
+            expected: "package with a service",
+        },
+        Rule {
+            parameter: "server_mod_attribute",
+            paths: keys(&parameters.server_mod_attribute),
+            kinds: &[ServicePackage],
+            expected: "package with a service",
+        },
+    ]
+}
 
-    let elements = elements(sources, parameters);
-    // A type or service is declared in one file, with all of its members.
-    let is_covered = |path: &str| {
-        let is_parent = |(kind, name): &(Kind, String)| {
-            let path = path.strip_prefix('.');
-            matches!(kind, Message | Enum | Service)
-                && path.is_some_and(|path| matches(&format!(".{name}"), path))
-        };
-        coverage == Coverage::Whole || elements.iter().any(is_parent)
-    };
-    let mut warnings = Vec::new();
-    let mut check = |parameter: &str, paths: &[String], kinds: &[Kind], expected: &str| {
-        // `.` cannot be misspelled, and is often shared by runs with different input.
-        for path in paths.iter().filter(|path| *path != ".") {
-            let candidates = elements.iter().filter(|(kind, _)| kinds.contains(kind));
-            let mut names = candidates.map(|(_, name)| name);
-            if names.clone().any(|name| matches(path, name)) || !is_covered(path) {
-                warnings.push((format!("{parameter}={path}"), None));
-                continue;
-            }
-            let last = path.rsplit('.').next().unwrap_or(path);
-            let remedy = match names.find(|name| matches(last, name)) {
-                Some(name) => format!("did you mean `.{name}`?"),
-                None => "check the spelling, and start a package name with a dot".to_owned(),
-            };
-            let text = format!("parameter `{parameter}`: `{path}` matches no {expected}; {remedy}");
-            warnings.push((format!("{parameter}={path}"), Some(Problem::new(text))));
-        }
-    };
-    let p = parameters;
-    check("btree_map", &p.btree_map, &[MapField], "map field");
-    check("bytes", &p.bytes, &[BytesField], "bytes field");
-    check("boxed", &p.boxed, &[MessageField], "singular message field");
-    check("skip_debug", &p.skip_debug, &[Message, Enum], "type");
-    check(
-        "disable_comments",
-        &p.disable_comments,
-        &[Message, Enum, Member, Service, Commented],
-        "element",
-    );
-    check(
-        "extern_path",
-        &keys(&p.extern_path),
-        &[Message, Enum],
-        "type",
-    );
-    check(
-        "extern_traits",
-        &keys(&p.extern_traits),
-        &[ExternMessage],
-        "message covered by `extern_path`",
-    );
-    check(
-        "type_attribute",
-        &keys(&p.type_attribute),
-        &[Message, Enum, Oneof],
-        "type",
-    );
-    check(
-        "enum_attribute",
-        &keys(&p.enum_attribute),
-        &[Enum, Oneof],
-        "enum or oneof",
-    );
-    check(
-        "field_attribute",
-        &keys(&p.field_attribute),
-        &[Member],
-        "field",
-    );
-    for (name, pairs) in [
-        ("message_attribute", &p.message_attribute),
-        ("type_name_domain", &p.type_name_domain),
-    ] {
-        check(name, &keys(pairs), &[Message], "message");
-    }
-    for (name, pairs) in [
-        ("client_attribute", &p.client_attribute),
-        ("server_attribute", &p.server_attribute),
-    ] {
-        check(name, &keys(pairs), &[Service], "service");
-    }
-    for (name, pairs) in [
-        ("client_mod_attribute", &p.client_mod_attribute),
-        ("server_mod_attribute", &p.server_mod_attribute),
-    ] {
-        check(
-            name,
-            &keys(pairs),
-            &[ServicePackage],
-            "package with a service",
-        );
-    }
-    warnings
+fn keys(pairs: &[(String, String)]) -> Vec<&String> {
+    pairs.iter().map(|(path, _)| path).collect()
 }
 
 /// Lists all elements under the names that paths are matched against.
@@ -157,21 +234,18 @@ fn elements(sources: &Sources, parameters: &Parameters) -> Vec<(Kind, String)> {
             }
             all.push((Kind::Message, message.full_name));
         }
+
         for item in file.all_enums() {
-            all.extend(
-                item.values()
-                    .into_iter()
-                    .map(|value| (Kind::Member, value.full_name)),
-            );
+            for value in item.values() {
+                all.push((Kind::Member, value.full_name));
+            }
             all.push((Kind::Enum, item.full_name));
         }
+
         for service in file.services() {
-            all.extend(
-                service
-                    .methods()
-                    .into_iter()
-                    .map(|method| (Kind::Commented, method.full_name)),
-            );
+            for method in service.methods() {
+                all.push((Kind::Commented, method.full_name));
+            }
             all.push((Kind::Service, service.full_name));
             all.push((Kind::ServicePackage, file.full_name.clone()));
         }
@@ -182,17 +256,14 @@ fn elements(sources: &Sources, parameters: &Parameters) -> Vec<(Kind, String)> {
 fn add_members(message: &Element<'_, DescriptorProto>, all: &mut Vec<(Kind, String)>) {
     let mut entries = message.messages();
     entries.retain(|nested| is_map_entry(nested.proto));
+
     for field in message.fields() {
         let path = message.field_path(field.proto);
         let type_name = field.proto.type_name().trim_start_matches('.');
         if let Some(entry) = entries.iter().find(|entry| entry.full_name == type_name) {
             all.push((Kind::MapField, path.clone()));
-            if entry
-                .proto
-                .field
-                .iter()
-                .any(|value| value.r#type() == Type::Bytes)
-            {
+            let members = &entry.proto.field;
+            if members.iter().any(|member| member.r#type() == Type::Bytes) {
                 // prost-build matches the values of all maps in a message as `Message.value`.
                 all.push((Kind::BytesField, qualified(&message.full_name, "value")));
             }
@@ -201,9 +272,11 @@ fn add_members(message: &Element<'_, DescriptorProto>, all: &mut Vec<(Kind, Stri
         } else if embedded_message(field.proto).is_some() {
             all.push((Kind::MessageField, path.clone()));
         }
+
         all.push((Kind::Member, path));
         all.push((Kind::Commented, field.full_name));
     }
+
     for oneof in message.oneofs() {
         all.push((Kind::Member, oneof.full_name.clone()));
         all.push((Kind::Oneof, oneof.full_name));

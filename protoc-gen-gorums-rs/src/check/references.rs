@@ -14,20 +14,15 @@ pub(super) fn check(packages: &[Package<'_>], sources: &Sources, problems: &mut 
     // The kind of each type, keyed by full name with a leading dot.
     let mut kinds = HashMap::new();
     for file in sources.iter().map(Source::element) {
-        let messages = file.all_messages().into_iter();
-        kinds.extend(messages.map(|message| (format!(".{}", message.full_name), "message")));
-        let enums = file.all_enums().into_iter();
-        kinds.extend(enums.map(|item| (format!(".{}", item.full_name), "enum")));
+        for message in file.all_messages() {
+            kinds.insert(format!(".{}", message.full_name), "message");
+        }
+        for item in file.all_enums() {
+            kinds.insert(format!(".{}", item.full_name), "enum");
+        }
     }
+
     for source in packages.iter().flat_map(|package| &package.files) {
-        let mut check = |path: &[i32], subject: &str, kind: &str, name: &str| {
-            if kinds.get(name) != Some(&kind) {
-                let text = format!(
-                    "unknown {kind} type `{name}`; include the descriptors of all imports (protoc --include_imports)"
-                );
-                problems.push(source.problem(path, subject, text));
-            }
-        };
         let file = source.element();
         for field in file.all_messages().iter().flat_map(Element::fields) {
             let kind = match field.proto.r#type() {
@@ -35,15 +30,28 @@ pub(super) fn check(packages: &[Package<'_>], sources: &Sources, problems: &mut 
                 Type::Enum => "enum",
                 _ => continue,
             };
-            check(&field.path, &field.full_name, kind, field.proto.type_name());
+            let name = field.proto.type_name();
+            if kinds.get(name) != Some(&kind) {
+                problems.push(source.problem_of(&field, unknown_type(kind, name)));
+            }
         }
+
         for service in file.services() {
             for method in service.methods() {
                 let subject = format!("{}.{}", service.proto.name(), method.proto.name());
                 for name in [method.proto.input_type(), method.proto.output_type()] {
-                    check(&method.path, &subject, "message", name);
+                    if kinds.get(name) != Some(&"message") {
+                        let text = unknown_type("message", name);
+                        problems.push(source.problem(&method.path, &subject, text));
+                    }
                 }
             }
         }
     }
+}
+
+fn unknown_type(kind: &str, name: &str) -> String {
+    format!(
+        "unknown {kind} type `{name}`; include the descriptors of all imports (protoc --include_imports)"
+    )
 }

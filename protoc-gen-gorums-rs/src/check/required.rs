@@ -21,8 +21,9 @@ pub(super) fn check(
         .collect();
     let components = Components::new(files.iter().flatten().flat_map(|message| {
         let required = message.proto.field.iter().filter_map(required_message);
-        required.map(|required| (message.full_name.as_str(), required))
+        required.map(|target| (message.full_name.as_str(), target))
     }));
+
     let sources = packages.iter().flat_map(|package| &package.files);
     for (source, messages) in sources.zip(&files) {
         for message in messages {

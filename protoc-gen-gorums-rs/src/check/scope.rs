@@ -25,7 +25,8 @@ impl<'a> Named<'a> {
         file: &'a Source,
         path: &[i32],
         subject: &str,
-        (kind, name): (&str, &str),
+        kind: &str,
+        name: &str,
         problems: &mut Problems,
     ) -> Option<Self> {
         if names::is_unusable(name) {
@@ -33,6 +34,7 @@ impl<'a> Named<'a> {
             problems.push(file.problem(path, subject, text));
             return None;
         }
+
         Some(Self {
             file,
             path: path.to_vec(),
@@ -69,6 +71,7 @@ impl Scope {
         let Some(owner) = self.take(&name, element) else {
             return true;
         };
+
         let text = format!("Rust name `{name}` conflicts with {owner}; rename one");
         element.report(text, problems);
         false
@@ -91,6 +94,7 @@ impl Scope {
             if reported.contains(&owner) {
                 continue;
             }
+
             let text = if owner == element.title {
                 format!("generated {kind} `{name}` has the same name as the type; rename it")
             } else {

@@ -21,17 +21,20 @@ pub(super) fn check(
         let services = file.element().services().into_iter();
         services.map(move |service| (file, service))
     });
+
     let mut types = Scope::default();
     for (service, (file, declared)) in package.services.iter().zip(declared) {
         let name = &service.name;
-        let Some(named) = Named::new(file, &declared.path, name, ("service", name), problems)
-        else {
+        let Some(named) = Named::new(file, &declared.path, name, "service", name, problems) else {
             continue;
         };
-        if types.item(service.type_name(), &named, problems) {
+
+        let is_free = types.item(service.type_name(), &named, problems);
+        if is_free {
             let modules = service.modules(parameters.client, parameters.server);
             scope.companions("module", modules, &named, problems);
         }
+
         check_methods(file, &declared, problems);
     }
 }
@@ -48,9 +51,12 @@ fn check_methods(
     for method in service.methods() {
         let name = method.proto.name();
         let subject = format!("{}.{name}", service.proto.name());
-        if let Some(named) = Named::new(file, &method.path, &subject, ("method", name), problems)
-            && functions.item(names::snake(name), &named, problems)
-        {
+        let Some(named) = Named::new(file, &method.path, &subject, "method", name, problems) else {
+            continue;
+        };
+
+        let is_free = functions.item(names::snake(name), &named, problems);
+        if is_free {
             types.item(names::upper_camel(name), &named, problems);
         }
     }

@@ -4,7 +4,7 @@
 //! zero. It drops all other fields silently.
 
 use prost_types::field_descriptor_proto::{Label, Type};
-use prost_types::{DescriptorProto, FieldDescriptorProto, ServiceDescriptorProto};
+use prost_types::{DescriptorProto, FieldDescriptorProto};
 
 use crate::descriptor::{Element, Sources, decodable_types, is_map_entry};
 use crate::lower::{Aliases, lower};
@@ -25,30 +25,40 @@ pub(super) fn check(
         let Some(types) = field_types(rust) else {
             continue;
         };
+
+        // The first type that `path` covers, other than a message with exactly that name.
         let mut other = None;
         for source in sources.iter() {
             let lowered = lower(source, &Aliases::default(), &mut Problems::default());
             let file = Element::file(&lowered);
-            let (messages, enums) = (file.all_messages(), file.all_enums());
-            for message in messages.iter().filter(|it| !is_map_entry(it.proto)) {
-                if message.full_name != path[1..] {
-                    other = other.or_else(|| {
-                        matches(path, &message.full_name).then(|| message.full_name.clone())
-                    });
-                } else if !is_wrapper(message.proto, &types, sources)
-                    && is_used(packages, parameters, path, rust)
-                {
-                    problems.push(source.problem_of(message, data_loss(rust, &types)));
+            for message in file.all_messages() {
+                if is_map_entry(message.proto) {
+                    continue;
+                }
+
+                if message.full_name == path[1..] {
+                    if !is_wrapper(message.proto, &types, sources)
+                        && is_used(packages, parameters, path, rust)
+                    {
+                        problems.push(source.problem_of(&message, data_loss(rust, &types)));
+                    }
+                } else if other.is_none() && matches(path, &message.full_name) {
+                    other = Some(message.full_name);
                 }
             }
-            other = other.or_else(|| {
-                enums
+
+            if other.is_none() {
+                other = file
+                    .all_enums()
                     .into_iter()
-                    .map(|it| it.full_name)
-                    .find(|it| matches(path, it))
-            });
+                    .map(|item| item.full_name)
+                    .find(|name| matches(path, name));
+            }
         }
-        if let Some(name) = other.filter(|_| names::is_primitive(rust)) {
+
+        if let Some(name) = other
+            && names::is_primitive(rust)
+        {
             problems.push(Problem::new(format!(
                 "parameter `extern_path`: `{rust}` can only replace a single message, but `{path}` covers `{name}`; \
                  use a Rust path that starts with `::` or `crate`"
@@ -60,27 +70,38 @@ pub(super) fn check(
 /// Returns whether a generated method sends the type `path`, or a generated field holds it. A
 /// reply does not count if its method is one-way, or if `rust` is `()`, which asks to ignore it.
 fn is_used(packages: &[Package<'_>], parameters: &Parameters, path: &str, rust: &str) -> bool {
-    let sends = |service: &Element<'_, ServiceDescriptorProto>| {
-        service.proto.method.iter().any(|it| {
-            it.input_type() == path
-                || (it.output_type() == path
+    for source in packages.iter().flat_map(|package| &package.files) {
+        let is_held = source
+            .element()
+            .all_messages()
+            .iter()
+            .filter(|message| parameters.messages && !parameters.is_extern(&message.full_name))
+            .flat_map(|message| &message.proto.field)
+            .any(|field| field.type_name() == path);
+        if is_held {
+            return true;
+        }
+
+        for service in source.element().services() {
+            for method in &service.proto.method {
+                let is_reply = method.output_type() == path
                     && rust != "()"
-                    && !is_one_way(packages, &service.full_name, it.name()))
-        })
-    };
-    packages.iter().flat_map(|it| &it.files).any(|source| {
-        let mut messages = source.element().all_messages();
-        messages.retain(|it| parameters.messages && !parameters.is_extern(&it.full_name));
-        let mut fields = messages.iter().flat_map(|it| &it.proto.field);
-        fields.any(|it| it.type_name() == path) || source.element().services().iter().any(sends)
-    })
+                    && !is_one_way(packages, &service.full_name, method.name());
+                if method.input_type() == path || is_reply {
+                    return true;
+                }
+            }
+        }
+    }
+
+    false
 }
 
 /// Returns the types of field that the Rust type holds without loss, or `None` if it is not a
 /// primitive of prost's.
 fn field_types(rust: &str) -> Option<Vec<Type>> {
     let rust = rust.replace(' ', "");
-    let name = match rust.strip_suffix('>').and_then(|it| it.split_once('<')) {
+    let name = match rust.strip_suffix('>').and_then(|rest| rest.split_once('<')) {
         None => standard_name(&rust)?,
         Some((outer, inner)) => match standard_name(outer.trim_end_matches("::"))? {
             "Box" => return field_types(inner),
@@ -88,7 +109,8 @@ fn field_types(rust: &str) -> Option<Vec<Type>> {
             _ => return None,
         },
     };
-    Some(decodable_types(match name {
+
+    let field_type = match name {
         "()" => return Some(Vec::new()),
         "bool" => Type::Bool,
         "f32" => Type::Float,
@@ -101,7 +123,8 @@ fn field_types(rust: &str) -> Option<Vec<Type>> {
         "String" => return Some(vec![Type::String, Type::Bytes]),
         "Bytes" => Type::Bytes,
         _ => return None,
-    }))
+    };
+    Some(decodable_types(field_type))
 }
 
 /// Returns the name of a type without its module, or `None` if it is from one of the user's crates.
@@ -115,21 +138,24 @@ fn standard_name(path: &str) -> Option<&str> {
         "tonic",
         "gorums_runtime",
     ];
+
     let Some((krate, rest)) = path.trim_start_matches("::").split_once("::") else {
         return Some(path);
     };
-    rest.rsplit("::").next().filter(|_| CRATES.contains(&krate))
+    if !CRATES.contains(&krate) {
+        return None;
+    }
+    rest.rsplit("::").next()
 }
 
 fn is_wrapper(message: &DescriptorProto, types: &[Type], sources: &Sources) -> bool {
-    let is_value = |field: &FieldDescriptorProto| {
+    message.field.iter().all(|field| {
         field.number() == 1
             && types.contains(&field.r#type())
             && field.label() == Label::Optional
             && field.oneof_index.is_none()
             && defaults_to_zero(field, sources)
-    };
-    message.field.iter().all(is_value)
+    })
 }
 
 /// Returns whether the lowered `field` reads as zero if it is absent.
@@ -138,12 +164,18 @@ fn defaults_to_zero(field: &FieldDescriptorProto, sources: &Sources) -> bool {
     match field.r#type() {
         Type::Enum => {
             let name = field.type_name().trim_start_matches('.');
-            let enums = sources.iter().flat_map(|it| it.element().all_enums());
-            let mut values =
-                (enums.filter(|it| it.full_name == name)).flat_map(|it| &it.proto.value);
-            // The first value is the implicit default.
-            let value = values.find(|it| default.is_none_or(|name| it.name() == name));
-            value.is_none_or(|it| it.number() == 0)
+            let mut values = sources
+                .iter()
+                .flat_map(|source| source.element().all_enums())
+                .filter(|item| item.full_name == name)
+                .flat_map(|item| &item.proto.value);
+
+            let default_value = match default {
+                Some(default) => values.find(|value| value.name() == default),
+                // The first value is the implicit default.
+                None => values.next(),
+            };
+            default_value.is_none_or(|value| value.number() == 0)
         }
         Type::String | Type::Bytes => default.is_none_or(str::is_empty),
         _ => matches!(default, None | Some("0" | "0.0" | "false")),
@@ -163,6 +195,7 @@ fn data_loss(rust: &str, types: &[Type]) -> String {
         }
         None => "without fields".to_owned(),
     };
+
     format!(
         "parameter `extern_path`: `{rust}` would lose data, because it only fits a message {shape}; map the message \
          to a type of your own that implements `prost::Message`"
@@ -172,7 +205,7 @@ fn data_loss(rust: &str, types: &[Type]) -> String {
 #[cfg(test)]
 mod tests {
     use prost::Message;
-    use prost_types::MethodDescriptorProto;
+    use prost_types::{MethodDescriptorProto, ServiceDescriptorProto};
 
     use super::*;
     use crate::descriptor::mirror::{self, FeatureSet};
@@ -189,6 +222,7 @@ mod tests {
             "W",
             vec![testing::field("x", Type::Float)],
         )];
+
         let mut with_method = with_field.clone();
         with_field
             .message_type
@@ -203,12 +237,13 @@ mod tests {
             }],
             options: None,
         }];
+
         let parameters = Parameters::new().extern_path(".a.W", "()");
         for imported in [with_field, with_method] {
             let files = [imported, testing::file("b.proto", "b", &["a.proto"])];
             for (generated, is_accepted) in [("a.proto", false), ("b.proto", true)] {
-                let (sources, mut problems) =
-                    (testing::sources(&files, &[generated]), Problems::default());
+                let sources = testing::sources(&files, &[generated]);
+                let mut problems = Problems::default();
                 let packages = model::read(&sources, &parameters, &mut problems);
                 check(&packages, &sources, &parameters, &mut problems);
                 assert_eq!(problems.into_result().is_ok(), is_accepted, "{generated}");
@@ -229,6 +264,7 @@ mod tests {
             testing::message("W", vec![of_type("inner", ".Inner")]),
             testing::message("M", vec![of_type("w", ".W")]),
         ];
+
         let parameters = Parameters::new().extern_path(".W", "::prost::bytes::Bytes");
         // The second presence is `LEGACY_REQUIRED`, and the second encoding `DELIMITED`.
         for (presence, encoding, is_accepted) in [(1, 1, true), (3, 1, false), (1, 2, false)] {
@@ -245,6 +281,7 @@ mod tests {
                 ..Default::default()
             };
             let encoded = [file.encode_to_vec(), edition.encode_to_vec()].concat();
+
             let mut problems = Problems::default();
             let sources = Sources::decode(&[encoded], &["a.proto".to_owned()]).unwrap();
             let packages = model::read(&sources, &parameters, &mut problems);
