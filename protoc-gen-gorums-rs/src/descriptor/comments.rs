@@ -8,26 +8,33 @@ use super::mirror;
 /// protoc copies comments verbatim, but prost only decodes valid UTF-8.
 pub(crate) fn in_utf8(descriptor: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut file = mirror::RawFile::decode(descriptor)?;
+
     let locations = file
         .source_code_info
         .iter_mut()
         .flat_map(|info| &mut info.location);
     for location in locations {
-        let comments = [
-            &mut location.leading_comments,
-            &mut location.trailing_comments,
-        ];
-        let comments = comments.into_iter().flatten();
-        for comment in comments.chain(&mut location.leading_detached_comments) {
-            let mut text = String::with_capacity(comment.len());
-            for chunk in comment.utf8_chunks() {
-                text.push_str(chunk.valid());
-                text.extend(chunk.invalid().iter().copied().map(char::from));
-            }
-            *comment = text.into_bytes();
+        let comments = location
+            .leading_comments
+            .iter_mut()
+            .chain(&mut location.trailing_comments)
+            .chain(&mut location.leading_detached_comments);
+        for comment in comments {
+            *comment = decode_text(comment).into_bytes();
         }
     }
+
     Ok(file.encode_to_vec())
+}
+
+/// Decodes `bytes` as UTF-8, and its invalid parts as Latin-1.
+fn decode_text(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text
 }
 
 #[cfg(test)]
@@ -61,10 +68,12 @@ mod tests {
             }),
             syntax: Some("proto3".to_owned()),
         };
+
         let mut bytes = file("caf!").encode_to_vec();
         let letter = bytes.iter().position(|byte| *byte == b'!').unwrap();
         bytes[letter] = 0xe9;
         assert!(FileDescriptorProto::decode(&*bytes).is_err());
+
         let converted = in_utf8(&bytes).unwrap();
         assert_eq!(FileDescriptorProto::decode(&*converted), Ok(file("café")));
     }

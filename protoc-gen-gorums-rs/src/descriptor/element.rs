@@ -9,6 +9,17 @@ use prost_types::{
 
 use super::qualified;
 
+// The field numbers in `descriptor.proto` that make up an element's path.
+const FILE_MESSAGE: i32 = 4;
+const FILE_ENUM: i32 = 5;
+const FILE_SERVICE: i32 = 6;
+const MESSAGE_FIELD: i32 = 2;
+const MESSAGE_NESTED: i32 = 3;
+const MESSAGE_ENUM: i32 = 4;
+const MESSAGE_ONEOF: i32 = 8;
+const ENUM_VALUE: i32 = 2;
+const SERVICE_METHOD: i32 = 2;
+
 /// A file or one of its declarations: a message, field, service and so on.
 #[derive(Debug)]
 pub(crate) struct Element<'a, T> {
@@ -21,13 +32,18 @@ pub(crate) struct Element<'a, T> {
 
 impl<'a, T> Element<'a, T> {
     /// Returns the child elements `protos`, which the descriptor stores in field `number`.
-    fn inner<U>(&self, number: i32, protos: &'a [U], name: fn(&U) -> &str) -> Vec<Element<'a, U>> {
-        let inner = protos.iter().zip(0..).map(|(proto, index)| Element {
+    fn children<U>(
+        &self,
+        number: i32,
+        protos: &'a [U],
+        name: fn(&U) -> &str,
+    ) -> Vec<Element<'a, U>> {
+        let children = protos.iter().zip(0..).map(|(proto, index)| Element {
             full_name: qualified(&self.full_name, name(proto)),
             path: [&self.path[..], &[number, index]].concat(),
             proto,
         });
-        inner.collect()
+        children.collect()
     }
 }
 
@@ -41,23 +57,31 @@ impl<'a> Element<'a, FileDescriptorProto> {
     }
 
     pub(crate) fn messages(&self) -> Vec<Element<'a, DescriptorProto>> {
-        self.inner(4, &self.proto.message_type, DescriptorProto::name)
+        self.children(
+            FILE_MESSAGE,
+            &self.proto.message_type,
+            DescriptorProto::name,
+        )
     }
 
     pub(crate) fn enums(&self) -> Vec<Element<'a, EnumDescriptorProto>> {
-        self.inner(5, &self.proto.enum_type, EnumDescriptorProto::name)
+        self.children(FILE_ENUM, &self.proto.enum_type, EnumDescriptorProto::name)
     }
 
     pub(crate) fn services(&self) -> Vec<Element<'a, ServiceDescriptorProto>> {
-        self.inner(6, &self.proto.service, ServiceDescriptorProto::name)
+        self.children(
+            FILE_SERVICE,
+            &self.proto.service,
+            ServiceDescriptorProto::name,
+        )
     }
 
     /// Returns all messages, including nested ones.
     pub(crate) fn all_messages(&self) -> Vec<Element<'a, DescriptorProto>> {
         let mut messages = self.messages();
         let mut next = 0;
-        while let Some(inner) = messages.get(next).map(|outer| outer.messages()) {
-            messages.extend(inner);
+        while let Some(children) = messages.get(next).map(|outer| outer.messages()) {
+            messages.extend(children);
             next += 1;
         }
         messages
@@ -73,41 +97,66 @@ impl<'a> Element<'a, FileDescriptorProto> {
 
 impl<'a> Element<'a, DescriptorProto> {
     pub(crate) fn fields(&self) -> Vec<Element<'a, FieldDescriptorProto>> {
-        self.inner(2, &self.proto.field, FieldDescriptorProto::name)
+        self.children(MESSAGE_FIELD, &self.proto.field, FieldDescriptorProto::name)
     }
 
     pub(crate) fn messages(&self) -> Vec<Element<'a, DescriptorProto>> {
-        self.inner(3, &self.proto.nested_type, DescriptorProto::name)
+        self.children(
+            MESSAGE_NESTED,
+            &self.proto.nested_type,
+            DescriptorProto::name,
+        )
     }
 
     pub(crate) fn enums(&self) -> Vec<Element<'a, EnumDescriptorProto>> {
-        self.inner(4, &self.proto.enum_type, EnumDescriptorProto::name)
+        self.children(
+            MESSAGE_ENUM,
+            &self.proto.enum_type,
+            EnumDescriptorProto::name,
+        )
     }
 
     /// Returns the name that `boxed` and `field_attribute` match. Unlike the full name, it includes
     /// the field's oneof.
     pub(crate) fn field_path(&self, field: &FieldDescriptorProto) -> String {
-        let index = field.oneof_index.filter(|_| in_oneof(field));
-        match index.and_then(|index| self.proto.oneof_decl.get(usize::try_from(index).ok()?)) {
+        let oneof = field
+            .oneof_index
+            .filter(|_| in_oneof(field))
+            .and_then(|index| usize::try_from(index).ok())
+            .and_then(|index| self.proto.oneof_decl.get(index));
+
+        match oneof {
             Some(oneof) => format!("{}.{}.{}", self.full_name, oneof.name(), field.name()),
             None => qualified(&self.full_name, field.name()),
         }
     }
 
     pub(crate) fn oneofs(&self) -> Vec<Element<'a, OneofDescriptorProto>> {
-        self.inner(8, &self.proto.oneof_decl, OneofDescriptorProto::name)
+        self.children(
+            MESSAGE_ONEOF,
+            &self.proto.oneof_decl,
+            OneofDescriptorProto::name,
+        )
     }
 }
 
 impl<'a> Element<'a, EnumDescriptorProto> {
     pub(crate) fn values(&self) -> Vec<Element<'a, EnumValueDescriptorProto>> {
-        self.inner(2, &self.proto.value, EnumValueDescriptorProto::name)
+        self.children(
+            ENUM_VALUE,
+            &self.proto.value,
+            EnumValueDescriptorProto::name,
+        )
     }
 }
 
 impl<'a> Element<'a, ServiceDescriptorProto> {
     pub(crate) fn methods(&self) -> Vec<Element<'a, MethodDescriptorProto>> {
-        self.inner(2, &self.proto.method, MethodDescriptorProto::name)
+        self.children(
+            SERVICE_METHOD,
+            &self.proto.method,
+            MethodDescriptorProto::name,
+        )
     }
 }
 
@@ -120,6 +169,7 @@ pub(crate) fn is_map_entry(message: &DescriptorProto) -> bool {
 /// Returns the types whose encoding a field of type `target` decodes without loss, `target` first.
 pub(crate) fn decodable_types(target: Type) -> Vec<Type> {
     use Type::{Bool, Enum, Int32, Int64, Uint32, Uint64};
+
     let others: &[Type] = match target {
         Int32 | Uint32 | Enum => &[Int32, Uint32, Enum, Bool],
         Int64 | Uint64 => &[Int64, Uint64, Int32, Uint32, Enum, Bool],
@@ -141,6 +191,8 @@ pub(crate) fn in_oneof(field: &FieldDescriptorProto) -> bool {
 /// Returns the full name of the message or group that a singular field stores inline.
 pub(crate) fn embedded_message(field: &FieldDescriptorProto) -> Option<&str> {
     let is_message = matches!(field.r#type(), Type::Message | Type::Group);
-    (is_message && field.label() != Label::Repeated)
-        .then(|| field.type_name().trim_start_matches('.'))
+    if !is_message || field.label() == Label::Repeated {
+        return None;
+    }
+    Some(field.type_name().trim_start_matches('.'))
 }

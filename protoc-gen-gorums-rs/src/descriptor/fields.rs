@@ -18,15 +18,16 @@ pub(crate) fn read(mut bytes: &[u8]) -> Result<Vec<(u32, Value<'_>)>, DecodeErro
     let mut fields = Vec::new();
     while !bytes.is_empty() {
         let (number, wire_type) = decode_key(&mut bytes)?;
-        let mut value = bytes;
+        let start = bytes;
         skip_field(wire_type, number, &mut bytes, DecodeContext::default())?;
-        value = &value[..value.len() - bytes.len()];
+        let mut encoded = &start[..start.len() - bytes.len()];
+
         let value = match wire_type {
-            WireType::Varint => Value::Varint(decode_varint(&mut value)?),
+            WireType::Varint => Value::Varint(decode_varint(&mut encoded)?),
             WireType::LengthDelimited => {
                 // Skip the length prefix.
-                decode_varint(&mut value)?;
-                Value::Bytes(value)
+                decode_varint(&mut encoded)?;
+                Value::Bytes(encoded)
             }
             _ => Value::Other,
         };

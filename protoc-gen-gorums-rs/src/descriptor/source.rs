@@ -60,6 +60,8 @@ impl Source {
             .location
             .iter()
             .find(|location| location.path == path)?;
+
+        // Spans count lines from zero.
         let line = u32::try_from(*location.span.first()?).ok()?;
         Some(line + 1)
     }

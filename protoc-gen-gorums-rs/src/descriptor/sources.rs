@@ -29,17 +29,9 @@ impl Sources {
         for (index, bytes) in files.iter().enumerate() {
             match Source::decode(bytes.as_ref()) {
                 Ok(source) => sources.push(source),
-                Err(error) => problems.push(match mirror::FileName::decode(bytes.as_ref()) {
-                    Ok(file) if !file.name.is_empty() => Problem::in_file(
-                        file.name,
-                        format!("invalid descriptor: {error}; save the file as UTF-8 and recompile it with protoc"),
-                    ),
-                    _ => Problem::new(format!(
-                        "the descriptor of file {} of {} cannot be read: {error}; regenerate the descriptors with protoc",
-                        index + 1,
-                        files.len(),
-                    )),
-                }),
+                Err(error) => {
+                    problems.push(undecodable(bytes.as_ref(), &error, index, files.len()));
+                }
             }
         }
         problems.into_result()?;
@@ -56,6 +48,7 @@ impl Sources {
             })
             .collect();
         problems.into_result()?;
+
         Ok(Self {
             files: sources,
             to_generate: to_generate.iter().cloned().collect(),
@@ -76,7 +69,6 @@ impl Sources {
     ///
     /// With `compile_well_known_types`, the result includes the imported well-known types.
     pub(crate) fn packages(&self, parameters: &Parameters) -> BTreeMap<&str, Vec<&Source>> {
-        let mut packages = BTreeMap::<&str, Vec<&Source>>::new();
         let wanted: HashSet<&str> = self
             .files
             .iter()
@@ -92,13 +84,17 @@ impl Sources {
         if parameters.compile_well_known_types {
             files.extend(self.well_known(&files));
         }
+
+        let mut packages = BTreeMap::<&str, Vec<&Source>>::new();
         for file in files {
             packages.entry(file.package()).or_default().push(file);
         }
+
         // The order of imports depends on the compiler; the code must not.
         for files in packages.values_mut() {
             files.sort_by_key(|file| file.name());
         }
+
         packages
     }
 
@@ -108,11 +104,14 @@ impl Sources {
         let options = self.files.iter().filter(|file| file.package() == "gorums");
         let imported = self.imported(files.iter().copied());
         let by_options = self.imported(options);
-        let belongs = |name: &str| {
-            imported.contains(name) || self.to_generate.contains(name) && !by_options.contains(name)
-        };
-        let all = self.files.iter();
-        all.filter(|file| file.package() == WELL_KNOWN && belongs(file.name()))
+
+        self.files
+            .iter()
+            .filter(|file| file.package() == WELL_KNOWN)
+            .filter(|file| {
+                imported.contains(file.name())
+                    || (self.is_requested(file) && !by_options.contains(file.name()))
+            })
             .collect()
     }
 
@@ -120,13 +119,33 @@ impl Sources {
     fn imported<'a>(&'a self, files: impl Iterator<Item = &'a Source>) -> HashSet<&'a str> {
         let by_name: HashMap<&str, &Source> =
             self.files.iter().map(|file| (file.name(), file)).collect();
-        let imports = |file: &'a Source| {
-            let imports = file.proto.dependency.iter();
-            let imports = imports.filter_map(|name| by_name.get(name.as_str()));
-            let imports = imports.filter(|import| import.package() != "gorums");
-            imports.map(|import| import.name())
+        let imports_of = |file: &'a Source| {
+            file.proto
+                .dependency
+                .iter()
+                .filter_map(|name| by_name.get(name.as_str()))
+                .filter(|import| import.package() != "gorums")
+                .map(|import| import.name())
         };
-        reachable(files.flat_map(imports), |name| imports(by_name[name]))
+
+        reachable(files.flat_map(imports_of), |name| imports_of(by_name[name]))
+    }
+}
+
+/// Describes a descriptor that failed to decode. If even its name is unreadable, the problem
+/// identifies it by its `index` among `count` files.
+fn undecodable(bytes: &[u8], error: &DecodeError, index: usize, count: usize) -> Problem {
+    match mirror::FileName::decode(bytes) {
+        Ok(file) if !file.name.is_empty() => Problem::in_file(
+            file.name,
+            format!(
+                "invalid descriptor: {error}; save the file as UTF-8 and recompile it with protoc"
+            ),
+        ),
+        _ => Problem::new(format!(
+            "the descriptor of file {} of {count} cannot be read: {error}; regenerate the descriptors with protoc",
+            index + 1,
+        )),
     }
 }
 
@@ -140,12 +159,13 @@ pub(crate) const WELL_KNOWN: &str = "google.protobuf";
 ///
 /// Returns an error if `set` is not a valid file descriptor set.
 pub fn split_descriptor_set(set: &[u8]) -> Result<Vec<Vec<u8>>, DecodeError> {
-    let files = mirror::FileSet::decode(set)?.file.into_iter();
-    let in_utf8 = |file: Vec<u8>| match FileDescriptorProto::decode(&*file) {
-        Ok(_) => Ok(file),
-        Err(_) => comments::in_utf8(&file),
-    };
-    files.map(in_utf8).collect()
+    let mut files = mirror::FileSet::decode(set)?.file;
+    for file in &mut files {
+        if FileDescriptorProto::decode(file.as_slice()).is_err() {
+            *file = comments::in_utf8(file)?;
+        }
+    }
+    Ok(files)
 }
 
 #[cfg(test)]
@@ -196,6 +216,7 @@ mod tests {
             let files = packages.get("google.protobuf").into_iter().flatten();
             files.map(|file| file.name().to_owned()).collect::<Vec<_>>()
         };
+
         let imported = ["any.proto", "type.proto"];
         assert_eq!(names(&["a.proto"]), imported);
         assert_eq!(names(&["a.proto", "descriptor.proto"]), imported);
@@ -211,6 +232,7 @@ mod tests {
             problems.to_string(),
             "b.proto: missing descriptor; pass the descriptors of this file and all its imports"
         );
+
         let problems = Sources::decode(&[[0xff]], &[]).unwrap_err();
         assert!(
             problems
