@@ -34,6 +34,7 @@ pub(crate) fn complete(
         docs,
         done: Vec::new(),
     };
+
     let declared = Element::file(file);
     for message in declared.all_messages() {
         completion.message(&message);
@@ -47,6 +48,7 @@ pub(crate) fn complete(
             completion.document(&method, Vec::new());
         }
     }
+
     file.source_code_info = Some(SourceCodeInfo {
         location: completion.done,
     });
@@ -64,13 +66,16 @@ struct Completion<'a> {
 
 impl Completion<'_> {
     fn take_comment<T>(&mut self, element: &Element<'_, T>) -> Vec<String> {
-        let known = self
-            .known
-            .remove(&element.path)
-            .filter(|_| !any_matches(self.disabled, &element.full_name));
-        let comments = known.map(|known| [known.leading_comments, known.trailing_comments]);
+        let Some(location) = self.known.remove(&element.path) else {
+            return Vec::new();
+        };
+        if any_matches(self.disabled, &element.full_name) {
+            return Vec::new();
+        }
+
+        let comments = [location.leading_comments, location.trailing_comments];
         let mut lines = Vec::new();
-        for comment in comments.into_iter().flatten().flatten() {
+        for comment in comments.into_iter().flatten() {
             let comment = markdown::clean(&comment);
             if !lines.is_empty() && !comment.is_empty() {
                 lines.push(String::new());
@@ -83,16 +88,22 @@ impl Completion<'_> {
     /// Records an element's comment and `attributes`.
     fn document<T>(&mut self, element: &Element<'_, T>, attributes: Vec<&'static str>) {
         let lines = self.take_comment(element);
-        let is_needed = !lines.is_empty() || !attributes.is_empty();
+        let placeholder = if lines.is_empty() && attributes.is_empty() {
+            None
+        } else {
+            Some(self.docs.add(lines, attributes))
+        };
+
         let location = Location {
             path: element.path.clone(),
-            leading_comments: is_needed.then(|| self.docs.add(lines, attributes)),
+            leading_comments: placeholder,
             ..Default::default()
         };
         self.done.push(location);
     }
 
-    /// Returns the deprecation attributes for a message or oneof with these fields.
+    /// Returns the deprecation attributes for a message or oneof with these fields. `name` is the
+    /// full name of the message, or empty for a oneof.
     fn attributes<'m>(
         &self,
         message: &DescriptorProto,
@@ -100,10 +111,12 @@ impl Completion<'_> {
         fields: impl IntoIterator<Item = &'m FieldDescriptorProto>,
     ) -> Vec<&'static str> {
         if self.deprecated.contains(&format!(".{name}")) {
-            return vec![DEPRECATED];
+            vec![DEPRECATED]
+        } else if self.deprecated.has_field(message, fields) {
+            vec!["#[allow(deprecated)]"]
+        } else {
+            Vec::new()
         }
-        let uses_deprecated = self.deprecated.has_field(message, fields);
-        Vec::from_iter(uses_deprecated.then_some("#[allow(deprecated)]"))
     }
 
     fn message(&mut self, message: &Element<'_, DescriptorProto>) {
@@ -114,23 +127,28 @@ impl Completion<'_> {
             // prost may derive an accessor named `len`.
             attributes.push("#[allow(clippy::len_without_is_empty)]");
         }
+
         for field in message.fields() {
             self.document(&field, Vec::new());
         }
+
         for (oneof, index) in message.oneofs().iter().zip(0..) {
-            let is_variant =
-                |field: &FieldDescriptorProto| in_oneof(field) && field.oneof_index == Some(index);
-            let variants = fields.iter().filter(|field| is_variant(field));
-            let attributes = self.attributes(message.proto, "", variants);
-            self.document(oneof, attributes);
+            let variants = fields
+                .iter()
+                .filter(|field| in_oneof(field) && field.oneof_index == Some(index));
+            let oneof_attributes = self.attributes(message.proto, "", variants);
+            self.document(oneof, oneof_attributes);
         }
+
         self.document(message, attributes);
     }
 
     fn enumeration(&mut self, item: &Element<'_, EnumDescriptorProto>) {
-        let name = &item.full_name;
-        let is_deprecated = self.deprecated.contains(&format!(".{name}"));
-        let attributes = Vec::from_iter(is_deprecated.then_some(DEPRECATED));
+        let mut attributes = Vec::new();
+        if self.deprecated.contains(&format!(".{}", item.full_name)) {
+            attributes.push(DEPRECATED);
+        }
+
         for value in item.values() {
             self.document(&value, Vec::new());
         }

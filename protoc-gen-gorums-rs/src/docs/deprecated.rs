@@ -22,6 +22,7 @@ impl Deprecated {
                     names.insert(format!(".{}", message.full_name));
                 }
             }
+
             for item in file.all_enums() {
                 let options = item.proto.options.as_ref();
                 if options.is_some_and(EnumOptions::deprecated) {
@@ -44,11 +45,17 @@ impl Deprecated {
         fields: impl IntoIterator<Item = &'a FieldDescriptorProto>,
     ) -> bool {
         fields.into_iter().any(|field| {
-            let (_, last) = field.type_name().rsplit_once('.').unwrap_or_default();
-            let nested = message.nested_type.iter();
-            let mut entries = nested.filter(|nested| is_map_entry(nested) && nested.name() == last);
-            let mut values = entries.by_ref().flat_map(|entry| &entry.field);
-            self.contains(field.type_name()) || values.any(|value| self.contains(value.type_name()))
+            if self.contains(field.type_name()) {
+                return true;
+            }
+
+            let (_, entry_name) = field.type_name().rsplit_once('.').unwrap_or_default();
+            message
+                .nested_type
+                .iter()
+                .filter(|nested| is_map_entry(nested) && nested.name() == entry_name)
+                .flat_map(|entry| &entry.field)
+                .any(|value| self.contains(value.type_name()))
         })
     }
 }

@@ -7,26 +7,28 @@ pub(super) fn escape(prose: &str) -> String {
     let mut escaped = String::with_capacity(prose.len());
     let mut rest = prose;
     while let Some(letter) = rest.chars().next() {
-        let kept = match letter {
+        let kept_len = match letter {
             '\\' => rest.chars().take(2).map(char::len_utf8).sum(),
             '`' => code_span(rest),
             '[' => url_link(rest),
             '<' => bracketed_url(rest),
             _ => 0,
         };
-        if kept > 0 {
-            let (kept, after) = rest.split_at(kept);
+        if kept_len > 0 {
+            let (kept, after) = rest.split_at(kept_len);
             escaped.push_str(kept);
             rest = after;
             continue;
         }
-        let url = bare_url(rest);
-        if url > 0 && !escaped.ends_with(char::is_alphanumeric) {
-            let (url, after) = rest.split_at(url);
+
+        let url_len = bare_url(rest);
+        if url_len > 0 && !escaped.ends_with(char::is_alphanumeric) {
+            let (url, after) = rest.split_at(url_len);
             escaped.extend(["<", url, ">"]);
             rest = after;
             continue;
         }
+
         let after = &rest[letter.len_utf8()..];
         if is_markup(letter, after) {
             escaped.push('\\');
@@ -47,18 +49,21 @@ fn is_markup(letter: char, after: &str) -> bool {
 
 /// Returns the length of the leading code span, or of its opening backticks if it is unclosed.
 fn code_span(text: &str) -> usize {
-    let count = |text: &str| text.len() - text.trim_start_matches('`').len();
-    let marks = count(text);
-    let mut end = marks;
+    let opening = leading_backticks(text);
+    let mut end = opening;
     while let Some(next) = text[end..].find('`') {
         end += next;
-        let others = count(&text[end..]);
-        end += others;
-        if others == marks {
+        let closing = leading_backticks(&text[end..]);
+        end += closing;
+        if closing == opening {
             return end;
         }
     }
-    marks
+    opening
+}
+
+pub(super) fn leading_backticks(text: &str) -> usize {
+    text.len() - text.trim_start_matches('`').len()
 }
 
 /// Returns the length of the leading URL without trailing punctuation, or 0.
@@ -66,10 +71,13 @@ fn bare_url(text: &str) -> usize {
     if !is_url(text) {
         return 0;
     }
-    let is_end = |c: char| c.is_whitespace() || "()<>\"`\\".contains(c);
-    let url = text.split(is_end).next().unwrap_or_default();
-    let is_after = |c: char| ".,;:!?'*_~|".contains(c) || (c == ']' && !url.contains('['));
-    let url = url.trim_end_matches(is_after);
+
+    let word = text
+        .split(|c: char| c.is_whitespace() || "()<>\"`\\".contains(c))
+        .next()
+        .unwrap_or_default();
+    let url = word
+        .trim_end_matches(|c: char| ".,;:!?'*_~|".contains(c) || (c == ']' && !word.contains('[')));
     if is_url(url) { url.len() } else { 0 }
 }
 

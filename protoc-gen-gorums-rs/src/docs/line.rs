@@ -1,5 +1,14 @@
 //! Classifies single lines of a comment.
 
+// The limits that CommonMark sets for the markers of blocks.
+pub(super) const MIN_FENCE_MARKS: usize = 3;
+const MIN_RULE_MARKS: usize = 3;
+const MAX_HEADING_MARKS: usize = 6;
+const MAX_ITEM_DIGITS: usize = 9;
+
+/// The width of a list marker without its number: one punctuation mark and a space.
+const BULLET_WIDTH: usize = 2;
+
 /// Removes control and bidirectional override characters, which rustc rejects in comments, and
 /// expands tabs for clippy.
 pub(super) fn printable(line: &str) -> String {
@@ -20,7 +29,7 @@ pub(super) fn fence(text: &str) -> Option<&str> {
     let mark = text.chars().next().filter(|c| "`~".contains(*c))?;
     let language = text.trim_start_matches(mark);
     let fence = &text[..text.len() - language.len()];
-    let is_fence = fence.len() >= 3 && !(mark == '`' && language.contains('`'));
+    let is_fence = fence.len() >= MIN_FENCE_MARKS && !(mark == '`' && language.contains('`'));
     is_fence.then_some(fence)
 }
 
@@ -32,14 +41,15 @@ pub(super) fn closes(text: &str, fence: &str) -> bool {
 /// Returns the width of the list marker if `text` is a list item.
 pub(super) fn item_width(text: &str) -> Option<usize> {
     if ["- ", "* ", "+ "].iter().any(|mark| text.starts_with(mark)) {
-        return Some(2);
+        return Some(BULLET_WIDTH);
     }
+
     let digits = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit()).len();
-    let numbered = (1..=9).contains(&digits)
+    let is_numbered = (1..=MAX_ITEM_DIGITS).contains(&digits)
         && [". ", ") "]
             .iter()
             .any(|mark| text[digits..].starts_with(mark));
-    numbered.then_some(digits + 2)
+    is_numbered.then_some(digits + BULLET_WIDTH)
 }
 
 /// Returns whether `item` can interrupt a paragraph to start a list.
@@ -51,7 +61,7 @@ pub(super) fn begins_list(item: &str) -> bool {
 /// Returns whether `text` is a horizontal rule or a heading underline.
 pub(super) fn is_rule(text: &str) -> bool {
     let marks = text.replace(' ', "");
-    marks.len() >= 3
+    marks.len() >= MIN_RULE_MARKS
         && ['-', '*', '_']
             .into_iter()
             .any(|mark| is_made_of(&marks, mark))
@@ -70,7 +80,8 @@ fn is_made_of(text: &str, letter: char) -> bool {
 
 pub(super) fn is_heading(text: &str) -> bool {
     let rest = text.trim_start_matches('#');
-    (1..=6).contains(&(text.len() - rest.len())) && (rest.is_empty() || rest.starts_with(' '))
+    let marks = text.len() - rest.len();
+    (1..=MAX_HEADING_MARKS).contains(&marks) && (rest.is_empty() || rest.starts_with(' '))
 }
 
 /// Escapes a leading block quote, heading, table or list marker, which would change how the
@@ -79,10 +90,11 @@ pub(super) fn protect(text: &str) -> String {
     if text.starts_with('>') || text == "--" || is_delimiter_row(text) || is_made_of(text, '=') {
         return format!("\\{text}");
     }
+
     // An item may also be empty.
     match item_width(&format!("{text} ")) {
         Some(width) if begins_list(text) || text.len() < width => {
-            let (number, rest) = text.split_at(width - 2);
+            let (number, rest) = text.split_at(width - BULLET_WIDTH);
             format!("{number}\\{rest}")
         }
         _ => text.to_owned(),

@@ -3,10 +3,14 @@
 //! Without this, rustdoc would compile indented text as doctests and parse brackets as HTML or
 //! links. The content of code blocks is preserved.
 
-use super::escape::escape;
+use super::escape::{escape, leading_backticks};
 use super::line::{
-    begins_list, closes, fence, is_heading, is_rule, item_width, printable, protect,
+    MIN_FENCE_MARKS, begins_list, closes, fence, is_heading, is_rule, item_width, printable,
+    protect,
 };
+
+/// The indentation that makes a line a code block in CommonMark.
+const CODE_INDENT_SPACES: usize = 4;
 
 /// Returns the lines of `comment`, sanitized for rustdoc.
 pub(super) fn clean(comment: &str) -> Vec<String> {
@@ -45,12 +49,13 @@ impl Cleaner {
     fn line(&mut self, line: &str) {
         let text = line.trim_start_matches(' ');
         let indent = line.len() - text.len();
+
         match &self.block {
             Block::Fence {
                 fence,
                 indent: opened,
             } => {
-                if indent < opened + 4 && closes(text, fence) {
+                if indent < opened + CODE_INDENT_SPACES && closes(text, fence) {
                     let fence = fence.clone();
                     self.push(&fence);
                     self.block = Block::None;
@@ -67,11 +72,13 @@ impl Cleaner {
             }
             _ => {}
         }
+
         if text.is_empty() {
             self.end_block();
             self.push("");
             return;
         }
+
         if matches!(self.block, Block::Code { .. }) {
             self.end_block();
         }
@@ -83,13 +90,14 @@ impl Cleaner {
         let depth = self.items.partition_point(|column| *column <= indent);
         let base = depth.checked_sub(1).map_or(0, |last| self.items[last]);
         let in_paragraph = matches!(self.block, Block::Paragraph { .. });
-        if indent >= base + 4 && !in_paragraph {
+
+        if indent >= base + CODE_INDENT_SPACES && !in_paragraph {
             self.items.truncate(depth);
             self.block = Block::Code {
                 start: self.lines.len(),
-                indent: base + 4,
+                indent: base + CODE_INDENT_SPACES,
             };
-            self.push(&line[base + 4..]);
+            self.push(&line[base + CODE_INDENT_SPACES..]);
         } else if let Some(fence) = fence(text) {
             self.end_block();
             self.items.truncate(depth);
@@ -101,16 +109,13 @@ impl Cleaner {
         } else if let Some(width) = item_width(text)
             && !(in_paragraph && depth == self.items.len() && !begins_list(text))
         {
-            let (mark, item) = text.split_at(width);
-            let indent = indent + width + item.len() - item.trim_start().len();
+            let (mark, rest) = text.split_at(width);
+            let content = rest.trim_start();
+            let content_indent = line.len() - content.len();
+
             self.end_block();
             self.items.truncate(depth);
-            self.item(
-                mark,
-                item.trim_start(),
-                line.len() - text.len() - base,
-                indent,
-            );
+            self.item(mark, content, indent - base, content_indent);
         } else if in_paragraph {
             self.continue_paragraph(text);
         } else {
@@ -132,20 +137,25 @@ impl Cleaner {
 
     /// Opens a list item. `indent` is relative to the parent item, and `text_indent` is the
     /// original content column.
-    fn item(&mut self, mark: &str, text: &str, indent: usize, text_indent: usize) {
+    fn item(&mut self, mark: &str, mut text: &str, indent: usize, mut text_indent: usize) {
         // A larger margin would make it code.
-        let margin = self.column() + indent.min(3);
-        let (mut marks, mut text, mut text_indent) = (mark.to_owned(), text, text_indent);
+        let margin = self.column() + indent.min(CODE_INDENT_SPACES - 1);
+        let mut marks = mark.to_owned();
         let start = self.lines.len();
         self.items.push(margin + marks.len());
-        while let Some(width) = item_width(text).filter(|_| !is_rule(text)) {
+
+        // One line can open several nested items, as in `- 1. text`.
+        while let Some(width) = item_width(text)
+            && !is_rule(text)
+        {
             let (mark, item) = text.split_at(width);
             text = item.trim_start();
             text_indent += width + item.len() - text.len();
             marks.push_str(mark);
             self.items.push(margin + marks.len());
         }
-        let margin = " ".repeat(margin);
+
+        let padding = " ".repeat(margin);
         if let Some(fence) = fence(text) {
             // An empty item cannot follow a paragraph.
             self.push("");
@@ -154,12 +164,13 @@ impl Cleaner {
                 several if several.contains(' ') => several.replace(['-', '*'], "+"),
                 mark => mark.to_owned(),
             };
-            self.lines.push(format!("{margin}{marks}"));
+            self.lines.push(format!("{padding}{marks}"));
             self.open_fence(fence, text_indent);
         } else if is_heading(text) || is_rule(text) {
-            self.lines.push(format!("{margin}{marks}{}", escape(text)));
+            self.lines.push(format!("{padding}{marks}{}", escape(text)));
         } else {
-            self.lines.push(format!("{margin}{marks}{}", protect(text)));
+            self.lines
+                .push(format!("{padding}{marks}{}", protect(text)));
             self.block = Block::Paragraph { start };
         }
     }
@@ -180,21 +191,29 @@ impl Cleaner {
                 let text = escape(&self.lines.split_off(start).join("\n"));
                 self.lines.extend(text.lines().map(str::to_owned));
             }
-            Block::Code { start, .. } => {
-                let mut after = self.lines.split_off(start);
-                let blank = after.iter().rev().take_while(|line| line.is_empty());
-                let blank = after.split_off(after.len() - blank.count());
-                let longest = after.iter().map(|line| {
-                    let code = line.trim_start();
-                    code.len() - code.trim_start_matches('`').len()
-                });
-                let fence = "`".repeat(longest.max().unwrap_or(0).max(2) + 1);
-                self.push(&format!("{fence}text"));
-                self.lines.extend(after);
-                self.push(&fence);
-                self.lines.extend(blank);
-            }
+            Block::Code { start, .. } => self.fence_code(start),
         }
+    }
+
+    /// Puts fences around the indented code that begins at output line `start`. Trailing blank
+    /// lines stay outside.
+    fn fence_code(&mut self, start: usize) {
+        let mut code = self.lines.split_off(start);
+        let blank_count = code.iter().rev().take_while(|line| line.is_empty()).count();
+        let blank_lines = code.split_off(code.len() - blank_count);
+
+        // Use more backticks than any line starts with, so that no line closes the fence.
+        let most_backticks = code
+            .iter()
+            .map(|line| leading_backticks(line.trim_start()))
+            .max()
+            .unwrap_or(0);
+        let fence = "`".repeat(MIN_FENCE_MARKS.max(most_backticks + 1));
+
+        self.push(&format!("{fence}text"));
+        self.lines.extend(code);
+        self.push(&fence);
+        self.lines.extend(blank_lines);
     }
 
     /// Returns the content column of the innermost open list item.
@@ -210,6 +229,7 @@ impl Cleaner {
             }
             return;
         }
+
         let margin = " ".repeat(self.column());
         self.lines.push(format!("{margin}{text}"));
     }
@@ -220,6 +240,7 @@ impl Cleaner {
             self.push(&fence);
         }
         self.end_block();
+
         while self.lines.last().is_some_and(String::is_empty) {
             self.lines.pop();
         }

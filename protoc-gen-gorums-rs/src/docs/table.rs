@@ -45,10 +45,11 @@ impl Docs {
                 filled.extend([line, "\n"]);
                 continue;
             };
+
             let margin = &line[..line.len() - text.len()];
-            for line in lines {
-                let space = if line.is_empty() { "" } else { " " };
-                filled.extend([margin, "///", space, line, "\n"]);
+            for doc_line in lines {
+                let space = if doc_line.is_empty() { "" } else { " " };
+                filled.extend([margin, "///", space, doc_line, "\n"]);
             }
             for attribute in attributes {
                 filled.extend([margin, attribute, "\n"]);
@@ -70,6 +71,7 @@ mod tests {
             vec!["#[deprecated]"],
         );
         let second = docs.add(vec!["a[0]".to_owned()], Vec::new());
+
         let code = format!("/// {second}\nmod m {{\n    /// {first}\n    struct S;\n}}\n");
         let filled = "/// a[0]\nmod m {\n    /// One.\n    ///\n    ///   Two.\n    #[deprecated]\n    struct S;\n}\n";
         assert_eq!(docs.fill(&code), filled);
