@@ -11,11 +11,15 @@ use crate::model::Form;
 /// Emits the trait and its implementation for the configuration type. Returns `None` if the service
 /// has no calls.
 pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<TokenStream> {
-    let calls = service.methods.iter();
-    let calls: Vec<Call> = calls.filter_map(|code| Call::new(code, names)).collect();
+    let calls: Vec<Call> = service
+        .methods
+        .iter()
+        .filter_map(|code| Call::new(code, names))
+        .collect();
     if calls.is_empty() {
         return None;
     }
+
     let Names {
         calls: name,
         configuration,
@@ -31,14 +35,23 @@ pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<To
         "",
         "A mock only needs to implement the methods that a test calls. The default implementations panic.",
     ]);
+
     let with_options = format!("{name}::with_options");
     let declared = calls.iter().map(|call| {
-        let (doc, deprecated, signature) = (&call.doc, &call.deprecated, &call.signature);
-        let default = &call.default;
+        let Call {
+            doc,
+            deprecated,
+            signature,
+            default,
+            ..
+        } = call;
         quote!(#doc #deprecated #signature { #default })
     });
+
     let implemented = calls.iter().map(|call| {
-        let (signature, body) = (&call.signature, &call.body);
+        let Call {
+            signature, body, ..
+        } = call;
         quote!(#signature { #body })
     });
     let allow = calls
@@ -50,6 +63,7 @@ pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<To
     } else {
         quote!(impl #name for #configuration)
     };
+
     Some(quote! {
         #doc
         #[allow(unused_variables)]
@@ -93,20 +107,20 @@ impl Call {
         let MethodCode { reply, output, .. } = code;
         let form = code.method.form();
         let to_node = matches!(form, Form::Node | Form::Unicast);
-        let (of, function) = if to_node {
+        let (client, function) = if to_node {
             (&names.node, names.node_function(code))
         } else {
             (&names.configuration, names.configuration_function(code))
         };
+
         let link = function.strip_prefix("r#").unwrap_or(&function);
         let not_mocked = format!("{}::{link}", names.calls);
-        let line = format!("Calls [`{of}::{link}`]");
+        let doc_start = format!("Calls [`{client}::{link}`]");
         let function = format_ident!("{function}");
 
         let (arguments, passed) = code.arguments();
         let call = quote!(Self::#function(self, #passed));
-        let future = |output| quote!(-> impl std::future::Future<Output = #output> + Send);
-        let (after, arguments, returned, body) = match form {
+        let (doc_end, arguments, returned, body) = match form {
             Form::Client | Form::Upload => return None,
             Form::Node | Form::Unicast => {
                 let output = match form {
@@ -116,7 +130,7 @@ impl Call {
                 (
                     " on `node`.",
                     quote!(node: gorums_runtime::NodeId, #arguments),
-                    future(quote!(Result<#output, gorums_runtime::errors::NodeError>)),
+                    returns_future(quote!(Result<#output, gorums_runtime::errors::NodeError>)),
                     quote! {
                         let call = self.node(node).map(|node| node.#function(request));
                         async move { call?.await }
@@ -126,19 +140,19 @@ impl Call {
             Form::Multicast => (
                 ".",
                 arguments,
-                future(quote!(Result<(), gorums_runtime::errors::MulticastError>)),
+                returns_future(quote!(Result<(), gorums_runtime::errors::MulticastError>)),
                 call,
             ),
             Form::Quorum(_) => (
                 ".",
                 arguments,
-                future(quote!(Result<#output, gorums_runtime::errors::QuorumCallError>)),
+                returns_future(quote!(Result<#output, gorums_runtime::errors::QuorumCallError>)),
                 quote!(std::future::IntoFuture::into_future(#call)),
             ),
             Form::Aggregate(_) => (
                 " and collects replies until `aggregation` is satisfied.",
                 quote!(#arguments aggregation: gorums_runtime::calls::Aggregation,),
-                future(
+                returns_future(
                     quote!(Result<gorums_runtime::Replies<#reply>, gorums_runtime::errors::QuorumCallError>),
                 ),
                 quote!(#call.replies(aggregation)),
@@ -150,16 +164,23 @@ impl Call {
                 call,
             ),
         };
+
         let default = match form {
             Form::Correctable => quote!(gorums_runtime::codegen::not_mocked(#not_mocked)),
             _ => quote!(gorums_runtime::codegen::not_mocked_future(#not_mocked)),
         };
+
         Some(Self {
-            doc: doc(&[line + after]),
+            doc: doc(&[doc_start + doc_end]),
             deprecated: code.method.deprecated.then(|| quote!(#[deprecated])),
             signature: quote!(fn #function(&self, #arguments) #returned),
             default,
             body,
         })
     }
+}
+
+/// Emits the return type of a function that returns a future of `output`.
+fn returns_future(output: TokenStream) -> TokenStream {
+    quote!(-> impl std::future::Future<Output = #output> + Send)
 }

@@ -23,8 +23,8 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
     )]);
     let name = &names.configuration;
     let common = common(names);
-    let calls = service.methods.iter();
-    let calls = calls.filter_map(|code| call(code, names));
+    let calls = service.methods.iter().filter_map(|code| call(code, names));
+
     if !service.service.has_quorum_functions() {
         return quote! {
             #type_doc
@@ -49,6 +49,7 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
         "Returns a client that uses the quorum functions of `spec`, which implements [`{}`].",
         names.quorum_spec
     )]);
+
     quote! {
         #type_doc
         pub struct #name<Q = ()>(gorums_runtime::codegen::Caller<Q>);
@@ -134,32 +135,37 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
             quote!(gorums_runtime::codegen::MulticastCall::<methods::#marker>),
             Some(quote!(.start())),
         ),
-        Form::Quorum(Start::Awaited) => {
-            let call = quote!(gorums_runtime::QuorumCall<methods::#marker, Q>);
-            (call, quote!(gorums_runtime::QuorumCall), None)
-        }
+        Form::Quorum(Start::Awaited) => (
+            quote!(gorums_runtime::QuorumCall<methods::#marker, Q>),
+            quote!(gorums_runtime::QuorumCall),
+            None,
+        ),
         Form::Quorum(Start::Made) => (
             quote!(gorums_runtime::calls::QuorumCallHandle<#output>),
             quote!(gorums_runtime::QuorumCall::<methods::#marker, Q>),
             Some(quote!(.start())),
         ),
-        Form::Aggregate(Start::Awaited) => {
-            let call = quote!(gorums_runtime::AggregateCall<methods::#marker>);
-            (call, quote!(gorums_runtime::AggregateCall), None)
-        }
-        Form::Aggregate(Start::Made) => {
-            let call = quote!(gorums_runtime::AsyncCall<methods::#marker>);
-            (call, quote!(gorums_runtime::AsyncCall), None)
-        }
+        Form::Aggregate(Start::Awaited) => (
+            quote!(gorums_runtime::AggregateCall<methods::#marker>),
+            quote!(gorums_runtime::AggregateCall),
+            None,
+        ),
+        Form::Aggregate(Start::Made) => (
+            quote!(gorums_runtime::AsyncCall<methods::#marker>),
+            quote!(gorums_runtime::AsyncCall),
+            None,
+        ),
         Form::Correctable => (
             quote!(gorums_runtime::Correctable<#output>),
             quote!(gorums_runtime::codegen::CorrectableCall::<methods::#marker, Q>),
             Some(quote!(.start())),
         ),
     };
+
     let function = names.configuration_function(code);
-    let doc = function_doc(code, lines(code, names), &function);
+    let doc = function_doc(code, doc_lines(code, names), &function);
     let function = format_ident!("{function}");
+
     // With the bound on the function instead of the `impl`, rustc shows our `with_spec` hint if the
     // spec is missing.
     let quorum_spec = &names.quorum_spec;
@@ -167,12 +173,14 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
         .method
         .has_quorum_function()
         .then(|| quote!(where Q: #quorum_spec,));
+
     let (arguments, passed) = code.arguments();
     let constructor = if code.method.per_node_arg {
         quote!(per_node)
     } else {
         quote!(new)
     };
+
     Some(quote! {
         #doc
         pub fn #function(&self, #arguments) -> #returned
@@ -184,7 +192,7 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
 }
 
 /// Returns the function's documentation: the proto's comment, or a default.
-fn lines(code: &MethodCode<'_>, names: &Names) -> Vec<String> {
+fn doc_lines(code: &MethodCode<'_>, names: &Names) -> Vec<String> {
     let quorum_function = format!("[`{}::{}`]", names.quorum_spec, code.quorum_function());
     let (outcome, sent) = match code.method.form() {
         Form::Multicast => ("there are no replies".to_owned(), Some(SENT)),
@@ -202,6 +210,7 @@ fn lines(code: &MethodCode<'_>, names: &Names) -> Vec<String> {
         _ => (format!("{quorum_function} computes the result"), None),
     };
     let default = format!("Calls `{}` on every node; {outcome}.", code.full_name);
+
     let per_node = code
         .method
         .per_node_arg

@@ -86,6 +86,7 @@ pub(crate) fn module(
 ) -> Result<ItemMod, syn::Error> {
     let names = Names::new(service);
     let module = format_ident!("{}", service.service.gorums_module());
+
     let mut lines = vec![format!(
         "Quorum calls and single-node calls for the `{}` service.",
         service.service.full_name
@@ -95,10 +96,12 @@ pub(crate) fn module(
         lines.extend(service.comment.iter().cloned());
     }
     let doc = doc::doc(&lines);
+
     // Most crates use only part of a service.
     let mut lints = vec!["dead_code"];
     lints.extend(lints::of_service(service));
     let lints = lints::paths(&lints);
+
     let quorum_spec = service
         .service
         .has_quorum_functions()
@@ -113,6 +116,7 @@ pub(crate) fn module(
         .replica
         .then(|| replica::replica(service, &names));
     let methods = methods::methods(service, &names);
+
     let deprecated = service.service.deprecated.then(|| quote!(#[deprecated]));
     syn::parse2(quote! {
         #doc
@@ -144,6 +148,7 @@ pub(super) fn function_doc(
             code.function
         ));
     }
+
     let doc = doc::doc(&lines);
     let deprecated = code.method.deprecated.then(|| quote!(#[deprecated]));
     quote!(#doc #deprecated)

@@ -6,12 +6,20 @@ use super::service_code::ServiceCode;
 
 /// Returns the lints triggered by method names such as `new` or `cmp`.
 fn function_names(service: &ServiceCode<'_>) -> Vec<&'static str> {
-    let any = |is: fn(&str) -> bool| service.methods.iter().any(|method| is(&method.function));
+    let names: Vec<_> = service
+        .methods
+        .iter()
+        .map(|code| code.function.as_str())
+        .collect();
+
     let mut lints = Vec::new();
-    if any(|name| name == "cmp") {
+    if names.contains(&"cmp") {
         lints.push("clippy::should_implement_trait");
     }
-    if any(|name| name == "new" || name.starts_with("from_") || name.starts_with("into_")) {
+    if names
+        .iter()
+        .any(|&name| name == "new" || name.starts_with("from_") || name.starts_with("into_"))
+    {
         lints.push("clippy::wrong_self_convention");
     }
     lints
@@ -32,6 +40,7 @@ pub(super) fn of_server(service: &ServiceCode<'_>) -> Vec<&'static str> {
     if service.methods.is_empty() {
         lints.push("clippy::match_single_binding");
     }
+
     // tonic names a type `{Method}Stream` without converting the method's case.
     let mut streams = service
         .methods
@@ -40,6 +49,7 @@ pub(super) fn of_server(service: &ServiceCode<'_>) -> Vec<&'static str> {
     if streams.any(|code| code.marker != code.method.name) {
         lints.push("non_camel_case_types");
     }
+
     lints
 }
 

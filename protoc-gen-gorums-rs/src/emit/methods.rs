@@ -6,7 +6,7 @@ use quote::{format_ident, quote};
 use super::doc::doc;
 use super::gorums::Names;
 use super::service_code::{MethodCode, ServiceCode};
-use crate::model::Form;
+use crate::model::{Form, Method};
 
 /// Emits the `methods` module and the trait implementations of its types.
 pub(super) fn methods(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
@@ -14,6 +14,7 @@ pub(super) fn methods(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     if methods.is_empty() {
         return TokenStream::new();
     }
+
     let types = methods.iter().map(|code| {
         let name = &code.marker;
         let doc = doc(&[format!("`{}`", code.full_name)]);
@@ -31,6 +32,7 @@ pub(super) fn methods(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
             .then(|| decide(code, names));
         quote!(#method #decide)
     });
+
     quote! {
         /// Marker types for the service's methods.
         pub mod methods {
@@ -49,46 +51,12 @@ fn method(code: &MethodCode<'_>) -> TokenStream {
         ..
     } = code;
     let path = format!("/{}", code.full_name);
-    let shape = code.method.shape;
-    let facts = [
-        (shape.client_stream, quote!(.with_request_stream())),
-        (shape.server_stream, quote!(.with_reply_stream())),
-        (code.method.concurrent, quote!(.with_concurrency())),
-        (code.method.idempotent, quote!(.with_idempotency())),
-    ];
-    let facts = facts.into_iter().filter(|(holds, _)| *holds);
-    let lane = code
-        .method
-        .lane
-        .iter()
-        .map(|lane| quote!(.with_lane(#lane)));
-    let limits = [
-        (
-            code.method.max_request_bytes,
-            quote!(with_max_request_bytes),
-        ),
-        (code.method.max_reply_bytes, quote!(with_max_reply_bytes)),
-    ];
-    let limits = limits.into_iter().filter_map(|(bytes, setter)| {
-        let bytes = Literal::u32_unsuffixed(bytes?);
-        Some(quote!(.#setter(#bytes)))
-    });
-    let facts: Vec<_> = facts
-        .map(|(_, fact)| fact)
-        .chain(lane)
-        .chain(limits)
-        .collect();
-    let descriptor = (!facts.is_empty()).then(|| {
-        quote! {
-            const DESCRIPTOR: gorums_runtime::MethodDescriptor =
-                gorums_runtime::MethodDescriptor::new(Self::PATH)
-                #(#facts)*;
-        }
-    });
+    let descriptor = descriptor(code.method);
     let idempotent = code
         .method
         .idempotent
         .then(|| quote!(impl gorums_runtime::calls::Idempotent for methods::#marker {}));
+
     quote! {
         impl gorums_runtime::Method for methods::#marker {
             type Request = #request;
@@ -101,12 +69,48 @@ fn method(code: &MethodCode<'_>) -> TokenStream {
     }
 }
 
+/// Emits the `DESCRIPTOR` constant. Returns `None` if the trait's default fits the method.
+fn descriptor(method: &Method) -> Option<TokenStream> {
+    let mut setters = Vec::new();
+    if method.shape.client_stream {
+        setters.push(quote!(.with_request_stream()));
+    }
+    if method.shape.server_stream {
+        setters.push(quote!(.with_reply_stream()));
+    }
+    if method.concurrent {
+        setters.push(quote!(.with_concurrency()));
+    }
+    if method.idempotent {
+        setters.push(quote!(.with_idempotency()));
+    }
+    if let Some(lane) = &method.lane {
+        setters.push(quote!(.with_lane(#lane)));
+    }
+    if let Some(bytes) = method.max_request_bytes.map(Literal::u32_unsuffixed) {
+        setters.push(quote!(.with_max_request_bytes(#bytes)));
+    }
+    if let Some(bytes) = method.max_reply_bytes.map(Literal::u32_unsuffixed) {
+        setters.push(quote!(.with_max_reply_bytes(#bytes)));
+    }
+
+    if setters.is_empty() {
+        return None;
+    }
+
+    Some(quote! {
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor =
+            gorums_runtime::MethodDescriptor::new(Self::PATH)
+                #(#setters)*;
+    })
+}
+
 fn decide(code: &MethodCode<'_>, names: &Names) -> TokenStream {
     let output = &code.output;
     let quorum_spec = &names.quorum_spec;
     let marker = &code.marker;
     let function = format_ident!("{}", code.quorum_function());
-    let (of, forward, decision) = match code.method.form() {
+    let (trait_path, trait_fn, decision) = match code.method.form() {
         Form::Correctable => (
             quote!(gorums_runtime::codegen::Correct),
             quote!(correct),
@@ -119,11 +123,12 @@ fn decide(code: &MethodCode<'_>, names: &Names) -> TokenStream {
         ),
     };
     let request = code.method.shows_request().then(|| quote!(tally.request,));
+
     quote! {
-        impl<Q: #quorum_spec> #of<Q> for methods::#marker {
+        impl<Q: #quorum_spec> #trait_path<Q> for methods::#marker {
             type Output = #output;
 
-            fn #forward(tally: gorums_runtime::calls::Tally<'_, Self, Q>) -> Option<#decision> {
+            fn #trait_fn(tally: gorums_runtime::calls::Tally<'_, Self, Q>) -> Option<#decision> {
                 tally.spec.#function(#request tally.replies)
             }
         }

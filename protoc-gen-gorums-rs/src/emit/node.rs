@@ -23,13 +23,17 @@ pub(super) fn node(
         service.service.full_name
     )]);
     let client = parameters.has_client().then(|| client(service, parameters));
-    let calls = service.methods.iter().filter(|code| {
-        matches!(
-            code.method.form(),
-            Form::Node | Form::Upload | Form::Unicast
-        )
-    });
-    let calls = calls.map(|code| call(code, names, &quote!(self.0)));
+    let calls = service
+        .methods
+        .iter()
+        .filter(|code| {
+            matches!(
+                code.method.form(),
+                Form::Node | Form::Upload | Form::Unicast
+            )
+        })
+        .map(|code| call(code, names, &quote!(self.0)));
+
     quote! {
         #type_doc
         #[derive(Clone, Debug)]
@@ -79,15 +83,18 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let type_doc = doc(&[format!(
         "A [`{node}`](super::{node}) that can also call the methods that are meant for many nodes."
     )]);
-    let calls = service.methods.iter();
-    let calls = calls.filter(|code| code.method.shape.is_unary() && code.method.has_many_nodes());
-    let calls = calls.map(|code| call(code, names, &quote!(self.0.0)));
+    let calls = service
+        .methods
+        .iter()
+        .filter(|code| code.method.shape.is_unary() && code.method.has_many_nodes())
+        .map(|code| call(code, names, &quote!(self.0.0)));
     let path = format!("/{}/each", service.service.full_name);
     let (generics, spec) = if service.service.has_quorum_functions() {
         (quote!(<Q>), quote!(Q))
     } else {
         (quote!(), quote!(()))
     };
+
     quote! {
         /// The client for the steps of `each`.
         pub mod each_ {
@@ -137,6 +144,7 @@ fn client(service: &ServiceCode<'_>, parameters: &Parameters) -> TokenStream {
     let conditions = (!parameters.extern_client).then(|| attributes.conditions());
     let module = format_ident!("{}_client", service.service.module_stem());
     let client = format_ident!("{}Client", service.type_name);
+
     quote! {
         /// Returns a tonic client for this node. Use it for streaming methods.
         #conditions
@@ -159,6 +167,7 @@ fn call(code: &MethodCode<'_>, names: &Names, caller: &TokenStream) -> TokenStre
         Form::Multicast => Form::Unicast,
         form => form,
     };
+
     let default = match form {
         Form::Unicast => format!("Sends `{full_name}` to the node without waiting for a reply."),
         Form::Upload => format!("Calls `{full_name}` on the node with a stream of requests."),
@@ -171,6 +180,7 @@ fn call(code: &MethodCode<'_>, names: &Names, caller: &TokenStream) -> TokenStre
         code.documentation(default, (form == Form::Unicast).then_some(SENT))
     };
     let doc = function_doc(code, lines, &function);
+
     let function = format_ident!("{function}");
     match form {
         Form::Unicast => quote! {

@@ -14,8 +14,8 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
     let functions = service
         .methods
         .iter()
-        .filter(|code| code.method.has_quorum_function());
-    let functions = functions.map(|code| function(code, names));
+        .filter(|code| code.method.has_quorum_function())
+        .map(|code| function(code, names));
     let doc = doc::<&str>(&[
         &format!(
             "The quorum functions of the `{}` service.",
@@ -25,6 +25,7 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
         "A quorum function runs after each reply, with all replies so far in order of arrival. It returns",
         "the result of the call, or `None` to wait for more replies.",
     ]);
+
     let missing = format!(
         "`{{Self}}` has no quorum functions for the service `{}`",
         service.service.full_name
@@ -34,6 +35,7 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
         "add one with `with_spec`: `{}::new(members).with_spec(spec)`",
         names.configuration
     );
+
     quote! {
         #doc
         #[diagnostic::on_unimplemented(message = #missing, label = #label, note = #note)]
@@ -47,6 +49,7 @@ fn function(code: &MethodCode<'_>, names: &Names) -> TokenStream {
     let MethodCode { request, reply, .. } = code;
     let decision = code.decision();
     let function = format_ident!("{}", code.quorum_function());
+
     let method = names.configuration_function(code);
     let method = method.strip_prefix("r#").unwrap_or(&method);
     let verb = match code.method.form() {
@@ -54,10 +57,12 @@ fn function(code: &MethodCode<'_>, names: &Names) -> TokenStream {
         _ => "Computes the result of",
     };
     let doc = doc(&[format!("{verb} [`{}::{method}`].", names.configuration)]);
+
     let request = code.method.shows_request().then(|| {
         let request = request.reference();
         quote!(request: #request,)
     });
+
     quote! {
         #doc
         fn #function(&self, #request replies: &mut gorums_runtime::Replies<#reply>) -> Option<#decision>;

@@ -16,12 +16,14 @@ pub(super) fn replica(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
         replica_server,
         ..
     } = names;
+
     let trait_doc = doc::<&str>(&[
         &format!("The request handlers of a `{full_name}` replica."),
         "",
         "A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.",
     ]);
     let functions = service.methods.iter().map(function);
+
     let marker_doc = doc(&[format!("The marker type of the `{full_name}` service.")]);
     let handlers: Vec<TokenStream> = service.methods.iter().map(handler).collect();
     let (argument, add_handlers) = if handlers.is_empty() {
@@ -29,9 +31,11 @@ pub(super) fn replica(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     } else {
         (quote!(handlers), Some(quote!(handlers #(#handlers)*;)))
     };
+
     let server_doc = doc(&[format!(
         "Wraps a [`{replica}`] so that it can be added to a server."
     )]);
+
     quote! {
         #trait_doc
         pub trait #replica: Send + Sync + 'static {
@@ -57,37 +61,53 @@ pub(super) fn replica(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     }
 }
 
-/// Returns a handler's registration function on `Handlers`, its arguments after the context, and
-/// its result type.
-fn signature(code: &MethodCode<'_>) -> (&'static str, TokenStream, TokenStream) {
+/// The parts of a handler that depend on the kind of its method.
+struct Signature {
+    /// The function of `Handlers` that registers the handler.
+    register: &'static str,
+    /// The arguments after the context.
+    arguments: TokenStream,
+    /// The result type.
+    output: TokenStream,
+}
+
+fn signature(code: &MethodCode<'_>) -> Signature {
     let MethodCode { request, reply, .. } = code;
     let shape = code.method.shape;
     let one = quote!(request: #request,);
     let many = quote!(requests: gorums_runtime::tonic::Streaming<#request>,);
     let sink = quote!(replies: gorums_runtime::ReplySink<#reply>,);
+
     if code.method.is_one_way() {
         let register = if shape.client_stream {
             "one_way_stream"
         } else {
             "one_way"
         };
-        return (register, one, quote!(()));
+        return Signature {
+            register,
+            arguments: one,
+            output: quote!(()),
+        };
     }
+
     let (register, arguments, output) = match (shape.client_stream, shape.server_stream) {
         (false, false) => ("unary", one, quote!(#reply)),
         (false, true) => ("server_streaming", quote!(#one #sink), quote!(())),
         (true, false) => ("client_streaming", many, quote!(#reply)),
         (true, true) => ("bidirectional", quote!(#many #sink), quote!(())),
     };
-    let output = quote!(Result<#output, gorums_runtime::tonic::Status>);
-    (register, arguments, output)
+    Signature {
+        register,
+        arguments,
+        output: quote!(Result<#output, gorums_runtime::tonic::Status>),
+    }
 }
 
 /// Emits a handler's declaration in the trait.
 fn function(code: &MethodCode<'_>) -> TokenStream {
-    let (_, arguments, output) = signature(code);
     let shape = code.method.shape;
-    let more = if code.method.is_one_way() && shape.client_stream {
+    let note = if code.method.is_one_way() && shape.client_stream {
         Some(
             "Called sequentially for each request in the stream. The caller does not wait for a reply.",
         )
@@ -98,7 +118,11 @@ fn function(code: &MethodCode<'_>) -> TokenStream {
     } else {
         None
     };
-    let doc = doc(&code.documentation(format!("Handles `{}`.", code.full_name), more));
+    let doc = doc(&code.documentation(format!("Handles `{}`.", code.full_name), note));
+
+    let Signature {
+        arguments, output, ..
+    } = signature(code);
     let function = format_ident!("{}", code.function);
     quote! {
         #doc
@@ -112,8 +136,7 @@ fn function(code: &MethodCode<'_>) -> TokenStream {
 
 /// Emits the call that registers a handler.
 fn handler(code: &MethodCode<'_>) -> TokenStream {
-    let (register, _, _) = signature(code);
-    let register = format_ident!("{register}");
+    let register = format_ident!("{}", signature(code).register);
     let marker = &code.marker;
     let function = format_ident!("{}", code.function);
     quote!(.#register(methods::#marker, T::#function))

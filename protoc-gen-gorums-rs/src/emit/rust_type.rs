@@ -2,7 +2,7 @@
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
-use syn::Type;
+use syn::{Type, TypePath};
 
 use crate::names::is_primitive;
 
@@ -18,26 +18,12 @@ impl RustType {
     /// or a primitive type. `prost_path` is the path of the prost crate.
     pub(crate) fn new(path: &str, prost_path: &str) -> Result<Self, syn::Error> {
         let parsed: Type = syn::parse_str(path)?;
-        let is_absolute = match &parsed {
-            Type::Path(path) => {
-                path.path.leading_colon.is_some()
-                    || path
-                        .path
-                        .segments
-                        .first()
-                        .is_some_and(|first| first.ident == "crate")
-                    || path
-                        .path
-                        .get_ident()
-                        .is_some_and(|only| is_primitive(&only.to_string()))
-            }
-            _ => true,
-        };
-        let tokens = if is_absolute {
+        let tokens = if is_absolute(&parsed) {
             parsed.to_token_stream()
         } else {
             quote!(super::#parsed)
         };
+
         let reference = slice(path, prost_path).unwrap_or_else(|| quote!(&#tokens));
         Ok(Self { tokens, reference })
     }
@@ -46,6 +32,22 @@ impl RustType {
     pub(crate) fn reference(&self) -> &TokenStream {
         &self.reference
     }
+}
+
+/// Returns whether `rust_type` names the same type in every module.
+fn is_absolute(rust_type: &Type) -> bool {
+    let Type::Path(TypePath { path, .. }) = rust_type else {
+        return true;
+    };
+
+    path.leading_colon.is_some()
+        || path
+            .segments
+            .first()
+            .is_some_and(|first| first.ident == "crate")
+        || path
+            .get_ident()
+            .is_some_and(|name| is_primitive(&name.to_string()))
 }
 
 /// Returns `&str` for `String` and `&[u8]` for `Vec<u8>`, as clippy requires.
@@ -106,8 +108,8 @@ mod tests {
                 "& :: a :: alloc :: string :: String",
             ),
         ] {
-            let of = RustType::new(path, prost_path).unwrap();
-            assert_eq!(of.reference().to_string(), expected);
+            let rust_type = RustType::new(path, prost_path).unwrap();
+            assert_eq!(rust_type.reference().to_string(), expected);
         }
     }
 

@@ -50,35 +50,40 @@ impl<'a> ServiceCode<'a> {
         deprecated: &Deprecated,
         prost_path: &str,
     ) -> Result<Self, syn::Error> {
-        let rust_type = |path: &str| RustType::new(path, prost_path);
         let mut custom_types = resolved.methods.iter().skip(service.methods.len());
         let mut methods = Vec::with_capacity(service.methods.len());
-        for (method, resolved) in service.methods.iter().zip(&resolved.methods) {
-            let reply = rust_type(&resolved.output_type)?;
-            let custom_type = method
-                .custom_return_type
-                .as_ref()
-                .and_then(|_| custom_types.next());
+        for (method, resolved_method) in service.methods.iter().zip(&resolved.methods) {
+            let custom_type = if method.custom_return_type.is_some() {
+                custom_types.next()
+            } else {
+                None
+            };
+
+            let reply = RustType::new(&resolved_method.output_type, prost_path)?;
+            let request = RustType::new(&resolved_method.input_type, prost_path)?;
+            let output = match custom_type {
+                Some(custom_type) => RustType::new(&custom_type.output_type, prost_path)?,
+                None => reply.clone(),
+            };
+
             methods.push(MethodCode {
                 method,
                 full_name: format!("{}/{}", service.full_name, method.name),
                 function: names::snake(&method.name),
                 marker: format_ident!("{}", names::upper_camel(&method.name)),
-                comment: resolved.comments.leading.clone(),
-                request: rust_type(&resolved.input_type)?,
-                output: match custom_type {
-                    Some(custom_type) => rust_type(&custom_type.output_type)?,
-                    None => reply.clone(),
-                },
+                comment: resolved_method.comments.leading.clone(),
+                request,
                 reply,
+                output,
             });
         }
-        let mut with_types = resolved.methods.iter();
+
         let uses_deprecated = service.deprecated
-            || with_types.any(|method| {
+            || resolved.methods.iter().any(|method| {
                 deprecated.contains(&method.input_proto_type)
                     || deprecated.contains(&method.output_proto_type)
             });
+
         Ok(Self {
             uses_deprecated,
             service,
@@ -91,15 +96,15 @@ impl<'a> ServiceCode<'a> {
 }
 
 impl MethodCode<'_> {
-    /// Returns the proto's comment, or `words` if there is none, followed by the paragraphs in
+    /// Returns the proto's comment, or `default` if there is none, followed by the paragraphs in
     /// `more`.
     pub(super) fn documentation<'p>(
         &self,
-        words: String,
+        default: String,
         more: impl IntoIterator<Item = &'p str>,
     ) -> Vec<String> {
         let mut lines = if self.comment.is_empty() {
-            vec![words]
+            vec![default]
         } else {
             self.comment.clone()
         };

@@ -32,7 +32,7 @@ impl StubAttributes {
 
     fn new(mut module: Vec<String>, structure: Vec<String>) -> Self {
         // The rest of the module does not compile without the struct.
-        module.extend(conditions(&structure).map(|it| it.to_string()));
+        module.extend(conditions(&structure).map(|condition| condition.to_string()));
         Self { module, structure }
     }
 
@@ -60,10 +60,11 @@ fn select(attributes: &[(String, String)], name: &str) -> Vec<String> {
 }
 
 fn conditions(texts: &[String]) -> impl Iterator<Item = TokenStream> {
-    (texts.iter())
+    texts
+        .iter()
         .flat_map(|text| Attribute::parse_outer.parse_str(text).unwrap_or_default())
-        .filter_map(|it| condition(&Vec::from_iter(it.meta.to_token_stream())))
-        .map(|it| quote!(#[#it]))
+        .filter_map(|attribute| condition(&Vec::from_iter(attribute.meta.to_token_stream())))
+        .map(|cfg| quote!(#[#cfg]))
 }
 
 /// Reduces the content of an attribute to its `cfg`s, because the rest may not suit another item.
@@ -72,10 +73,14 @@ fn condition(meta: &[TokenTree]) -> Option<TokenStream> {
         [TokenTree::Ident(name), predicate] if name == "cfg" => Some(quote!(cfg #predicate)),
         [TokenTree::Ident(name), TokenTree::Group(list)] if name == "cfg_attr" => {
             let tokens = Vec::from_iter(list.stream());
-            let mut parts = tokens.split(|it| it.to_string() == ",");
+            let mut parts = tokens.split(|token| token.to_string() == ",");
             let predicate = parts.next()?;
             let inner: Vec<_> = parts.filter_map(condition).collect();
-            (!inner.is_empty()).then(|| quote!(cfg_attr(#(#predicate)*, #(#inner),*)))
+            if inner.is_empty() {
+                return None;
+            }
+
+            Some(quote!(cfg_attr(#(#predicate)*, #(#inner),*)))
         }
         _ => None,
     }

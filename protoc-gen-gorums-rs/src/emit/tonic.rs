@@ -69,7 +69,9 @@ pub(crate) fn server(
     let mut stubs = Stubs::new(service);
     let mut builder = CodeGenBuilder::new();
     builder.attributes(attributes.into_tonic());
+
     let tokens = if names_of_server(service).any(|taken| taken == stubs.type_name) {
+        // tonic derives all names from the trait's, but only the trait needs the underscore.
         stubs.type_name.push('_');
         let renamed = [
             (
@@ -85,13 +87,16 @@ pub(crate) fn server(
     } else {
         builder.generate_server(&stubs, "super")
     };
+
     complete(service, &lints::of_server(service), tokens)
 }
 
 /// Returns the names that the service trait must avoid.
 fn names_of_server(service: &ServiceCode<'_>) -> impl Iterator<Item = String> {
-    let of_methods = service.methods.iter();
-    let of_methods = of_methods.map(|code| format!("{}Svc", code.method.name));
+    let of_methods = service
+        .methods
+        .iter()
+        .map(|code| format!("{}Svc", code.method.name));
     SERVER_NAMES
         .iter()
         .map(|name| (*name).to_owned())
@@ -107,11 +112,10 @@ fn rename(tokens: TokenStream, names: &[(String, String)]) -> TokenStream {
             renamed.set_span(group.span());
             renamed.into()
         }
-        TokenTree::Ident(ident) => {
-            let name = names.iter().find(|(old, _)| ident == old);
-            name.map_or(ident.clone(), |(_, new)| Ident::new(new, ident.span()))
-                .into()
-        }
+        TokenTree::Ident(ident) => match names.iter().find(|(old, _)| ident == old) {
+            Some((_, new)) => Ident::new(new, ident.span()).into(),
+            None => ident.into(),
+        },
         TokenTree::Literal(literal) => {
             // tonic's doc comment on the trait ends with the server's name.
             let text = literal.to_string();
@@ -142,6 +146,7 @@ fn complete(
             ),
         );
     }
+
     if !lints.is_empty() {
         let lints = lints::paths(lints);
         module.attrs.push(parse_quote!(#![allow(#(#lints),*)]));
@@ -149,6 +154,7 @@ fn complete(
     if service.service.deprecated {
         module.attrs.push(parse_quote!(#[deprecated]));
     }
+
     Ok(module)
 }
 
@@ -176,8 +182,7 @@ fn indented(comment: &[String]) -> Vec<String> {
 
 impl<'a> Stubs<'a> {
     fn new(service: &'a ServiceCode<'a>) -> Self {
-        let methods = service.methods.iter();
-        let methods = methods.map(|method| Stub {
+        let methods = service.methods.iter().map(|method| Stub {
             method,
             function: names::avoid(&method.function, &TAKEN),
             comment: indented(&method.comment),
