@@ -2,6 +2,19 @@
 
 use crate::descriptor::mirror::FeatureSet;
 
+// The values of `FeatureSet.FieldPresence` in `descriptor.proto`.
+const EXPLICIT: i32 = 1;
+const IMPLICIT: i32 = 2;
+const LEGACY_REQUIRED: i32 = 3;
+
+// The values of `FeatureSet.RepeatedFieldEncoding`.
+const PACKED: i32 = 1;
+const EXPANDED: i32 = 2;
+
+// The values of `FeatureSet.MessageEncoding`.
+const LENGTH_PREFIXED: i32 = 1;
+const DELIMITED: i32 = 2;
+
 /// The resolved features of an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Features {
@@ -31,22 +44,22 @@ impl Features {
         let own = own.unwrap_or_default();
         Self {
             presence: match own.field_presence {
-                Some(1) => Presence::Explicit,
-                Some(2) => Presence::Implicit,
-                Some(3) => Presence::LegacyRequired,
+                Some(EXPLICIT) => Presence::Explicit,
+                Some(IMPLICIT) => Presence::Implicit,
+                Some(LEGACY_REQUIRED) => Presence::LegacyRequired,
                 _ => self.presence,
             },
-            packed: choose(own.repeated_field_encoding, self.packed, 1, 2),
-            delimited: choose(own.message_encoding, self.delimited, 2, 1),
+            packed: match own.repeated_field_encoding {
+                Some(PACKED) => true,
+                Some(EXPANDED) => false,
+                _ => self.packed,
+            },
+            delimited: match own.message_encoding {
+                Some(DELIMITED) => true,
+                Some(LENGTH_PREFIXED) => false,
+                _ => self.delimited,
+            },
         }
-    }
-}
-
-fn choose(own: Option<i32>, inherited: bool, yes: i32, no: i32) -> bool {
-    match own {
-        Some(value) if value == yes => true,
-        Some(value) if value == no => false,
-        _ => inherited,
     }
 }
 

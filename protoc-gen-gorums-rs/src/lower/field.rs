@@ -10,16 +10,15 @@ pub(super) fn lower(field: &mut FieldDescriptorProto, features: Features, is_map
     if is_map {
         return;
     }
+
     if features.delimited && field.r#type() == Type::Message {
         field.set_type(Type::Group);
     }
+
     if field.label() == Label::Repeated {
         if !features.packed {
-            field
-                .options
-                .get_or_insert_default()
-                .packed
-                .get_or_insert(false);
+            let options = field.options.get_or_insert_default();
+            options.packed.get_or_insert(false);
         }
     } else if field.oneof_index.is_none() {
         match (features.presence, field.r#type()) {
@@ -34,11 +33,12 @@ pub(super) fn lower(field: &mut FieldDescriptorProto, features: Features, is_map
 
 /// Normalizes a floating-point default, because protoc and protox format it differently.
 pub(super) fn normalize_default(field: &mut FieldDescriptorProto) {
-    let of = field.r#type();
+    let field_type = field.r#type();
     let Some(text) = &mut field.default_value else {
         return;
     };
-    let normal = match of {
+
+    let normal = match field_type {
         Type::Float => text.parse::<f32>().map(|value| format!("{value:?}")),
         Type::Double => text.parse::<f64>().map(|value| format!("{value:?}")),
         _ => return,
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn float_defaults_are_normalized() {
-        for (of, compilers, normal) in [
+        for (field_type, compilers, normal) in [
             (
                 Type::Double,
                 ["-1e+30", "-1000000000000000000000000000000"],
@@ -87,7 +87,7 @@ mod tests {
         ] {
             for text in compilers {
                 let mut field = FieldDescriptorProto {
-                    r#type: Some(of.into()),
+                    r#type: Some(field_type.into()),
                     default_value: Some(text.to_owned()),
                     ..Default::default()
                 };

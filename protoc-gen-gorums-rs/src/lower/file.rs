@@ -24,6 +24,7 @@ pub(crate) fn lower(
 ) -> FileDescriptorProto {
     let mut file = source.proto.clone();
     let features = features(source, problems);
+
     // An empty package name makes prost-build panic.
     file.package = file.package.filter(|package| !package.is_empty());
     // Other values than these make prost-build panic.
@@ -44,22 +45,20 @@ pub(crate) fn lower(
 
 /// Returns the file's features, or `None` for proto2 and proto3.
 fn features(source: &Source, problems: &mut Problems) -> Option<Features> {
-    let mut report = |what| problems.push(Problem::in_file(source.name(), what));
     match source.proto.syntax.as_deref() {
         None | Some("" | "proto2" | "proto3") => None,
         Some("editions") => {
             let edition = source.mirror.edition;
             if !(EDITION_2023..=MAXIMUM_EDITION).contains(&edition) {
-                report(format!(
-                    "edition {edition} is not supported; use edition 2023 or 2024"
-                ));
+                let text = format!("edition {edition} is not supported; use edition 2023 or 2024");
+                problems.push(Problem::in_file(source.name(), text));
             }
             Some(Features::EDITIONS.with(source.mirror.features()))
         }
         Some(syntax) => {
-            report(format!(
-                "syntax `{syntax}` is not supported; use proto2, proto3 or an edition"
-            ));
+            let text =
+                format!("syntax `{syntax}` is not supported; use proto2, proto3 or an edition");
+            problems.push(Problem::in_file(source.name(), text));
             None
         }
     }
@@ -74,25 +73,29 @@ fn lower_message(
 ) {
     let name = qualified(scope, message.name());
     let features = features.map(|outer| outer.with(mirror.features()));
+
     let mut map_entries = HashSet::new();
-    for (nested, mirror) in message.nested_type.iter_mut().zip(&mirror.nested_type) {
+    for (nested, nested_mirror) in message.nested_type.iter_mut().zip(&mirror.nested_type) {
         // The fields of a map entry are always present and length-prefixed, whatever the features.
         if is_map_entry(nested) {
             map_entries.insert(format!(".{name}.{}", nested.name()));
         } else {
-            lower_message(&name, nested, mirror, features, aliases);
+            lower_message(&name, nested, nested_mirror, features, aliases);
         }
     }
-    for (field, own) in message.field.iter_mut().zip(&mirror.field) {
+
+    for (field, field_mirror) in message.field.iter_mut().zip(&mirror.field) {
         field::normalize_default(field);
         aliases.resolve_default(field);
+
         let Some(features) = features else { continue };
-        let oneof = field
+        let oneof_features = field
             .oneof_index
-            .and_then(|index| usize::try_from(index).ok());
-        let oneof = oneof.and_then(|index| mirror.oneof_decl.get(index)?.features());
+            .and_then(|index| usize::try_from(index).ok())
+            .and_then(|index| mirror.oneof_decl.get(index)?.features());
+        let field_features = features.with(oneof_features).with(field_mirror.features());
         let is_map = map_entries.contains(field.type_name());
-        field::lower(field, features.with(oneof).with(own.features()), is_map);
+        field::lower(field, field_features, is_map);
     }
 }
 
@@ -139,6 +142,7 @@ mod tests {
         });
         let mut source = nested("editions", MAXIMUM_EDITION);
         source.mirror.message_type[0].options = Some(MessageOptions { features: implicit });
+
         let (file, _) = lowered(&source);
         let outer = &file.message_type[0];
         assert!(
