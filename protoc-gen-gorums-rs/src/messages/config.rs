@@ -24,6 +24,7 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
     for path in &analysis.boxed {
         config.boxed(path);
     }
+
     let extern_paths = extern_paths(parameters);
     for (path, message) in &analysis.disputed {
         let rust = match message {
@@ -34,6 +35,7 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
             config.field_attribute(path, format!("#[{DISPUTED}({rust})]"));
         }
     }
+
     // Turn off prost-build's own mappings of the well-known types, which cannot be overridden one
     // by one.
     config.compile_well_known_types();
@@ -43,6 +45,7 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
         }
         config.extern_path(path, rust);
     }
+
     for (path, attribute) in &parameters.type_attribute {
         config.type_attribute(path, attribute);
     }
@@ -58,6 +61,7 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
     for (path, domain) in &parameters.type_name_domain {
         config.type_name_domain([path], domain);
     }
+
     if !parameters.has_usual_prost() {
         config.prost_path(&parameters.prost_path);
     }
@@ -67,6 +71,7 @@ pub(super) fn config(parameters: &Parameters, analysis: &Analysis) -> Config {
     if parameters.enable_type_names {
         config.enable_type_names();
     }
+
     config
 }
 
@@ -92,6 +97,7 @@ fn extern_paths(parameters: &Parameters) -> BTreeMap<String, String> {
             paths.insert(format!(".google.protobuf{name}"), rust.to_owned());
         }
     }
+
     paths.extend(parameters.extern_path.iter().cloned());
     paths
 }
@@ -102,12 +108,17 @@ fn extern_type(paths: &BTreeMap<String, String>, full_name: &str) -> Option<Stri
     if let Some(rust) = paths.get(&path) {
         return Some(rust.clone());
     }
+
+    // Find the longest mapped prefix. The rest of the scope becomes modules below its Rust path.
     let (scope, name) = path.rsplit_once('.')?;
     let mut ends = path.rmatch_indices('.').map(|(end, _)| end);
     let (rust, rest) = ends.find_map(|end| Some((paths.get(&path[..end])?, &scope[end..])))?;
-    let mut modules = rust.split("::").chain(rest.split('.').skip(1));
+
+    let mut segments = rust.split("::").chain(rest.split('.').skip(1));
     // The root is empty or `crate`, which must not be escaped.
-    let root = modules.next()?;
-    let modules: String = modules.map(|it| names::snake(it) + "::").collect();
+    let root = segments.next()?;
+    let modules: String = segments
+        .map(|segment| names::snake(segment) + "::")
+        .collect();
     Some(format!("{root}::{modules}{}", names::upper_camel(name)))
 }

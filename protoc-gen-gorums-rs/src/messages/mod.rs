@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
-use prost_build::{Module, ServiceGenerator};
+use prost_build::{Comments, Module, ServiceGenerator};
 use prost_types::FileDescriptorProto;
 
 use self::analysis::{Analysis, analyze};
@@ -49,18 +49,23 @@ impl Generated {
         for text in self.text.values_mut() {
             *text = docs.fill(text);
         }
-        let services = self.services.values_mut();
-        let comments = services.flat_map(|service| {
-            let of_methods = service.methods.iter_mut();
-            let of_methods = of_methods.map(|method| &mut method.comments);
-            [&mut service.comments].into_iter().chain(of_methods)
-        });
-        for comments in comments {
-            let placeholder = comments.leading.first();
-            let lines = placeholder.and_then(|placeholder| docs.lines(placeholder));
-            comments.leading = lines.unwrap_or_default().to_vec();
+
+        for service in self.services.values_mut() {
+            fill_comments(&mut service.comments, docs);
+            for method in &mut service.methods {
+                fill_comments(&mut method.comments, docs);
+            }
         }
     }
+}
+
+/// Replaces the placeholder in `comments` with its documentation.
+fn fill_comments(comments: &mut Comments, docs: &Docs) {
+    let lines = comments
+        .leading
+        .first()
+        .and_then(|placeholder| docs.lines(placeholder));
+    comments.leading = lines.unwrap_or_default().to_vec();
 }
 
 /// Generates the messages of the `wanted` files, which may refer to the `others`.
@@ -91,11 +96,12 @@ fn blame(
 ) -> Problems {
     let mut problems = Problems::default();
     for file in wanted {
-        if let Err(failure) = run(std::slice::from_ref(file), analysis, parameters) {
-            let text = format!("prost cannot generate this file: {failure}");
+        if let Err(cause) = run(std::slice::from_ref(file), analysis, parameters) {
+            let text = format!("prost cannot generate this file: {cause}");
             problems.push(Problem::in_file(file.name(), text));
         }
     }
+
     match problems.into_result() {
         Ok(()) => Problem::new(format!("prost cannot generate these files: {failure}")).into(),
         Err(problems) => problems,
@@ -115,11 +121,11 @@ fn run(
 
     let mut files = wanted.to_vec();
     let stand_ins = stand_ins::substitute(&mut files, analysis);
+
     // prost-build uses modules only to group its output. The code for the stand-ins is discarded.
-    let module = |file_name: &str| Module::from_parts([file_name]);
     let files = files
         .into_iter()
-        .map(|file| (module(file.name()), file))
+        .map(|file| (Module::from_parts([file.name()]), file))
         .chain([(Module::from_parts(["", ""]), stand_ins)])
         .collect();
     let mut modules = catch_unwind(AssertUnwindSafe(|| config.generate(files)))
@@ -129,10 +135,11 @@ fn run(
     let text = wanted
         .iter()
         .filter_map(|file| {
-            let text = modules.remove(&module(file.name()))?;
+            let text = modules.remove(&Module::from_parts([file.name()]))?;
             Some((file.name().to_owned(), unhide(text)))
         })
         .collect();
+
     // The generator inside `config` has the other reference.
     Ok(Generated {
         text,
@@ -266,6 +273,7 @@ mod tests {
                     .message_type
                     .push(message(&format!("M{index}"), fields.collect()));
             }
+
             let module = Module::from_parts(["a"]);
             let plain = prost_build::Config::new().generate(vec![(module.clone(), proto.clone())]);
             let ours = generate(&[proto], &[], &Parameters::new().prost_path("::prost"));
@@ -293,6 +301,7 @@ mod tests {
         proto
             .message_type
             .push(message("M5000", vec![field("x", Type::Float)]));
+
         let text = &generate(&[proto], &[], &Parameters::new()).unwrap().text["a.proto"];
         assert_eq!(text.matches("(Clone, Copy, PartialEq, ::").count(), 5001);
     }

@@ -44,6 +44,7 @@ pub(super) fn substitute(
         let package = file.package().to_owned();
         redirect(&package, &mut file.message_type, analysis, &mut used);
     }
+
     FileDescriptorProto {
         name: Some("stand-ins".to_owned()),
         message_type: used
@@ -61,34 +62,43 @@ fn redirect(
     used: &mut BTreeMap<String, Traits>,
 ) {
     for message in messages {
-        let scope = qualified(scope, message.name());
+        let full_name = qualified(scope, message.name());
         for field in &mut message.field {
             if field.r#type() == Type::Message && field.label() != Label::Repeated {
-                let traits = analysis.fields[&qualified(&scope, field.name())];
+                let traits = analysis.fields[&qualified(&full_name, field.name())];
                 let name = field.type_name.get_or_insert_default();
-                name.extend(
-                    SUFFIXES
-                        .iter()
-                        .find_map(|(suffix, of)| (*of == traits).then_some(*suffix)),
-                );
+                if let Some((suffix, _)) = SUFFIXES.iter().find(|(_, other)| *other == traits) {
+                    name.push_str(suffix);
+                }
                 used.insert(name.clone(), traits);
             }
         }
-        redirect(&scope, &mut message.nested_type, analysis, used);
+
+        redirect(&full_name, &mut message.nested_type, analysis, used);
     }
 }
 
 fn stand_in(type_name: &str, traits: Traits) -> DescriptorProto {
-    let field = |scalar: Type| FieldDescriptorProto {
-        name: Some(scalar.as_str_name().to_owned()),
-        r#type: Some(scalar.into()),
-        ..Default::default()
-    };
-    let not_copy = (!traits.copy).then(|| field(Type::String));
-    let not_eq = (!traits.eq).then(|| field(Type::Float));
+    // prost-build derives no `Copy` for a message with a string, and no `Eq` for one with a float.
+    let mut fields = Vec::new();
+    if !traits.copy {
+        fields.push(scalar_field(Type::String));
+    }
+    if !traits.eq {
+        fields.push(scalar_field(Type::Float));
+    }
+
     DescriptorProto {
         name: Some(type_name.trim_start_matches('.').to_owned()),
-        field: not_copy.into_iter().chain(not_eq).collect(),
+        field: fields,
+        ..Default::default()
+    }
+}
+
+fn scalar_field(scalar: Type) -> FieldDescriptorProto {
+    FieldDescriptorProto {
+        name: Some(scalar.as_str_name().to_owned()),
+        r#type: Some(scalar.into()),
         ..Default::default()
     }
 }
