@@ -43,13 +43,13 @@ impl CallType {
 
     pub(crate) fn from_option(option: MethodOption) -> Option<Self> {
         let mut known = Self::WITH_OPTION.into_iter();
-        known.find_map(|(call_type, of)| (of == option).then_some(call_type))
+        known.find_map(|(call_type, known_option)| (known_option == option).then_some(call_type))
     }
 
     /// Returns the option that selects this call type.
     pub(crate) fn option(self) -> Option<MethodOption> {
         let mut known = Self::WITH_OPTION.into_iter();
-        known.find_map(|(of, option)| (of == self).then_some(option))
+        known.find_map(|(call_type, option)| (call_type == self).then_some(option))
     }
 
     /// Returns whether the result depends on replies from several nodes.

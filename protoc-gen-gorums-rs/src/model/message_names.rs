@@ -12,12 +12,14 @@ pub(crate) struct MessageNames {
 
 impl MessageNames {
     pub(crate) fn new(sources: &Sources) -> Self {
-        let files = sources.iter().map(Source::element);
-        let messages = files.flat_map(|file| file.all_messages());
-        let messages = messages.filter(|message| !is_map_entry(message.proto));
-        Self {
-            names: messages.map(|message| message.full_name).collect(),
-        }
+        let names = sources
+            .iter()
+            .map(Source::element)
+            .flat_map(|file| file.all_messages())
+            .filter(|message| !is_map_entry(message.proto))
+            .map(|message| message.full_name)
+            .collect();
+        Self { names }
     }
 
     /// Resolves `name` to a full name with a leading dot.
@@ -27,6 +29,7 @@ impl MessageNames {
         if let Some(full) = name.strip_prefix('.') {
             return self.names.contains(full).then(|| name.to_owned());
         }
+
         let mut scope = package;
         loop {
             let candidate = qualified(scope, name);

@@ -72,14 +72,9 @@ pub(crate) enum Start {
 impl Method {
     /// Returns the kind of code to generate.
     pub(crate) fn form(&self) -> Form {
-        let custom = self.custom_return_type.is_some();
-        let aggregated = |start| {
-            if self.call_type.has_quorum_function(custom) {
-                Form::Quorum(start)
-            } else {
-                Form::Aggregate(start)
-            }
-        };
+        let has_custom_type = self.custom_return_type.is_some();
+        let has_function = self.call_type.has_quorum_function(has_custom_type);
+
         match self.call_type {
             CallType::Plain | CallType::Rpc if self.shape.is_unary() => Form::Node,
             CallType::Plain | CallType::Rpc if !self.shape.server_stream => Form::Upload,
@@ -89,8 +84,10 @@ impl Method {
             CallType::Qc => Form::Quorum(Start::Awaited),
             CallType::QcFuture => Form::Quorum(Start::Made),
             CallType::Correctable | CallType::CorrectablePr => Form::Correctable,
-            CallType::QuorumCall => aggregated(Start::Awaited),
-            CallType::Async => aggregated(Start::Made),
+            CallType::QuorumCall if has_function => Form::Quorum(Start::Awaited),
+            CallType::QuorumCall => Form::Aggregate(Start::Awaited),
+            CallType::Async if has_function => Form::Quorum(Start::Made),
+            CallType::Async => Form::Aggregate(Start::Made),
         }
     }
 

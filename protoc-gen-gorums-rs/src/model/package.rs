@@ -22,9 +22,12 @@ impl Package<'_> {
     }
 }
 
-/// Returns whether one of `packages` has `method` as a one-way method of `service`, a full name.
-pub(crate) fn is_one_way(packages: &[Package<'_>], service: &str, method: &str) -> bool {
-    let services = packages.iter().flat_map(|it| &it.services);
-    let mut methods = (services.filter(|it| it.full_name == service)).flat_map(|it| &it.methods);
-    methods.any(|it| it.name == method && it.is_one_way())
+/// Returns whether a method in `packages` is one-way. `service_name` is a full name.
+pub(crate) fn is_one_way(packages: &[Package<'_>], service_name: &str, method_name: &str) -> bool {
+    packages
+        .iter()
+        .flat_map(|package| &package.services)
+        .filter(|service| service.full_name == service_name)
+        .flat_map(|service| &service.methods)
+        .any(|method| method.name == method_name && method.is_one_way())
 }

@@ -20,8 +20,10 @@ pub(crate) fn read<'a>(
         registry: Registry::new(sources),
         messages: MessageNames::new(sources),
     };
-    let packages = sources.packages(parameters).into_iter();
-    packages
+
+    sources
+        .packages(parameters)
+        .into_iter()
         .map(|(name, files)| Package {
             name: name.to_owned(),
             services: files
@@ -40,8 +42,9 @@ struct Reader {
 
 impl Reader {
     fn services(&self, file: &Source, problems: &mut Problems) -> Vec<Service> {
-        let services = file.element().services().into_iter();
-        services
+        file.element()
+            .services()
+            .into_iter()
             .zip(&file.mirror.service)
             .map(|(service, mirror)| Service {
                 name: service.proto.name().to_owned(),
@@ -67,10 +70,11 @@ impl Reader {
         for (method, mirror) in service.methods().iter().zip(&mirror.method) {
             match self.method(file, method.proto, &mirror.options) {
                 Ok(method) => methods.push(method),
-                Err(wrong) => {
+                Err(errors) => {
                     let subject = format!("{}.{}", service.proto.name(), method.proto.name());
-                    let wrong = wrong.into_iter();
-                    problems.extend(wrong.map(|what| file.problem(&method.path, &subject, what)));
+                    for text in errors {
+                        problems.push(file.problem(&method.path, &subject, text));
+                    }
                 }
             }
         }
@@ -96,25 +100,29 @@ impl Reader {
         let custom_return_type = options
             .custom_return_type
             .as_deref()
-            .map(|name| (name, self.messages.resolve(file.package(), name)));
+            .and_then(|name| self.messages.resolve(file.package(), name));
 
-        let mut wrong = declared.broken_rules();
-        if let Some((name, None)) = &custom_return_type {
-            wrong.push(format!(
+        let mut errors = declared.broken_rules();
+        if let Some(name) = &options.custom_return_type
+            && custom_return_type.is_none()
+        {
+            errors.push(format!(
                 "`gorums.custom_return_type` refers to unknown message `{name}`; \
                  import the file that declares it, or write its full name"
             ));
         }
-        let Some(call_type) = declared.call_type().filter(|_| wrong.is_empty()) else {
-            return Err(wrong);
+        let call_type = match declared.call_type() {
+            Some(call_type) if errors.is_empty() => call_type,
+            _ => return Err(errors),
         };
+
         Ok(Method {
             name: method.name().to_owned(),
             call_type,
             shape,
             qf_with_req: options.has(MethodOption::QfWithReq),
             per_node_arg: options.has(MethodOption::PerNodeArg),
-            custom_return_type: custom_return_type.and_then(|(_, full_name)| full_name),
+            custom_return_type,
             concurrent: options.has(MethodOption::Concurrent),
             lane: options.lane,
             max_request_bytes: options.max_request_bytes,

@@ -27,6 +27,7 @@ impl Declared<'_> {
         let Some(call_type) = self.call_type() else {
             return vec![self.two_call_types()];
         };
+
         let mut broken = self.misplaced_modifiers(call_type);
         broken.extend(self.wrong_client_stream(call_type));
         broken.extend(self.wrong_server_stream(call_type));
@@ -59,11 +60,11 @@ impl Declared<'_> {
     }
 
     fn misplaced_modifiers(&self, call_type: CallType) -> Vec<String> {
-        let custom_return_type = self.options.has(MethodOption::CustomReturnType);
-        let quorum_function = call_type.has_quorum_function(custom_return_type);
+        let has_custom_type = self.options.has(MethodOption::CustomReturnType);
+        let has_function = call_type.has_quorum_function(has_custom_type);
         let mut broken = Vec::new();
         for option in [MethodOption::QfWithReq, MethodOption::CustomReturnType] {
-            if self.options.has(option) && !quorum_function {
+            if self.options.has(option) && !has_function {
                 broken.push(format!(
                     "`gorums.{}` requires a call type with a quorum function; \
                      add a call type such as `gorums.qc`, or remove it",
@@ -71,35 +72,43 @@ impl Declared<'_> {
                 ));
             }
         }
+
         let is_one_way = matches!(call_type, CallType::Multicast | CallType::Unicast);
         if self.options.has(MethodOption::MaxReplyBytes) && is_one_way {
             broken.push(
                 "`gorums.max_reply_bytes` has no effect on a one-way method; remove it".to_owned(),
             );
         }
-        let to_many = call_type.is_quorum_call() || call_type == CallType::Multicast;
+
+        let has_many_nodes = call_type.is_quorum_call() || call_type == CallType::Multicast;
         if let Some(name) = self.options.written_name(MethodOption::PerNodeArg)
-            && !to_many
+            && !has_many_nodes
         {
             broken.push(format!(
                 "`gorums.{name}` requires a call to multiple nodes; \
                  add a call type such as `gorums.qc` or `gorums.multicast`, or remove it"
             ));
         }
+
         broken
     }
 
     fn wrong_lane(&self, call_type: CallType) -> Option<String> {
         const MAX_NAME_BYTES: usize = 32;
+
         let name = self.options.lane.as_ref()?;
-        let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
-        if !(1..=MAX_NAME_BYTES).contains(&name.len()) || !name.bytes().all(is_allowed) {
+        let has_valid_bytes = name
+            .bytes()
+            .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-'));
+        if !(1..=MAX_NAME_BYTES).contains(&name.len()) || !has_valid_bytes {
             return Some(format!(
                 "`gorums.lane` has the invalid name {name:?}; \
                  use 1 to {MAX_NAME_BYTES} lower-case letters, digits, `_` or `-`"
             ));
         }
-        (call_type == CallType::Plain && self.shape.server_stream).then(|| {
+
+        let uses_tonic_client = call_type == CallType::Plain && self.shape.server_stream;
+        uses_tonic_client.then(|| {
             "`gorums.lane` has no effect on a method that is called through tonic's client; \
              add `gorums.quorumcall`, or remove it"
                 .to_owned()
@@ -119,6 +128,7 @@ impl Declared<'_> {
 
     fn wrong_server_stream(&self, call_type: CallType) -> Option<String> {
         let option = self.quoted(call_type)?;
+
         if self.shape.server_stream && !call_type.takes_server_stream() {
             let why = match call_type {
                 CallType::Multicast | CallType::Unicast => "has no replies",
@@ -135,12 +145,14 @@ impl Declared<'_> {
                  remove `stream` before the reply type{instead}"
             ));
         }
+
         if !self.shape.server_stream && call_type == CallType::CorrectablePr {
             return Some(format!(
                 "{option} requires a reply stream, but the method returns a single reply; \
                  write `returns (stream ...)`, or use `gorums.correctable`"
             ));
         }
+
         None
     }
 }
