@@ -85,8 +85,9 @@ mod tests {
 
     #[test]
     fn gorums_proto_declares_exactly_the_known_options() {
-        let bodies = [crate::GORUMS_PROTO, crate::GORUMS_LIMITS_PROTO].map(|it| {
-            it.split_once("extend google.protobuf.MethodOptions {")
+        let bodies = [crate::GORUMS_PROTO, crate::GORUMS_LIMITS_PROTO].map(|proto| {
+            proto
+                .split_once("extend google.protobuf.MethodOptions {")
                 .unwrap()
                 .1
         });

@@ -99,8 +99,6 @@ impl Registry {
         source: &Source,
         encoded: &[u8],
     ) -> Result<MethodOptions, Vec<String>> {
-        let mut options = MethodOptions::default();
-        let mut wrong = Vec::new();
         let fields = read_fields(encoded).map_err(|_| {
             vec![
                 "cannot decode the method's options; regenerate the descriptors with protoc"
@@ -108,6 +106,9 @@ impl Registry {
             ]
         })?;
         let visible = self.visible(source);
+
+        let mut options = MethodOptions::default();
+        let mut errors = Vec::new();
         for (number, value) in fields {
             let declared = self.declared.iter().filter(|declared| {
                 declared.number == number && visible.contains(declared.file.as_str())
@@ -115,8 +116,9 @@ impl Registry {
             // Other packages may use the same numbers, so check the declaring package.
             let (ours, others): (Vec<_>, Vec<_>) =
                 declared.partition(|declared| declared.package == "gorums");
+
             let result = match (ours.first(), others.first()) {
-                (None, None) => self.explain_unknown(source, number).map_or(Ok(()), Err),
+                (None, None) => self.check_unknown(source, number),
                 (None, Some(_)) => Ok(()),
                 (Some(ours), Some(other)) if other.may_have(value) => {
                     if ours.may_have(value) {
@@ -132,12 +134,15 @@ impl Registry {
                 }
                 (Some(ours), _) => ours.apply(value, &mut options),
             };
-            wrong.extend(result.err());
+            if let Err(error) = result {
+                errors.push(error);
+            }
         }
-        if wrong.is_empty() {
+
+        if errors.is_empty() {
             Ok(options)
         } else {
-            Err(wrong)
+            Err(errors)
         }
     }
 
@@ -149,29 +154,36 @@ impl Registry {
     /// Returns the files whose options `source` can use: itself, its imports, and their public
     /// imports.
     fn visible<'a>(&'a self, source: &'a Source) -> HashSet<&'a str> {
-        let imports = |file| self.files.get(file).into_iter();
-        let all = imports(source.name()).flat_map(|imports| &imports.all);
-        let public = |file| {
-            let public = imports(file).flat_map(|imports| &imports.public);
-            public.map(String::as_str)
-        };
-        let mut visible = reachable(all.map(String::as_str), public);
+        let imports = self
+            .files
+            .get(source.name())
+            .into_iter()
+            .flat_map(|imports| &imports.all);
+
+        let mut visible = reachable(imports.map(String::as_str), |file| {
+            self.files
+                .get(file)
+                .into_iter()
+                .flat_map(|imports| &imports.public)
+                .map(String::as_str)
+        });
         visible.insert(source.name());
         visible
     }
 
     /// Reports an undeclared extension if a descriptor is missing, because it could be a Gorums
     /// option.
-    fn explain_unknown(&self, source: &Source, number: u32) -> Option<String> {
+    fn check_unknown(&self, source: &Source, number: u32) -> Result<(), String> {
         if number < FIRST_EXTENSION {
-            return None;
+            return Ok(());
         }
-        let missing = source
-            .mirror
-            .option_dependency
-            .iter()
-            .find(|file| !self.files.contains_key(*file))?;
-        Some(format!(
+
+        let mut imports = source.mirror.option_dependency.iter();
+        let Some(missing) = imports.find(|file| !self.files.contains_key(*file)) else {
+            return Ok(());
+        };
+
+        Err(format!(
             "option {number} cannot be read because the descriptor of `{missing}` is missing; \
              write `import \"{missing}\";` instead of `import option`"
         ))
@@ -181,8 +193,11 @@ impl Registry {
 impl Imports {
     fn of(source: &Source) -> Self {
         let imported = &source.proto.dependency;
-        let public = source.proto.public_dependency.iter();
-        let public = public.filter_map(|index| imported.get(usize::try_from(*index).ok()?));
+        let public = source
+            .proto
+            .public_dependency
+            .iter()
+            .filter_map(|index| imported.get(usize::try_from(*index).ok()?));
         Self {
             all: [&imported[..], &source.mirror.option_dependency].concat(),
             public: public.cloned().collect(),
@@ -228,10 +243,13 @@ impl Declaration {
                 option_names().join(", ")
             ));
         };
-        let set = match (option.value_type(), value) {
-            (expected, _) if self.repeated || self.value_type != expected => {
-                return Err(self.wrong_type(expected));
-            }
+
+        let expected = option.value_type();
+        if self.repeated || self.value_type != expected {
+            return Err(self.wrong_type(expected));
+        }
+
+        let is_set = match (expected, value) {
             (Type::Bool, Value::Varint(value)) => value != 0,
             (Type::Uint32, Value::Varint(value)) => {
                 let limit = match option {
@@ -250,9 +268,10 @@ impl Declaration {
                 options.custom_return_type = Some(name).filter(|name| !name.is_empty());
                 options.custom_return_type.is_some()
             }
-            (expected, _) => return Err(self.wrong_type(expected)),
+            _ => return Err(self.wrong_type(expected)),
         };
-        if set {
+
+        if is_set {
             options.set.insert(option);
         } else {
             options.set.remove(&option);
@@ -364,7 +383,8 @@ mod tests {
             set: [MethodOption::Correctable].into(),
             ..MethodOptions::default()
         };
-        let (set, text) = (bool_option(50001, 1), string_option(50001, "text"));
+        let set = bool_option(50001, 1);
+        let text = string_option(50001, "text");
         let none = MethodOptions::default();
 
         assert_eq!(read(&["acme"], other(Type::Bool), &set), Ok(none.clone()));
@@ -415,6 +435,7 @@ mod tests {
             registry.read(&source, &bool_option(50000, 1)),
             Ok(MethodOptions::default())
         );
+
         source
             .mirror
             .option_dependency
