@@ -10,7 +10,7 @@ pub(crate) struct Cache(Mutex<BTreeMap<Arc<str>, Arc<str>>>);
 impl Cache {
     pub(crate) fn union<'a>(caches: impl Iterator<Item = &'a Self>) -> Self {
         Self(Mutex::new(
-            caches.flat_map(|it| it.lock().clone()).collect(),
+            caches.flat_map(|cache| cache.lock().clone()).collect(),
         ))
     }
 
@@ -23,6 +23,7 @@ impl Cache {
         if let Some(code) = self.lock().get(&*key) {
             return Ok(Arc::clone(code));
         }
+
         let code: Arc<str> = format()?.into();
         self.lock().insert(key.into(), Arc::clone(&code));
         Ok(code)

@@ -37,12 +37,14 @@ pub(super) fn replace_derives(
             }
             _ => Vec::new(),
         };
+
         let allow = match &item {
             Item::Struct(ItemStruct { attrs, .. }) | Item::Enum(ItemEnum { attrs, .. }) => {
                 allow_if(allows_deprecated || is_deprecated(attrs))
             }
             _ => None,
         };
+
         all.push(item);
         for tokens in impls {
             all.push(syn::parse2(quote!(#allow #tokens))?);
@@ -52,63 +54,82 @@ pub(super) fn replace_derives(
 }
 
 fn of_message(message: &mut ItemStruct, depth: usize) -> Vec<TokenStream> {
-    let disputed = take_marks(message.fields.iter_mut().map(|it| &mut it.attrs), depth);
+    let disputed = take_marks(
+        message.fields.iter_mut().map(|field| &mut field.attrs),
+        depth,
+    );
+    if disputed.is_empty() {
+        return Vec::new();
+    }
+
     let statements = message.fields.iter().map(|field| {
-        let (name, attributes) = (&field.ident, allow_if(is_deprecated(&field.attrs)));
+        let name = &field.ident;
+        let attributes = allow_if(is_deprecated(&field.attrs));
         quote!(#attributes ::core::hash::Hash::hash(&self.#name, state);)
     });
-    let hash = || statements.collect();
+    let hash = statements.collect();
+
     impls(&message.ident, &mut message.attrs, &disputed, hash)
 }
 
 fn of_oneof(oneof: &mut ItemEnum, depth: usize) -> Vec<TokenStream> {
-    let disputed = take_marks(oneof.variants.iter_mut().map(|it| &mut it.attrs), depth);
+    let disputed = take_marks(
+        oneof.variants.iter_mut().map(|variant| &mut variant.attrs),
+        depth,
+    );
+    if disputed.is_empty() {
+        return Vec::new();
+    }
+
     let arms = oneof.variants.iter().map(|variant| {
-        let (name, attributes) = (&variant.ident, allow_if(is_deprecated(&variant.attrs)));
+        let name = &variant.ident;
+        let attributes = allow_if(is_deprecated(&variant.attrs));
         quote!(#attributes Self::#name(value) => ::core::hash::Hash::hash(value, state),)
     });
-    let hash = || {
-        // The derive omits the discriminant of a single variant, and the hashes must agree.
-        let discriminant = (oneof.variants.len() > 1)
-            .then(|| quote!(::core::hash::Hash::hash(&::core::mem::discriminant(self), state);));
-        quote!(#discriminant match self { #(#arms)* })
+    // The derive omits the discriminant of a single variant, and the hashes must agree.
+    let discriminant = if oneof.variants.len() > 1 {
+        quote!(::core::hash::Hash::hash(&::core::mem::discriminant(self), state);)
+    } else {
+        TokenStream::new()
     };
+    let hash = quote!(#discriminant match self { #(#arms)* });
+
     impls(&oneof.ident, &mut oneof.attrs, &disputed, hash)
 }
 
 /// Removes the derives from `attributes`, and returns the implementations that replace them. `hash`
-/// returns the body of `Hash::hash`.
+/// is the body of `Hash::hash`.
 fn impls(
     name: &Ident,
     attributes: &mut [Attribute],
     disputed: &[TokenStream],
-    hash: impl FnOnce() -> TokenStream,
+    hash: TokenStream,
 ) -> Vec<TokenStream> {
-    if disputed.is_empty() {
-        return Vec::new();
-    }
-    let hash = hash();
     // No proto name maps to one that ends with an underscore.
-    let hash = quote!(fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) { #hash });
+    let hash_function = quote!(fn hash<H_: ::core::hash::Hasher>(&self, state: &mut H_) { #hash });
     let traits = [
         ("Copy", quote!(::core::marker::Copy), None),
         ("Eq", quote!(::core::cmp::Eq), None),
-        ("Hash", quote!(::core::hash::Hash), Some(hash)),
+        ("Hash", quote!(::core::hash::Hash), Some(hash_function)),
     ];
-    let derived = traits.into_iter();
-    let derived = derived.filter(|(name, ..)| derives::remove(attributes, name));
+
     // Without a lifetime in it, rustc would reject a false bound instead of skipping the impl.
-    let types = disputed
+    let types: Vec<_> = disputed
         .iter()
-        .map(|it| quote!(for<'a> <&'a #it as ::core::ops::Deref>::Target));
-    let types: Vec<_> = types.collect();
-    let impls = derived.map(|(_, path, body)| {
-        quote! {
-            #[automatically_derived]
-            impl #path for #name where #(#types: #path),* { #body }
+        .map(|rust_type| quote!(for<'a> <&'a #rust_type as ::core::ops::Deref>::Target))
+        .collect();
+
+    let mut impls = Vec::new();
+    for (derive, path, body) in traits {
+        let was_derived = derives::remove(attributes, derive);
+        if was_derived {
+            impls.push(quote! {
+                #[automatically_derived]
+                impl #path for #name where #(#types: #path),* { #body }
+            });
         }
-    });
-    impls.collect()
+    }
+    impls
 }
 
 /// Removes the marks from the attributes of `fields`, and returns the distinct types in them. In a
@@ -127,11 +148,14 @@ fn take_marks<'a>(
             _ => true,
         });
     }
+
     let up = "super::".repeat(depth);
-    let resolved = types.into_iter().map(|(text, tokens)| {
-        let relative = text.strip_prefix("self ::").map(|it| format!("{up}{it}"));
-        relative.and_then(|it| it.parse().ok()).unwrap_or(tokens)
-    });
+    let resolved = types
+        .into_iter()
+        .map(|(text, tokens)| match text.strip_prefix("self ::") {
+            Some(relative) => format!("{up}{relative}").parse().unwrap_or(tokens),
+            None => tokens,
+        });
     resolved.collect()
 }
 

@@ -30,17 +30,20 @@ pub(super) fn wrap(items: Vec<Item>, number: usize) -> Result<Vec<Item>, syn::Er
             other => wrapped.push(other),
         }
     }
+
     if names.is_empty() {
         return Ok(wrapped);
     }
+
     for item in &mut wrapped {
         if let Item::Impl(item) = item
-            && let syn::Type::Path(of) = &*item.self_ty
-            && names.iter().any(|name| of.path.is_ident(name))
+            && let syn::Type::Path(self_type) = &*item.self_ty
+            && names.iter().any(|name| self_type.path.is_ident(name))
         {
             item.attrs.push(parse_quote!(#[allow(deprecated)]));
         }
     }
+
     // No proto name maps to one that ends with an underscore.
     let module = match number {
         1 => format_ident!("deprecated_"),
@@ -57,6 +60,7 @@ pub(super) fn wrap(items: Vec<Item>, number: usize) -> Result<Vec<Item>, syn::Er
             #(#moved)*
         }
     })?);
+
     Ok(wrapped)
 }
 
@@ -68,44 +72,47 @@ pub(super) fn is_deprecated(attributes: &[Attribute]) -> bool {
 
 /// Returns whether `code` has an attribute that allows the lint.
 pub(super) fn is_allowed(code: &str) -> bool {
-    let mut lints = (code.lines()).filter_map(|it| it.trim_start().strip_prefix("#[allow("));
-    lints.any(|it| it.split([',', ' ', ')']).any(|lint| lint == "deprecated"))
+    code.lines()
+        .filter_map(|line| line.trim_start().strip_prefix("#[allow("))
+        .flat_map(|lints| lints.split([',', ' ', ')']))
+        .any(|lint| lint == "deprecated")
 }
 
 /// Adjusts `super` paths for a move into a child module, including those in the strings of prost
 /// attributes.
 fn deeper(tokens: TokenStream, in_attribute: bool) -> TokenStream {
     let mut result = TokenStream::new();
-    let (mut before, mut last) = (String::new(), String::new());
+    // The text of the two preceding tokens.
+    let mut second_last = String::new();
+    let mut last = String::new();
+
     for token in tokens {
         let text = token.to_string();
         match token {
             // `::` continues a path, but a single `:` precedes a field's type.
-            TokenTree::Ident(ident) if ident == "super" && !(before == ":" && last == ":") => {
+            TokenTree::Ident(ident) if ident == "super" && !(second_last == ":" && last == ":") => {
                 result.extend(quote!(super::#ident));
             }
             TokenTree::Group(group) => {
-                let inner = deeper(group.stream(), last == "prost" && before != ":");
+                let is_prost_attribute = last == "prost" && second_last != ":";
+                let inner = deeper(group.stream(), is_prost_attribute);
                 result.extend([TokenTree::Group(Group::new(group.delimiter(), inner))]);
             }
-            TokenTree::Literal(literal) if in_attribute && before == "default" => {
+            // The string in `default = "..."` is the user's data, not a path.
+            TokenTree::Literal(literal) if in_attribute && second_last == "default" => {
                 result.extend([TokenTree::Literal(literal)]);
             }
             TokenTree::Literal(literal) if in_attribute => {
-                let deeper = [
-                    ("\"super::", "\"super::super::"),
-                    ("(super::", "(super::super::"),
-                ];
-                let text = deeper
-                    .iter()
-                    .fold(text.clone(), |text, (from, to)| text.replace(from, to));
-                result.extend([TokenTree::Literal(
-                    text.parse::<Literal>().unwrap_or(literal),
-                )]);
+                let adjusted = text
+                    .replace("\"super::", "\"super::super::")
+                    .replace("(super::", "(super::super::");
+                let literal = adjusted.parse::<Literal>().unwrap_or(literal);
+                result.extend([TokenTree::Literal(literal)]);
             }
             other => result.extend([other]),
         }
-        before = std::mem::replace(&mut last, text);
+
+        second_last = std::mem::replace(&mut last, text);
     }
     result
 }
@@ -132,6 +139,7 @@ mod tests {
             impl Name for Old {}
             pub struct New;
         };
+
         let items = wrap(file.items, 1).expect("Rust code");
         let expected: syn::File = parse_quote! {
             #[allow(deprecated)]

@@ -15,6 +15,7 @@ pub(super) fn deduplicate(attributes: &mut Vec<Attribute>, skips_debug: bool) {
         traits: HashSet::new(),
         skips_debug,
     };
+
     // prost's derive comes after the user's, and takes precedence.
     if let Some(last) = attributes
         .iter()
@@ -25,22 +26,25 @@ pub(super) fn deduplicate(attributes: &mut Vec<Attribute>, skips_debug: bool) {
         attributes.retain_mut(|attribute| derived.retain_new(&mut attribute.meta));
         attributes.append(&mut of_prost);
     }
+
     attributes.retain_mut(|attribute| derived.retain_new_conditional(&mut attribute.meta));
 }
 
 /// Removes the trait `name` from prost's derive, which is the last. Returns whether it was there.
 pub(super) fn remove(attributes: &mut [Attribute], name: &str) -> bool {
-    let mut is_found = false;
-    if let Some(last) = attributes
+    let Some(last) = attributes
         .iter_mut()
-        .rfind(|it| it.path().is_ident("derive"))
-    {
-        retain_arguments(&mut last.meta, "derive", |derive| {
-            let is_match = derive.path().is_ident(name);
-            is_found |= is_match;
-            !is_match
-        });
-    }
+        .rfind(|attribute| attribute.path().is_ident("derive"))
+    else {
+        return false;
+    };
+
+    let mut is_found = false;
+    retain_arguments(&mut last.meta, "derive", |derive| {
+        let is_match = derive.path().is_ident(name);
+        is_found |= is_match;
+        !is_match
+    });
     is_found
 }
 
@@ -55,15 +59,21 @@ impl Derived {
     /// Removes known traits from a `derive`, and records the rest. Returns false if the attribute
     /// is now empty.
     fn retain_new(&mut self, attribute: &mut Meta) -> bool {
-        retain_arguments(attribute, "derive", |derive| self.insert(derive.path())) != Some(0)
+        let remaining = retain_arguments(attribute, "derive", |derive| self.insert(derive.path()));
+        remaining != Some(0)
     }
 
     /// Removes known traits from a `cfg_attr`. Returns false if only the condition is left.
     fn retain_new_conditional(&self, attribute: &mut Meta) -> bool {
+        // A conditional derive may not apply, so it must not count outside its `cfg_attr`.
         let mut derived = self.clone();
-        let keep =
-            |inner: &mut Meta| derived.retain_new(inner) && derived.retain_new_conditional(inner);
-        retain_arguments(attribute, "cfg_attr", keep) != Some(1)
+        let remaining = retain_arguments(attribute, "cfg_attr", |inner| {
+            if !derived.retain_new(inner) {
+                return false;
+            }
+            derived.retain_new_conditional(inner)
+        });
+        remaining != Some(1)
     }
 
     /// Records a derive macro. Returns false if it is a duplicate.
@@ -74,6 +84,7 @@ impl Derived {
             .map(|segment| segment.ident.to_string())
             .collect();
         let name = segments.last().map_or("", String::as_str);
+
         // prost's macros also implement standard traits.
         if matches!(name, "Message" | "Enumeration") {
             self.traits.insert("Default".to_owned());
@@ -81,14 +92,16 @@ impl Derived {
         if matches!(name, "Message" | "Oneof") && !self.skips_debug {
             self.traits.insert("Debug".to_owned());
         }
+
         let is_standard = segments
             .first()
             .is_some_and(|first| first == "std" || first == "core");
-        self.traits.insert(if is_standard {
+        let key = if is_standard {
             name.to_owned()
         } else {
             segments.join("::")
-        })
+        };
+        self.traits.insert(key)
     }
 }
 
@@ -103,6 +116,7 @@ fn retain_arguments(
         Meta::List(list) if list.path.is_ident(name) => list,
         _ => return None,
     };
+
     let arguments = list.parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated);
     let mut arguments = Vec::from_iter(arguments.ok()?);
     arguments.retain_mut(keep);

@@ -26,19 +26,20 @@ pub(crate) struct Included {
 #[derive(Debug, Default)]
 struct Tree<'a> {
     file: Option<&'a Included>,
-    inner: BTreeMap<&'a str, Tree<'a>>,
+    children: BTreeMap<&'a str, Tree<'a>>,
 }
 
 /// Generates a file that includes each of `files` in its module.
 pub(crate) fn include_file(files: &[Included], is_crate_root: bool) -> String {
     let mut tree = Tree::default();
     for file in files {
-        let mut place = &mut tree;
+        let mut subtree = &mut tree;
         for module in &file.modules {
-            place = place.inner.entry(module).or_default();
+            subtree = subtree.children.entry(module).or_default();
         }
-        place.file = Some(file);
+        subtree.file = Some(file);
     }
+
     let mut content = HEADER.to_owned();
     if is_crate_root {
         content.push_str(CRATE_DOC);
@@ -50,24 +51,29 @@ pub(crate) fn include_file(files: &[Included], is_crate_root: bool) -> String {
 impl<'a> Tree<'a> {
     fn write(&self, content: &mut String, path: &mut Vec<&'a str>) {
         let indent = "    ".repeat(path.len());
+
         // Writing to a string cannot fail.
         if let Some(file) = self.file {
             // Subpackages have their own features, so gate only the include. Leaf modules are gated
             // as a whole below.
-            if path.is_empty() || !self.inner.is_empty() {
+            if path.is_empty() || !self.children.is_empty() {
                 write_feature(file, &indent, content);
             }
             let _ = writeln!(content, "{indent}include!({:?});", file.path);
         }
-        for (&name, inner) in &self.inner {
+
+        for (&name, child) in &self.children {
             path.push(name.strip_prefix("r#").unwrap_or(name));
             let package = path.join(".");
             let _ = writeln!(content, "{indent}/// Package `{package}`.");
-            if let (Some(file), true) = (inner.file, inner.inner.is_empty()) {
+            if let Some(file) = child.file
+                && child.children.is_empty()
+            {
                 write_feature(file, &indent, content);
             }
+
             let _ = writeln!(content, "{indent}pub mod {name} {{");
-            inner.write(content, path);
+            child.write(content, path);
             let _ = writeln!(content, "{indent}}}");
             path.pop();
         }

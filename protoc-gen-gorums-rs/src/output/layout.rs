@@ -20,6 +20,7 @@ pub(crate) fn file_name(package: &Package<'_>, parameters: &Parameters) -> Strin
     } else {
         "gorums.rs"
     };
+
     let root = code_root(parameters);
     let directory = directory(package, parameters);
     format!("{root}{directory}{stem}.{extension}")
@@ -47,23 +48,24 @@ pub(crate) fn prost_file_name(package: &Package<'_>, parameters: &Parameters) ->
 
 /// Returns the package's directory, relative to [`code_root`].
 fn directory(package: &Package<'_>, parameters: &Parameters) -> String {
-    let modules = if parameters.flat_output_dir {
-        Vec::new()
-    } else {
-        package.modules()
-    };
-    let modules = modules.iter().map(|module| format!("{module}/"));
-    modules.collect()
+    if parameters.flat_output_dir {
+        return String::new();
+    }
+
+    package
+        .modules()
+        .iter()
+        .map(|module| format!("{module}/"))
+        .collect()
 }
 
 /// Returns the directory for Rust files. With `gen_crate`, this is the directory of the include
 /// file.
 fn code_root(parameters: &Parameters) -> &str {
-    let included_by = match parameters.gen_crate {
-        Some(_) => parameters.included_by(),
-        None => None,
-    };
-    included_by.map_or("", directory_of)
+    match parameters.included_by() {
+        Some(include_file) if parameters.gen_crate.is_some() => directory_of(include_file),
+        _ => "",
+    }
 }
 
 /// Returns the directory of `path` with a trailing slash, or an empty string.

@@ -1,24 +1,26 @@
 //! Adjusts the attributes of prost-build's output so that it compiles without warnings.
 
-use syn::{Attribute, Field, Item, ItemEnum, ItemStruct, parse_quote};
+use syn::{Attribute, Item, ItemEnum, ItemStruct, parse_quote};
 
 use super::derives;
 
-/// Adjusts `items`, which are in the module named `around`. `has_usual_prost` is true if prost is
+/// Adjusts `items`, which are in the module named `parent`. `has_usual_prost` is true if prost is
 /// at `::prost`.
-pub(super) fn add(items: &mut [Item], around: Option<&str>, has_usual_prost: bool) {
+pub(super) fn add(items: &mut [Item], parent: Option<&str>, has_usual_prost: bool) {
     for item in items {
         if let Item::Struct(ItemStruct { attrs, .. }) | Item::Enum(ItemEnum { attrs, .. }) = item {
             let skips_debug = has_prost(attrs, "skip_debug");
             derives::deduplicate(attrs, skips_debug);
         }
+
         match item {
             // prost's derived `Debug` for a `BTreeMap` ignores `prost_path`.
             Item::Struct(message) if !has_usual_prost => {
-                let is_ordered_map = |field: &Field| has_prost(&field.attrs, "btree_map");
-                if message.fields.iter().any(is_ordered_map)
-                    && !has_prost(&message.attrs, "skip_debug")
-                {
+                let has_ordered_map = message
+                    .fields
+                    .iter()
+                    .any(|field| has_prost(&field.attrs, "btree_map"));
+                if has_ordered_map && !has_prost(&message.attrs, "skip_debug") {
                     message.attrs.push(parse_quote!(#[prost(skip_debug)]));
                     message.attrs.push(parse_quote!(#[derive(Debug)]));
                 }
@@ -33,7 +35,7 @@ pub(super) fn add(items: &mut [Item], around: Option<&str>, has_usual_prost: boo
             }
             Item::Mod(module) => {
                 let name = module.ident.to_string();
-                if around == Some(&name) {
+                if parent == Some(&name) {
                     let allow = parse_quote!(#[allow(clippy::module_inception)]);
                     module.attrs.push(allow);
                 }
@@ -48,14 +50,14 @@ pub(super) fn add(items: &mut [Item], around: Option<&str>, has_usual_prost: boo
 
 /// Returns whether any attribute is `#[prost(name)]` or `#[prost(name = .., ..)]`.
 fn has_prost(attributes: &[Attribute], name: &str) -> bool {
-    let prost = attributes
+    attributes
         .iter()
-        .filter(|attribute| attribute.path().is_ident("prost"));
-    let mut lists = prost.filter_map(|attribute| attribute.meta.require_list().ok());
-    lists.any(|list| {
-        let first = list.tokens.clone().into_iter().next();
-        first.is_some_and(|first| first.to_string() == name)
-    })
+        .filter(|attribute| attribute.path().is_ident("prost"))
+        .filter_map(|attribute| attribute.meta.require_list().ok())
+        .any(|list| {
+            let first = list.tokens.clone().into_iter().next();
+            first.is_some_and(|first| first.to_string() == name)
+        })
 }
 
 #[cfg(test)]
@@ -84,6 +86,7 @@ mod tests {
                 }
             }
         };
+
         let mut expected = file.clone();
         let Item::Mod(inner) = &mut expected.items[1] else {
             panic!("the module");
@@ -96,6 +99,7 @@ mod tests {
             parse_quote!(#[prost(skip_debug)]),
             parse_quote!(#[derive(Debug)]),
         ];
+
         add(&mut file.items, None, false);
         let text = |file: File| file.into_token_stream().to_string();
         assert_eq!(text(file), text(expected));

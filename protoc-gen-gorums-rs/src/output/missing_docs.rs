@@ -23,13 +23,16 @@ pub(super) fn may_allow(package: &Package<'_>, parameters: &Parameters) -> bool 
 pub(super) fn silence(items: &mut [Item], may_allow: bool) {
     for item in items {
         match item {
-            Item::Struct(it) => {
-                let fields = it.fields.iter_mut().map(|it| &mut it.attrs);
-                silence_type(&mut it.attrs, fields.collect(), may_allow);
+            Item::Struct(message) => {
+                let fields = message.fields.iter_mut().map(|field| &mut field.attrs);
+                silence_type(&mut message.attrs, fields.collect(), may_allow);
             }
-            Item::Enum(it) => {
-                let variants = it.variants.iter_mut().map(|it| &mut it.attrs);
-                silence_type(&mut it.attrs, variants.collect(), may_allow);
+            Item::Enum(enumeration) => {
+                let variants = enumeration
+                    .variants
+                    .iter_mut()
+                    .map(|variant| &mut variant.attrs);
+                silence_type(&mut enumeration.attrs, variants.collect(), may_allow);
             }
             Item::Mod(module) => {
                 if let Some((_, inner)) = &mut module.content {
@@ -43,33 +46,52 @@ pub(super) fn silence(items: &mut [Item], may_allow: bool) {
 
 /// Adjusts a type's `own` attributes, and those of its `members`.
 fn silence_type(own: &mut Vec<Attribute>, members: Vec<&mut Vec<Attribute>>, may_allow: bool) {
-    let all = || members.iter().map(|it| &**it).chain([&*own]);
-    let is_enabled = (all().flatten()).any(|it| names_lint(it) && !it.path().is_ident("allow"));
+    // The user's attributes may already enable or allow the lint.
+    let is_enabled = enables_lint(own) || members.iter().any(|member| enables_lint(member));
     let is_allowed = !is_enabled && own.iter().any(names_lint);
-    if is_allowed || all().all(|it| it.iter().any(is_comment)) {
+    let is_documented = has_comment(own) && members.iter().all(|member| has_comment(member));
+    if is_allowed || is_documented {
         return;
     }
-    let below_comment = own.iter().take_while(|it| is_comment(it)).count();
+
+    let below_comment = own
+        .iter()
+        .take_while(|attribute| is_comment(attribute))
+        .count();
     if may_allow && !is_enabled {
         own.insert(below_comment, parse_quote!(#[allow(missing_docs)]));
         return;
     }
+
+    // Satisfy the lint with empty comments instead.
     own.insert(below_comment, parse_quote!(#[allow(clippy::empty_docs)]));
     for attributes in members.into_iter().chain([own]) {
-        if !attributes.iter().any(is_comment) {
+        if !has_comment(attributes) {
             attributes.insert(0, parse_quote!(#[doc = ""]));
         }
     }
 }
 
+fn has_comment(attributes: &[Attribute]) -> bool {
+    attributes.iter().any(is_comment)
+}
+
 fn is_comment(attribute: &Attribute) -> bool {
-    matches!(&attribute.meta, Meta::NameValue(it) if it.path.is_ident("doc"))
+    matches!(&attribute.meta, Meta::NameValue(pair) if pair.path.is_ident("doc"))
+}
+
+fn enables_lint(attributes: &[Attribute]) -> bool {
+    attributes
+        .iter()
+        .any(|attribute| names_lint(attribute) && !attribute.path().is_ident("allow"))
 }
 
 fn names_lint(attribute: &Attribute) -> bool {
     let Meta::List(list) = &attribute.meta else {
         return false;
     };
+
     let text = list.tokens.to_string();
-    (text.split([' ', ',', '(', ')'])).any(|it| it == "missing_docs")
+    text.split([' ', ',', '(', ')'])
+        .any(|word| word == "missing_docs")
 }

@@ -27,18 +27,28 @@ pub(crate) fn package_file(
     cache: &Cache,
 ) -> Result<Option<GeneratedFile>, Problem> {
     let name = file_name(package, parameters);
-    let unparsable = |error: syn::Error| {
-        // All other input has already been validated.
-        Problem::new(format!(
-            "the code for {name} is not valid Rust: {error}; check the attributes and paths in the \
-             parameters"
-        ))
-    };
-    let mut parts = messages(package, generated, parameters, cache).map_err(unparsable)?;
-    parts.extend(services(package, generated, deprecated, parameters, cache).map_err(unparsable)?);
+    let mut parts = messages(package, generated, parameters, cache)
+        .map_err(|error| unparsable(&name, &error))?;
+    let services = services(package, generated, deprecated, parameters, cache)
+        .map_err(|error| unparsable(&name, &error))?;
+    parts.extend(services);
+
     parts.retain(|part| !part.is_empty());
-    let content = || format!("{HEADER}{}", parts.join("\n"));
-    Ok((!parts.is_empty()).then(|| GeneratedFile::new(name, content())))
+    if parts.is_empty() {
+        return Ok(None);
+    }
+
+    let content = format!("{HEADER}{}", parts.join("\n"));
+    Ok(Some(GeneratedFile::new(name, content)))
+}
+
+/// Blames the parameters for a syntax error in the file `name`, because all other input has already
+/// been validated.
+fn unparsable(name: &str, error: &syn::Error) -> Problem {
+    Problem::new(format!(
+        "the code for {name} is not valid Rust: {error}; check the attributes and paths in the \
+         parameters"
+    ))
 }
 
 /// Formats the messages and enums of each of the package's files.
@@ -48,30 +58,46 @@ fn messages(
     parameters: &Parameters,
     cache: &Cache,
 ) -> Result<Vec<Arc<str>>, syn::Error> {
-    let files = package.files.iter().filter(|_| parameters.messages);
-    let texts = files.filter_map(|file| generated.text.get(file.name()));
+    if !parameters.messages {
+        return Ok(Vec::new());
+    }
+
+    let texts = package
+        .files
+        .iter()
+        .filter_map(|file| generated.text.get(file.name()));
     let allows_deprecated = texts.clone().any(|text| is_allowed(text));
     let may_allow_missing_docs = missing_docs::may_allow(package, parameters);
     let modules = package.modules();
-    let around = modules.last().map(|name| &**name);
-    let (mut parts, mut deprecated_files) = (Vec::new(), 0);
+    let parent = modules.last().map(String::as_str);
+
+    let mut parts = Vec::new();
+    let mut deprecated_files = 0;
     for text in texts {
-        let has_deprecated = text.contains("#[deprecated");
-        deprecated_files += usize::from(has_deprecated);
-        let number = if has_deprecated { deprecated_files } else { 1 };
+        // Each file with deprecated types needs its own module for them. The other files get a
+        // fixed number, so their cache key does not depend on the files before them.
+        let number = if text.contains("#[deprecated") {
+            deprecated_files += 1;
+            deprecated_files
+        } else {
+            1
+        };
+
         let key = format!(
             "messages {} {number} {allows_deprecated} {may_allow_missing_docs} {text}",
             package.name
         );
-        parts.push(cache.get_or_format(key, || {
+        let code = cache.get_or_format(key, || {
             let mut file = syn::parse_file(text)?;
             missing_docs::silence(&mut file.items, may_allow_missing_docs);
-            message_attributes::add(&mut file.items, around, parameters.has_usual_prost());
+            message_attributes::add(&mut file.items, parent, parameters.has_usual_prost());
             let items = wrap_deprecated(file.items, number)?;
             file.items = conditional::replace_derives(items, 0, allows_deprecated)?;
             Ok(spacing::space_out(&unparse(&file)))
-        })?);
+        })?;
+        parts.push(code);
     }
+
     Ok(parts)
 }
 
@@ -84,38 +110,43 @@ fn services(
     parameters: &Parameters,
     cache: &Cache,
 ) -> Result<Vec<Arc<str>>, syn::Error> {
-    let resolved = package.services.iter().filter_map(|service| {
-        let resolved = generated.services.get(&service.full_name)?;
-        Some((service, resolved))
-    });
-    let services: Vec<_> = resolved.collect();
-    let code = |services: &[(&Service, &prost_build::Service)]| {
-        let services = services.iter();
-        services
-            .map(|(service, resolved)| {
-                let (package, prost) = (&package.name, &parameters.prost_path);
-                let service = ServiceCode::new(package, service, resolved, deprecated, prost)?;
-                let key = format!("{service:?}");
-                cache.get_or_format(key, || service_code(&service, parameters))
-            })
-            .collect::<Result<Vec<_>, _>>()
-    };
-    let processors = available_parallelism().map_or(1, usize::from);
-    let share = services.len().div_ceil(processors).max(1);
-    let Some((first, others)) = services.split_at_checked(share) else {
-        return code(&services);
-    };
-    thread::scope(|scope| {
-        let others: Vec<_> = others
-            .chunks(share)
-            .map(|services| scope.spawn(move || code(services)))
-            .collect();
-        let mut all = code(first)?;
-        for other in others {
-            let other = other.join();
-            all.extend(other.unwrap_or_else(|panic| resume_unwind(panic))?);
+    let services: Vec<_> = package
+        .services
+        .iter()
+        .filter_map(|service| Some((service, generated.services.get(&service.full_name)?)))
+        .collect();
+
+    let format_chunk = |chunk: &[(&Service, &prost_build::Service)]| {
+        let prost_path = &parameters.prost_path;
+        let mut parts = Vec::new();
+        for (service, resolved) in chunk {
+            let code = ServiceCode::new(&package.name, service, resolved, deprecated, prost_path)?;
+            let key = format!("{code:?}");
+            parts.push(cache.get_or_format(key, || service_code(&code, parameters))?);
         }
-        Ok(all)
+        Ok(parts)
+    };
+
+    let processors = available_parallelism().map_or(1, usize::from);
+    let chunk_len = services.len().div_ceil(processors).max(1);
+    let Some((first, others)) = services.split_at_checked(chunk_len) else {
+        return format_chunk(&services);
+    };
+
+    thread::scope(|scope| {
+        let workers: Vec<_> = others
+            .chunks(chunk_len)
+            .map(|chunk| scope.spawn(move || format_chunk(chunk)))
+            .collect();
+
+        let mut parts = format_chunk(first)?;
+        for worker in workers {
+            match worker.join() {
+                Ok(formatted) => parts.extend(formatted?),
+                Err(panic) => resume_unwind(panic),
+            }
+        }
+        Ok(parts)
     })
 }
 

@@ -1,31 +1,38 @@
 //! Adds empty lines between items, which prettyplease omits.
 
+/// An estimate of the code per added empty line. It only sizes the output buffer.
+const BYTES_PER_EMPTY_LINE: usize = 16;
+
 /// Puts an empty line between an item and the next one, and around a block of imports.
 pub(super) fn space_out(code: &str) -> String {
-    let mut spaced = String::with_capacity(code.len() + code.len() / 16);
-    let mut before = "";
+    let mut spaced = String::with_capacity(code.len() + code.len() / BYTES_PER_EMPTY_LINE);
+    let mut previous = "";
     for line in code.lines() {
-        let begins = indent(before) == indent(line) && begins_item(line.trim_start());
-        if begins && ends_item(before) && !belongs_to(line, before) {
+        let begins = indent(previous) == indent(line) && begins_item(line.trim_start());
+        if begins && ends_item(previous) && !belongs_to(line, previous) {
             spaced.push('\n');
         }
+
         spaced.push_str(line);
         spaced.push('\n');
-        before = line;
+        previous = line;
     }
     spaced
 }
 
 /// Returns whether `line` is a function that directly follows an associated type.
-fn belongs_to(line: &str, before: &str) -> bool {
-    before.trim_start().starts_with("type ") && line.trim_start().starts_with("fn ")
+fn belongs_to(line: &str, previous: &str) -> bool {
+    previous.trim_start().starts_with("type ") && line.trim_start().starts_with("fn ")
 }
 
 /// Returns whether `line` can end an item. Fields end with a comma, so they are not separated.
 fn ends_item(line: &str) -> bool {
-    line.trim_start().starts_with("#![")
-        || ((line.ends_with(';') || line.ends_with("{}")) && !line.trim_start().starts_with("//"))
-        || line.trim_start() == "}"
+    let text = line.trim_start();
+    if text.starts_with("//") {
+        return false;
+    }
+
+    text.starts_with("#![") || text.ends_with(';') || text.ends_with("{}") || text == "}"
 }
 
 fn indent(line: &str) -> usize {
