@@ -5,7 +5,7 @@
 //! parse.
 
 use super::kind::{PROTO_PATH, RUST_PATH};
-use super::{ParameterError, ParameterErrors, Parameters, Traits};
+use super::{ParameterErrors, Parameters, Traits};
 use crate::names::is_primitive;
 
 /// The crates that ship with Rust.
@@ -15,16 +15,15 @@ impl Parameters {
     /// Validates all values and their combinations.
     pub(crate) fn check(&self) -> ParameterErrors {
         let mut errors = ParameterErrors::default();
-        let mut check = |name, value: String, good: bool, expected: &str| {
-            if !good {
-                errors.push(ParameterError::Value {
-                    name,
-                    value,
-                    expected: expected.to_owned(),
-                });
-            }
-        };
+        self.check_proto_paths(&mut errors);
+        self.check_rust_paths(&mut errors);
+        self.check_pairs(&mut errors);
+        self.check_output_names(&mut errors);
+        self.check_combinations(&mut errors);
+        errors
+    }
 
+    fn check_proto_paths(&self, errors: &mut ParameterErrors) {
         for (name, paths) in [
             ("btree_map", &self.btree_map),
             ("bytes", &self.bytes),
@@ -33,29 +32,37 @@ impl Parameters {
             ("disable_comments", &self.disable_comments),
         ] {
             for path in paths {
-                check(name, path.clone(), is_path(path), PROTO_PATH);
+                if !is_path(path) {
+                    errors.push_value(name, path, PROTO_PATH);
+                }
             }
         }
+    }
+
+    fn check_rust_paths(&self, errors: &mut ParameterErrors) {
         for (index, (path, rust)) in self.extern_path.iter().enumerate() {
-            let value = || format!("{path}={rust}");
-            let good = is_path(path)
-                && path.len() > 1
-                && path.starts_with('.')
-                && (is_rust_path(rust) || is_primitive(rust));
-            let expected = "a full proto path, such as `.package.Message`, and a Rust path that starts \
-                            with `::` or `crate`, or a primitive type such as `()`";
-            check("extern_path", value(), good, expected);
-            let first = self.extern_path[..index]
-                .iter()
-                .all(|(other, _)| other != path);
-            check("extern_path", value(), first, "each proto path once");
+            let is_full_path = is_path(path) && path.starts_with('.') && path != ".";
+            let is_valid = is_full_path && (is_rust_path(rust) || is_primitive(rust));
+            if !is_valid {
+                let expected = "a full proto path, such as `.package.Message`, and a Rust path \
+                                that starts with `::` or `crate`, or a primitive type such as `()`";
+                errors.push_value("extern_path", format!("{path}={rust}"), expected);
+            }
+
+            let earlier = &self.extern_path[..index];
+            if earlier.iter().any(|(other, _)| other == path) {
+                let expected = "each proto path once";
+                errors.push_value("extern_path", format!("{path}={rust}"), expected);
+            }
         }
-        check(
-            "prost_path",
-            self.prost_path.clone(),
-            is_rust_path(&self.prost_path),
-            RUST_PATH,
-        );
+
+        if !is_rust_path(&self.prost_path) {
+            errors.push_value("prost_path", &self.prost_path, RUST_PATH);
+        }
+    }
+
+    /// Checks the attributes, traits and domains, each with its proto path.
+    fn check_pairs(&self, errors: &mut ParameterErrors) {
         for (name, attributes) in [
             ("type_attribute", &self.type_attribute),
             ("message_attribute", &self.message_attribute),
@@ -67,45 +74,49 @@ impl Parameters {
             ("server_mod_attribute", &self.server_mod_attribute),
         ] {
             for (path, attribute) in attributes {
-                let good = is_path(path) && is_attribute(attribute);
-                let expected = "a proto path and a Rust attribute, such as `.=#[derive(Eq)]`";
-                check(name, format!("{path}={attribute}"), good, expected);
+                if !is_path(path) || !is_attribute(attribute) {
+                    let expected = "a proto path and a Rust attribute, such as `.=#[derive(Eq)]`";
+                    errors.push_value(name, format!("{path}={attribute}"), expected);
+                }
             }
         }
+
         for (path, traits) in &self.extern_traits {
-            let good = is_path(path) && Traits::parse(traits).is_some();
-            let expected = "a proto path and `none`, `Copy`, `Eq+Hash` or `Copy+Eq+Hash`";
-            check("extern_traits", format!("{path}={traits}"), good, expected);
+            if !is_path(path) || Traits::parse(traits).is_none() {
+                let expected = "a proto path and `none`, `Copy`, `Eq+Hash` or `Copy+Eq+Hash`";
+                errors.push_value("extern_traits", format!("{path}={traits}"), expected);
+            }
         }
+
         for (path, domain) in &self.type_name_domain {
-            let good = is_path(path) && !domain.contains(['"', '\\']);
-            let expected = "a proto path and a domain, such as `.=example.org`";
-            check(
-                "type_name_domain",
-                format!("{path}={domain}"),
-                good,
-                expected,
-            );
+            if !is_path(path) || domain.contains(['"', '\\']) {
+                let expected = "a proto path and a domain, such as `.=example.org`";
+                errors.push_value("type_name_domain", format!("{path}={domain}"), expected);
+            }
         }
-        let mut check_file = |name, file: &String| {
-            check(
-                name,
-                file.clone(),
-                is_file_name(file),
-                "a relative file name",
-            );
-        };
-        check_file("default_package_filename", &self.default_package_filename);
-        if let Some(file) = &self.include_file {
-            check_file("include_file", file);
+    }
+
+    fn check_output_names(&self, errors: &mut ParameterErrors) {
+        const FILE_NAME: &str = "a relative file name";
+
+        let default_file = &self.default_package_filename;
+        if !is_file_name(default_file) {
+            errors.push_value("default_package_filename", default_file, FILE_NAME);
         }
-        if let Some(name) = &self.gen_crate {
+
+        if let Some(file) = &self.include_file
+            && !is_file_name(file)
+        {
+            errors.push_value("include_file", file, FILE_NAME);
+        }
+
+        if let Some(name) = &self.gen_crate
+            && !is_crate_name(name)
+        {
             let expected = "the name of a crate: a letter followed by letters, digits, `-` or `_`, and not reserved \
                             by Rust (to pass a template, use `crate_template`)";
-            check("gen_crate", name.clone(), is_crate_name(name), expected);
+            errors.push_value("gen_crate", name, expected);
         }
-        self.check_combinations(&mut errors);
-        errors
     }
 }
 
@@ -117,30 +128,27 @@ fn is_file_name(file: &str) -> bool {
 
 /// Returns whether `name` is valid both as a package name and as a Rust identifier.
 fn is_crate_name(name: &str) -> bool {
-    let is_letter = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let in_code = name.replace('-', "_");
     name.starts_with(|c: char| c.is_ascii_alphabetic())
-        && name.chars().all(is_letter)
+        && is_word(&in_code)
         && syn::parse_str::<syn::Ident>(&in_code).is_ok()
         && !BUILT_IN.contains(&in_code.as_str())
 }
 
 /// Returns whether `path` is `.` or a dotted name with an optional leading dot.
 fn is_path(path: &str) -> bool {
-    let is_name = |name: &str| {
-        !name.is_empty() && name.chars().all(|c| c == '_' || c.is_ascii_alphanumeric())
-    };
-    path == "."
-        || path
-            .strip_prefix('.')
-            .unwrap_or(path)
-            .split('.')
-            .all(is_name)
+    let dotted = path.strip_prefix('.').unwrap_or(path);
+    path == "." || dotted.split('.').all(is_word)
+}
+
+/// Returns whether `text` consists of one or more ASCII letters, digits and underscores.
+fn is_word(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(|c| c == '_' || c.is_ascii_alphanumeric())
 }
 
 fn is_rust_path(path: &str) -> bool {
-    let absolute = path.starts_with("::") || path == "crate" || path.starts_with("crate::");
-    absolute && syn::parse_str::<syn::Path>(path).is_ok()
+    let is_absolute = path.starts_with("::") || path == "crate" || path.starts_with("crate::");
+    is_absolute && syn::parse_str::<syn::Path>(path).is_ok()
 }
 
 fn is_attribute(attribute: &str) -> bool {

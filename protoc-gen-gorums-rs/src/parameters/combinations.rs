@@ -1,47 +1,53 @@
 //! Checks for conflicting parameters.
 
-use super::{ParameterError, ParameterErrors, Parameters};
+use super::{ParameterErrors, Parameters};
 
 impl Parameters {
     /// Adds an error for each invalid combination.
     pub(super) fn check_combinations(&self, errors: &mut ParameterErrors) {
-        let mut refuse = |name, is_wrong: bool, text: &str| {
-            if is_wrong {
-                let text = text.to_owned();
-                errors.push(ParameterError::Combination { name, text });
+        if self.gen_crate.is_some() {
+            if !self.messages {
+                errors.push_combination(
+                    "gen_crate",
+                    "a crate needs the messages that its services use; \
+                     remove `messages=false`, or set `extern_path`",
+                );
             }
-        };
-        let is_crate = self.gen_crate.is_some();
-        refuse(
-            "gen_crate",
-            is_crate && !self.messages,
-            "a crate needs the messages that its services use; remove `messages=false`, or set `extern_path`",
-        );
-        refuse(
-            "gen_crate",
-            is_crate && self.extern_client,
-            "protoc-gen-tonic does not write into the crate; remove `extern_client`",
-        );
-        refuse(
-            "gen_crate",
-            is_crate && !is_feature_name(&self.default_package_filename),
-            "`default_package_filename` names a feature of the crate; use letters, digits, `-` and `_` only",
-        );
-        refuse(
-            "crate_template",
-            self.crate_template.is_some() && !is_crate,
-            "no crate is generated; set `gen_crate` too",
-        );
-        refuse(
-            "insert_include",
-            self.insert_include && self.messages,
-            "messages are generated here, not by protoc-gen-prost; set `messages=false`, or remove `insert_include`",
-        );
-        refuse(
-            "insert_include",
-            self.insert_include && self.include_file.is_some(),
-            "`include_file` would include the code a second time; remove one of them",
-        );
+            if self.extern_client {
+                errors.push_combination(
+                    "gen_crate",
+                    "protoc-gen-tonic does not write into the crate; remove `extern_client`",
+                );
+            }
+            if !is_feature_name(&self.default_package_filename) {
+                errors.push_combination(
+                    "gen_crate",
+                    "`default_package_filename` names a feature of the crate; \
+                     use letters, digits, `-` and `_` only",
+                );
+            }
+        } else if self.crate_template.is_some() {
+            errors.push_combination(
+                "crate_template",
+                "no crate is generated; set `gen_crate` too",
+            );
+        }
+
+        if self.insert_include {
+            if self.messages {
+                errors.push_combination(
+                    "insert_include",
+                    "messages are generated here, not by protoc-gen-prost; \
+                     set `messages=false`, or remove `insert_include`",
+                );
+            }
+            if self.include_file.is_some() {
+                errors.push_combination(
+                    "insert_include",
+                    "`include_file` would include the code a second time; remove one of them",
+                );
+            }
+        }
     }
 }
 
@@ -95,11 +101,11 @@ mod tests {
                 "`include_file` would include",
             ),
         ] {
-            let told = errors(parameters);
-            assert_eq!(told.lines().count(), 1, "{told}");
+            let report = errors(parameters);
+            assert_eq!(report.lines().count(), 1, "{report}");
             let expected = format!("parameter `{name}`: {wrong}");
-            assert!(told.starts_with(&expected), "{told}");
-            assert!(told.contains("; "), "what to do: {told}");
+            assert!(report.starts_with(&expected), "{report}");
+            assert!(report.contains("; "), "what to do: {report}");
         }
     }
 

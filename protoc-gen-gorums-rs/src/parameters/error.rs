@@ -41,8 +41,8 @@ pub enum ParameterError {
     },
 }
 
-/// Returns our way to the result of a parameter of protoc-gen-prost or protoc-gen-tonic, or else
-/// the list of `valid` names.
+/// Returns the remedy for an unknown parameter: its replacement if it belongs to protoc-gen-prost
+/// or protoc-gen-tonic, or else the list of `valid` names.
 fn remedy(name: &str, valid: &[&str]) -> String {
     match name {
         "file_descriptor_set" => {
@@ -96,6 +96,28 @@ impl ParameterErrors {
 
     pub(crate) fn push(&mut self, error: ParameterError) {
         self.errors.push(error);
+    }
+
+    /// Adds a [`ParameterError::Value`].
+    pub(super) fn push_value(
+        &mut self,
+        name: &'static str,
+        value: impl Into<String>,
+        expected: &str,
+    ) {
+        self.push(ParameterError::Value {
+            name,
+            value: value.into(),
+            expected: expected.to_owned(),
+        });
+    }
+
+    /// Adds a [`ParameterError::Combination`].
+    pub(super) fn push_combination(&mut self, name: &'static str, text: &str) {
+        self.push(ParameterError::Combination {
+            name,
+            text: text.to_owned(),
+        });
     }
 
     pub(crate) fn append(&mut self, mut other: Self) {

@@ -30,7 +30,7 @@ impl Kind {
             Self::RustPath(_) => "=RUST".to_owned(),
             Self::File(_) => "=FILE".to_owned(),
             Self::Path(_) => "=PATH".to_owned(),
-            Self::Pair(second, _) => format!("=PATH={second}"),
+            Self::Pair(placeholder, _) => format!("=PATH={placeholder}"),
         }
     }
 
@@ -42,7 +42,7 @@ impl Kind {
             Self::RustPath(_) => RUST_PATH.to_owned(),
             Self::File(_) => "the path of a file".to_owned(),
             Self::Path(_) => PROTO_PATH.to_owned(),
-            Self::Pair(second, _) => format!("PATH={second}"),
+            Self::Pair(placeholder, _) => format!("PATH={placeholder}"),
         }
     }
 

@@ -1,7 +1,5 @@
 //! Parses the parameter string that protoc passes.
 
-use std::fmt::Write;
-
 use super::set::{Entry, TABLE};
 use super::{ParameterError, ParameterErrors, Parameters};
 
@@ -24,6 +22,7 @@ impl Parameters {
             if name.is_empty() && value.is_none() {
                 continue;
             }
+
             let Some(entry) = TABLE.iter().find(|entry| entry.name == name) else {
                 errors.push(ParameterError::Unknown {
                     name: name.to_owned(),
@@ -31,8 +30,9 @@ impl Parameters {
                 });
                 continue;
             };
+
             match entry.kind.set(parsed.clone(), value) {
-                Some(with) => parsed = with,
+                Some(updated) => parsed = updated,
                 None => errors.push(ParameterError::Value {
                     name: entry.name,
                     value: value.unwrap_or_default().to_owned(),
@@ -40,26 +40,30 @@ impl Parameters {
                 }),
             }
         }
+
         errors.append(parsed.check());
         errors.or(parsed)
     }
 
     /// Returns the help text, with one line per parameter.
     pub fn help() -> String {
-        let usage = |entry: &Entry| format!("{}{}", entry.name, entry.kind.shape());
         let width = TABLE
             .iter()
             .map(|entry| usage(entry).len())
             .max()
             .unwrap_or(0);
-        let mut help = String::new();
-        for entry in TABLE {
-            let separator = if help.is_empty() { "" } else { "\n" };
-            // Writing to a string cannot fail.
-            let _ = write!(help, "{separator}  {:width$}  {}", usage(entry), entry.help);
-        }
-        help
+
+        let lines: Vec<_> = TABLE
+            .iter()
+            .map(|entry| format!("  {:width$}  {}", usage(entry), entry.help))
+            .collect();
+        lines.join("\n")
     }
+}
+
+/// Returns a parameter's name with the syntax of its value.
+fn usage(entry: &Entry) -> String {
+    format!("{}{}", entry.name, entry.kind.shape())
 }
 
 /// Splits at unescaped commas and unescapes the rest.
@@ -70,10 +74,14 @@ fn split(parameters: &str) -> Vec<String> {
     while let Some(letter) = letters.next() {
         match letter {
             ',' => parts.push(std::mem::take(&mut part)),
-            '\\' if letters.next_if_eq(&',').is_some() => part.push(','),
+            '\\' if letters.peek() == Some(&',') => {
+                letters.next();
+                part.push(',');
+            }
             _ => part.push(letter),
         }
     }
+
     parts.push(part);
     parts
 }
@@ -158,6 +166,7 @@ mod tests {
         for name in known.split(' ') {
             assert!(TABLE.iter().any(|entry| entry.name == name), "{name}");
         }
+
         for (name, hint) in [
             ("disable_package_emission", "without `package`"),
             ("file_descriptor_set", "`--descriptor_set_out="),

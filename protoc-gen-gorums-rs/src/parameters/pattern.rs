@@ -10,21 +10,25 @@ pub(crate) fn any_matches(paths: &[String], full_name: &str) -> bool {
 pub(crate) fn matches(path: &str, full_name: &str) -> bool {
     match path.strip_prefix('.') {
         Some("") => true,
-        Some(path) => continues(full_name.strip_prefix(path), |rest| rest.starts_with('.')),
-        None => continues(full_name.strip_suffix(path), |rest| rest.ends_with('.')),
+        Some(prefix) => full_name
+            .strip_prefix(prefix)
+            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.')),
+        None => full_name
+            .strip_suffix(path)
+            .is_some_and(|rest| rest.is_empty() || rest.ends_with('.')),
     }
 }
 
 /// Returns whether `path` selects only a part of what `other` selects.
 pub(super) fn is_narrower(path: &str, other: &str) -> bool {
-    let name = path.strip_prefix('.');
     // A suffix also matches in the packages that a prefix leaves out.
-    let escapes = name.is_none() && other.starts_with('.') && other != ".";
-    path != other && !escapes && matches(other, name.unwrap_or(path))
-}
+    let is_suffix = !path.starts_with('.');
+    if is_suffix && other.starts_with('.') && other != "." {
+        return false;
+    }
 
-fn continues(rest: Option<&str>, at_dot: impl Fn(&str) -> bool) -> bool {
-    rest.is_some_and(|rest| rest.is_empty() || at_dot(rest))
+    let name = path.strip_prefix('.').unwrap_or(path);
+    path != other && matches(other, name)
 }
 
 #[cfg(test)]

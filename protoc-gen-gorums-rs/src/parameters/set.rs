@@ -269,8 +269,9 @@ impl Parameters {
             &self.enum_attribute,
             &self.field_attribute,
         ];
-        let mut all = all.into_iter().flatten();
-        all.any(|(_, it)| it.replace(' ', "").contains(text))
+        all.into_iter()
+            .flatten()
+            .any(|(_, attribute)| attribute.replace(' ', "").contains(text))
     }
 
     /// Returns the name set with [`gen_crate`](Self::gen_crate), if any.
@@ -307,7 +308,7 @@ impl Parameters {
         let mut parameters = self.clone();
         let paths = names
             .iter()
-            .map(|it| (format!(".{it}"), "::omitted::Omitted".to_owned()));
+            .map(|name| (format!(".{name}"), "::omitted::Omitted".to_owned()));
         parameters.extern_path.extend(paths);
         parameters
     }

@@ -50,35 +50,49 @@ impl Parameters {
     /// Returns the traits that `extern_traits` declares for a message, and whether an earlier path
     /// disputes one of them. A path cannot dispute a narrower one.
     pub(crate) fn declared_traits(&self, full_name: &str) -> Option<(Traits, bool)> {
+        // The last match wins.
         let mut matching = self.parsed_traits();
         matching.retain(|(path, _)| matches(path, full_name));
-        let (path, traits) = matching.pop().filter(|_| self.is_extern(full_name))?;
-        matching.retain(|(it, _)| *it != path && !is_narrower(path, it));
+        let (winner, traits) = matching.pop()?;
+        if !self.is_extern(full_name) {
+            return None;
+        }
+
+        let has_rival = matching.iter().any(|&(path, earlier_traits)| {
+            path != winner && !is_narrower(winner, path) && !earlier_traits.contains(traits)
+        });
         // A `cfg` may disable a type or field that a conditional impl would name.
-        let is_disputed =
-            matching.iter().any(|(_, it)| !it.contains(traits)) && !self.has_attribute("cfg(");
+        let is_disputed = has_rival && !self.has_attribute("cfg(");
         Some((traits, is_disputed))
     }
 
     /// Returns a warning for each `extern_traits` path that loses a trait to a later, wider one.
     pub(crate) fn overridden_traits(&self) -> Vec<Problem> {
         let declared = self.parsed_traits();
-        let overridden = declared.iter().enumerate().filter_map(|(index, (path, traits))| {
-            let covers = |(it, _): &&(&str, _)| it == path || is_narrower(path, it);
-            let (wider, winner) = declared[index..].iter().rfind(covers)?;
-            (wider != path && !winner.contains(*traits)).then(|| {
-                Problem::new(format!(
-                    "parameter `extern_traits`: `{path}` cannot add traits, because the last match wins; put it \
-                     after `{wider}`"
-                ))
-            })
-        });
-        overridden.collect()
+
+        let mut warnings = Vec::new();
+        for (index, &(path, traits)) in declared.iter().enumerate() {
+            let last_match = declared[index..]
+                .iter()
+                .rfind(|&&(later, _)| later == path || is_narrower(path, later));
+
+            if let Some(&(wider, wider_traits)) = last_match
+                && wider != path
+                && !wider_traits.contains(traits)
+            {
+                warnings.push(Problem::new(format!(
+                    "parameter `extern_traits`: `{path}` cannot add traits, because the last match \
+                     wins; put it after `{wider}`"
+                )));
+            }
+        }
+        warnings
     }
 
     fn parsed_traits(&self) -> Vec<(&str, Traits)> {
-        let declared = self.extern_traits.iter();
-        let parsed = declared.filter_map(|(path, it)| Some((&**path, Traits::parse(it)?)));
-        parsed.collect()
+        self.extern_traits
+            .iter()
+            .filter_map(|(path, text)| Some((path.as_str(), Traits::parse(text)?)))
+            .collect()
     }
 }
