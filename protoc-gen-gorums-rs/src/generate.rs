@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use prost_types::MethodDescriptorProto;
+use prost_types::{FileDescriptorProto, MethodDescriptorProto};
 
 use crate::cargo_crate::{self, Features, feature_name};
 use crate::check::{Coverage, check};
@@ -54,12 +54,12 @@ pub(crate) fn generate_part<B: AsRef<[u8]>>(
     files_to_generate: &[String],
     parameters: &Parameters,
     coverage: Coverage,
-    warn: impl FnMut(Problem),
+    mut warn: impl FnMut(Problem),
 ) -> Result<Vec<GeneratedFile>, Problems> {
     let unit = Unit::new(files, files_to_generate, parameters)?;
-    Unit::warnings(&[&unit], coverage)
-        .into_iter()
-        .for_each(warn);
+    for warning in Unit::warnings(&[&unit], coverage) {
+        warn(warning);
+    }
     unit.generate()
 }
 
@@ -71,53 +71,43 @@ pub(crate) fn generate_sources(
     cache: &Cache,
 ) -> Result<Vec<GeneratedFile>, Problems> {
     let mut problems = Problems::default();
-    let mut of_messages = Problems::default();
+    let mut message_problems = Problems::default();
     let mut packages = model::read(sources, parameters, &mut problems);
-    let files = packages.iter().flat_map(|package| &package.files);
-    let aliases = Aliases::new(sources);
-    let mut lowered: Vec<_> = files
-        .map(|source| lower(source, &aliases, &mut of_messages))
-        .collect();
-    let wanted_len = lowered.len();
-    for source in sources.iter() {
-        if packages
-            .iter()
-            .all(|package| package.name != source.package())
-        {
-            // Imported packages are not generated here, so their problems do not count.
-            lowered.push(lower(source, &aliases, &mut Problems::default()));
-        }
-    }
+    let mut lowered = lower_all(&packages, sources, &mut message_problems);
     check(
         &packages,
         sources,
         &lowered,
         parameters,
         &mut problems,
-        &mut of_messages,
+        &mut message_problems,
     );
     // With `messages=false`, another plugin is responsible for the messages.
     if parameters.messages {
-        problems.extend(of_messages);
+        problems.extend(message_problems);
     }
     problems.into_result()?;
 
+    let wanted_len = packages.iter().map(|package| package.files.len()).sum();
     let (wanted, others) = lowered.split_at_mut(wanted_len);
     let services = packages.iter().flat_map(|package| &package.services);
-    let declared = wanted.iter_mut().flat_map(|file| &mut file.service);
-    for (service, declared) in services.zip(declared) {
-        declared.method.extend(custom_return_types(service));
+    let descriptors = wanted.iter_mut().flat_map(|file| &mut file.service);
+    for (service, descriptor) in services.zip(descriptors) {
+        descriptor.method.extend(custom_return_types(service));
     }
+
     for package in &mut packages {
         package
             .services
-            .retain(|it| !omitted.contains(&it.full_name));
+            .retain(|service| !omitted.contains(&service.full_name));
     }
+
     let mut docs = Docs::default();
     let deprecated = Deprecated::new(sources);
     for file in wanted.iter_mut() {
         docs::complete(file, &parameters.disable_comments, &deprecated, &mut docs);
     }
+
     let mut generated = messages::generate(wanted, others, &parameters.without(omitted))?;
     generated.document(&docs);
 
@@ -135,24 +125,52 @@ pub(crate) fn generate_sources(
         }
     }
     problems.into_result()?;
-    files.extend(around(&written, sources, parameters)?);
+
+    files.extend(supporting_files(&written, sources, parameters)?);
     files.sort();
     Ok(files)
 }
 
+/// Lowers the files of `packages`, in order, followed by the remaining files of `sources`.
+fn lower_all(
+    packages: &[Package<'_>],
+    sources: &Sources,
+    problems: &mut Problems,
+) -> Vec<FileDescriptorProto> {
+    let aliases = Aliases::new(sources);
+    let mut lowered: Vec<_> = packages
+        .iter()
+        .flat_map(|package| &package.files)
+        .map(|source| lower(source, &aliases, problems))
+        .collect();
+
+    for source in sources.iter() {
+        let is_generated = packages
+            .iter()
+            .any(|package| package.name == source.package());
+        if !is_generated {
+            // Imported packages are not generated here, so their problems do not count.
+            lowered.push(lower(source, &aliases, &mut Problems::default()));
+        }
+    }
+
+    lowered
+}
+
 /// Generates the insertions, include file and `Cargo.toml` that the parameters request. `written`
 /// lists each generated package with its file name.
-fn around(
+fn supporting_files(
     written: &[(&Package<'_>, String)],
     sources: &Sources,
     parameters: &Parameters,
 ) -> Result<Vec<GeneratedFile>, Problems> {
     let mut files = Vec::new();
     if parameters.insert_include {
-        let insertions = written.iter();
-        files
-            .extend(insertions.map(|(package, name)| output::insertion(package, name, parameters)));
+        for (package, name) in written {
+            files.push(output::insertion(package, name, parameters));
+        }
     }
+
     if let Some(root) = parameters.included_by() {
         let included: Vec<_> = written
             .iter()
@@ -169,11 +187,13 @@ fn around(
         let content = output::include_file(&included, is_crate_root);
         files.push(GeneratedFile::new(root, content));
     }
+
     if let Some(name) = &parameters.gen_crate {
         let with_code = written.iter().map(|(package, _)| package.name.as_str());
         let features = Features::new(sources, &with_code.collect(), parameters);
         files.push(cargo_crate::manifest(name, &features, parameters)?);
     }
+
     Ok(files)
 }
 
@@ -243,6 +263,7 @@ mod tests {
         ];
         let mut reversed = files.clone();
         reversed.reverse();
+
         let parameters = Parameters::new().include_file("all.rs");
         let generated = run(&files, &parameters).unwrap();
         let names: Vec<_> = generated.iter().map(|file| file.name.as_str()).collect();
@@ -256,6 +277,7 @@ mod tests {
             run(&[file("a.proto", "a", &[])], &Parameters::new()),
             Ok(Vec::new())
         );
+
         let elsewhere = Parameters::new().extern_path(".a", "::elsewhere");
         assert_eq!(
             run(&[file("a.proto", "a", &["M"])], &elsewhere),
@@ -273,6 +295,7 @@ mod tests {
             run(&files, &Parameters::new()).unwrap_err().to_string(),
             "b.proto: package `a_b`: output file `a_b.rs` conflicts with package `aB`; rename one"
         );
+
         let files = [file("a.proto", "a", &["M"])];
         let problems = run(&files, &Parameters::new().include_file("a.rs")).unwrap_err();
         assert!(
@@ -297,6 +320,7 @@ mod tests {
             run(&files, &Parameters::new()).unwrap_err().to_string(),
             "a.proto: a.Foo: Rust name `Foo` conflicts with message `foo`; rename one"
         );
+
         let elsewhere = Parameters::new().extern_path(".a.foo", "::elsewhere::Foo");
         assert!(run(&files, &elsewhere).is_ok());
         assert!(run(&files, &Parameters::new().messages(false)).is_ok());
@@ -314,6 +338,7 @@ mod tests {
             file("c.proto", "a.b", &["M"]),
             outer,
         ];
+
         let clash = |module: &str, package: &str| {
             let message = module[..1].to_uppercase() + &module[1..];
             format!(
@@ -323,6 +348,7 @@ mod tests {
         let errors = |parameters: &Parameters| {
             run(&files, parameters).map_or_else(|problems| problems.to_string(), |_| String::new())
         };
+
         let parameters = Parameters::new();
         assert_eq!(errors(&parameters), clash("a", "a"));
         let parameters = parameters.extern_path(".a.b", "::elsewhere");
@@ -341,7 +367,8 @@ mod tests {
             (".b", false),
             ("M.data", false),
         ] {
-            let (parameters, mut warnings) = (Parameters::new().bytes(path), 0);
+            let parameters = Parameters::new().bytes(path);
+            let mut warnings = 0;
             let warn = |_| warnings += 1;
             generate_part(
                 &files,

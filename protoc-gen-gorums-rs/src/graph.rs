@@ -31,15 +31,17 @@ impl<'a> Components<'a> {
         let mut graph = DiGraph::<&str, ()>::new();
         let mut nodes = HashMap::new();
         for (from, to) in edges {
-            let [from, to] =
-                [from, to].map(|name| *nodes.entry(name).or_insert_with(|| graph.add_node(name)));
-            graph.add_edge(from, to, ());
+            let source = *nodes.entry(from).or_insert_with(|| graph.add_node(from));
+            let target = *nodes.entry(to).or_insert_with(|| graph.add_node(to));
+            graph.add_edge(source, target, ());
         }
+
         let mut ranks = HashMap::new();
         // Unlike `tarjan_scc`, this is iterative, so a long chain cannot overflow the stack.
         for (rank, component) in kosaraju_scc(&graph).into_iter().enumerate() {
             ranks.extend(component.into_iter().map(|node| (graph[node], rank)));
         }
+
         Self { ranks }
     }
 

@@ -15,6 +15,9 @@ use protoc_gen_gorums_rs::{GORUMS_LIMITS_PROTO, GORUMS_PROTO, Parameters, respon
 
 const NAME: &str = "protoc-gen-rust-gorums";
 
+/// The conventional exit code for invalid arguments.
+const USAGE_EXIT_CODE: u8 = 2;
+
 const USAGE: &str = "\
 Usage: protoc-gen-rust-gorums [COMMAND]
 
@@ -33,7 +36,8 @@ fn main() -> ExitCode {
         .iter()
         .map(|argument| argument.to_str().unwrap_or_default())
         .collect();
-    let done = match words[..] {
+
+    let result = match words[..] {
         [] if !io::stdin().is_terminal() => answer_protoc(),
         [] => help(),
         _ if words.iter().any(|word| ["-h", "--help"].contains(word)) => help(),
@@ -43,10 +47,11 @@ fn main() -> ExitCode {
         _ => {
             let given = words.join(" ");
             eprintln!("{NAME}: unknown command `{given}`\n\n{USAGE}");
-            return ExitCode::from(2);
+            return ExitCode::from(USAGE_EXIT_CODE);
         }
     };
-    match done {
+
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{NAME}: {error}");
@@ -77,10 +82,12 @@ fn print(text: &str) -> Result<(), Box<dyn Error>> {
 fn answer_protoc() -> Result<(), Box<dyn Error>> {
     let mut request = Vec::new();
     io::stdin().read_to_end(&mut request)?;
+
     // Panics become errors in the response, so their usual message would be noise.
     panic::set_hook(Box::new(|_| {}));
     let response = respond(&request)
         .map_err(|error| format!("{error}; this program is a protoc plugin, see --help"))?;
+
     let mut stdout = io::stdout().lock();
     stdout.write_all(&response)?;
     Ok(stdout.flush()?)
@@ -96,6 +103,7 @@ fn write_proto(dir: &Path) -> Result<(), Box<dyn Error>> {
             .and_then(|()| fs::write(&path, text))
             .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
     }
+
     // Scripts read this line as one path.
     print(&dir.join("gorums.proto").display().to_string())
 }

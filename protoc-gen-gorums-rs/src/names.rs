@@ -26,9 +26,9 @@ pub(crate) fn snake(name: &str) -> String {
 
 /// Returns the variant name of an enum value. The enum's name is stripped unless `retain_prefix` is
 /// set.
-pub(crate) fn enum_value(item: &str, value: &str, retain_prefix: bool) -> String {
+pub(crate) fn enum_value(enum_name: &str, value: &str, retain_prefix: bool) -> String {
     let name = upper_camel(value);
-    let stripped = name.strip_prefix(&upper_camel(item));
+    let stripped = name.strip_prefix(&upper_camel(enum_name));
     match stripped.filter(|rest| rest.starts_with(char::is_uppercase)) {
         Some(rest) if !retain_prefix => escape_keyword(rest.to_owned()),
         _ => name,
@@ -43,9 +43,8 @@ pub(crate) fn quorum_function(method: &str) -> String {
 /// Returns whether `name` has no Rust equivalent. This also covers names that protoc rejects,
 /// because descriptors can come from other tools.
 pub(crate) fn is_unusable(name: &str) -> bool {
-    let is_sign = |c: char| c != '_' && !c.is_ascii_alphanumeric();
     name.starts_with(|c: char| c.is_ascii_digit())
-        || name.contains(is_sign)
+        || name.contains(|c: char| c != '_' && !c.is_ascii_alphanumeric())
         || !name.contains(|c: char| c.is_ascii_alphanumeric())
 }
 
@@ -84,10 +83,16 @@ pub(crate) fn package_modules(package: &str) -> Vec<String> {
 /// Returns the Rust path of the type `full_name` in the module of `package`.
 pub(crate) fn type_path(package: &str, full_name: &str) -> String {
     let (scope, name) = full_name.rsplit_once('.').unwrap_or(("", full_name));
-    let (from, to) = (package_modules(package), package_modules(scope));
+    let from = package_modules(package);
+    let to = package_modules(scope);
     let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
-    let down: String = to[shared..].iter().map(|it| format!("{it}::")).collect();
-    "super::".repeat(from.len() - shared) + &down + &upper_camel(name)
+
+    let up = "super::".repeat(from.len() - shared);
+    let down: String = to[shared..]
+        .iter()
+        .map(|module| format!("{module}::"))
+        .collect();
+    format!("{up}{down}{}", upper_camel(name))
 }
 
 /// Returns whether `rust_type` is a primitive type that implements `prost::Message`.

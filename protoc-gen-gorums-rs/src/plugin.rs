@@ -41,17 +41,20 @@ pub fn respond(request: &[u8]) -> Result<Vec<u8>, RequestError> {
     if request.file_to_generate.is_empty() {
         return Err(RequestError::Empty);
     }
+
     // protoc displays an error response more clearly than a crash.
     let answer = catch_unwind(AssertUnwindSafe(|| answer(&request)))
         .unwrap_or_else(|_| Err("the generator failed; please report this as a bug".to_owned()));
+
     let mut response = CodeGeneratorResponse {
         supported_features: Some(FEATURES),
         ..Default::default()
     };
     match answer {
         Ok(mut files) => {
+            // Unlike protoc, buf sends no version.
             if request.compiler_version.is_none() {
-                mark(&mut files, &request.file_to_generate);
+                add_buf_guards(&mut files, &request.file_to_generate);
             }
             let files = files.into_iter().map(|file| File {
                 name: Some(file.name),
@@ -63,6 +66,7 @@ pub fn respond(request: &[u8]) -> Result<Vec<u8>, RequestError> {
         }
         Err(error) => response.error = Some(error),
     }
+
     let editions = mirror::ResponseEditions {
         minimum_edition: Some(MINIMUM_EDITION),
         maximum_edition: Some(MAXIMUM_EDITION),
@@ -75,10 +79,11 @@ pub fn respond(request: &[u8]) -> Result<Vec<u8>, RequestError> {
 /// directory and keeps only the first output with each name. Each file therefore gets a unique
 /// insertion point and an empty insertion. If buf drops the file, the insertion fails, and buf
 /// prints the point's name, which contains the remedy.
-fn mark(files: &mut Vec<GeneratedFile>, protos: &[String]) {
+fn add_buf_guards(files: &mut Vec<GeneratedFile>, protos: &[String]) {
     let first = protos.iter().min().map_or("", String::as_str);
     let point =
         format!("{first}; packages in several folders need `strategy: all` in buf.gen.yaml");
+
     let mut insertions = Vec::new();
     for file in files.iter_mut() {
         if file.insertion_point.is_none() && file.name.ends_with(".rs") {
@@ -94,18 +99,19 @@ fn mark(files: &mut Vec<GeneratedFile>, protos: &[String]) {
 
 fn answer(request: &mirror::Request) -> Result<Vec<GeneratedFile>, String> {
     let parameters = Parameters::parse(&request.parameter).map_err(|errors| errors.to_string())?;
-    let warn = |warning| eprintln!("protoc-gen-rust-gorums: warning: {warning}");
+
     // By default, buf runs the plugin once per directory.
     let coverage = match request.compiler_version {
         Some(_) => Coverage::Whole,
         None => Coverage::Part,
     };
+
     generate_part(
         &request.proto_file,
         &request.file_to_generate,
         &parameters,
         coverage,
-        warn,
+        |warning| eprintln!("protoc-gen-rust-gorums: warning: {warning}"),
     )
     .map_err(|problems| problems.to_string())
 }
@@ -139,6 +145,7 @@ mod tests {
         assert_eq!(decoded.supported_features, Some(3));
         assert_eq!(decoded.file[0].name(), "a.rs");
         assert!(decoded.file[0].content().contains("pub struct M {}"));
+
         let decoded = mirror::ResponseEditions::decode(&response[..]).unwrap();
         assert_eq!(
             (decoded.minimum_edition, decoded.maximum_edition),
@@ -150,12 +157,14 @@ mod tests {
     fn insertion_points_are_unique_per_directory() {
         let [one, other] = ["a/a.proto", "b/b.proto"].map(|proto| {
             let mut files = vec![GeneratedFile::new("a.rs", "code\n".to_owned())];
-            mark(&mut files, &[proto.to_owned()]);
+            add_buf_guards(&mut files, &[proto.to_owned()]);
             files
         });
+
         let point = one[1].insertion_point.as_deref().unwrap();
         assert!(point.starts_with("a/a.proto; "), "{point}");
         assert_eq!((&*one[1].name, &*one[1].content), ("a.rs", ""));
+
         let line = format!("// @@protoc_insertion_point({point})\n");
         assert_eq!(one[0].content, format!("code\n\n{line}"));
         assert!(!other[0].content.contains(&line));

@@ -24,11 +24,11 @@ pub(crate) fn message(name: &str, field: Vec<FieldDescriptorProto>) -> Descripto
     }
 }
 
-pub(crate) fn field(name: &str, of: Type) -> FieldDescriptorProto {
+pub(crate) fn field(name: &str, field_type: Type) -> FieldDescriptorProto {
     FieldDescriptorProto {
         name: Some(name.to_owned()),
         label: Some(Label::Optional.into()),
-        r#type: Some(of.into()),
+        r#type: Some(field_type.into()),
         ..Default::default()
     }
 }
