@@ -135,6 +135,7 @@ impl Builder {
             }
             (None, None) => env::var_os("OUT_DIR").ok_or(Error::NoOutDir)?.into(),
         };
+
         // Print these first, so that cargo reruns the script once a compile error is fixed.
         let mut watched: BTreeSet<PathBuf> = protos
             .iter()
@@ -155,18 +156,18 @@ impl Builder {
         let call = Arc::new(Call::new(input.located(), descriptors, &self.parameters)?);
         merge::warn(&call);
         merge::write_code(&out_dir, &call)?;
-        match &self.descriptor_set_out {
-            Some(file) => {
-                merge::write_descriptor_set(&out_dir.join(file), &call, self.merge_descriptor_sets)
-            }
-            None => Ok(()),
+
+        if let Some(file) = &self.descriptor_set_out {
+            merge::write_descriptor_set(&out_dir.join(file), &call, self.merge_descriptor_sets)?;
         }
+        Ok(())
     }
 
     fn watch(&self, files: &BTreeSet<PathBuf>) {
         if !self.emit_rerun_if_changed {
             return;
         }
+
         for variable in ["PROTOC", PROTOC_INCLUDE] {
             println!("cargo:rerun-if-env-changed={variable}");
         }
@@ -178,8 +179,9 @@ impl Builder {
 
 /// Returns the paths of the compiled files, except for those built into the compiler.
 fn imports(descriptors: &Descriptors, includes: &[&Path]) -> BTreeSet<PathBuf> {
-    let names = descriptors.names.iter();
-    names
+    descriptors
+        .names
+        .iter()
         .filter_map(|name| below(includes, name.as_ref()))
         .collect()
 }

@@ -74,8 +74,11 @@ fn undefined_option_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
     let built_in = ProtoFile::built_in();
     let known = extensions(&built_in);
     let Some(option) = known.iter().find(|option| option.full_name == full_name) else {
+        if package != "gorums" {
+            return None;
+        }
         let names = protoc_gen_gorums_rs::option_names().join(", ");
-        return (package == "gorums").then(|| format!("the Gorums options are {names}"));
+        return Some(format!("the Gorums options are {names}"));
     };
 
     if package != "gorums" {
@@ -93,15 +96,14 @@ fn undefined_option_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
     let is_declared = extensions(files)
         .iter()
         .any(|option| option.full_name == full_name);
-    Some(
-        match files.iter().find(|file| file.path.ends_with(import)) {
-            Some(copy) if !is_declared => format!(
-                "{} does not declare `{name}`; update that copy, or remove it to use the built-in one",
-                copy.path.display()
-            ),
-            _ => format!("`{full_name}` needs `import \"{}\";`", import.display()),
-        },
-    )
+    let hint = match files.iter().find(|file| file.path.ends_with(import)) {
+        Some(copy) if !is_declared => format!(
+            "{} does not declare `{name}`; update that copy, or remove it to use the built-in one",
+            copy.path.display()
+        ),
+        _ => format!("`{full_name}` needs `import \"{}\";`", import.display()),
+    };
+    Some(hint)
 }
 
 /// Explains the errors of a protoc that is too old for an edition. They differ between versions.

@@ -34,29 +34,36 @@ pub(crate) fn tokens(source: &[u8]) -> impl Iterator<Item = Token<'_>> {
     let mut rest = source.strip_prefix(UTF8_BOM).unwrap_or(source);
     let mut line = 1;
     iter::from_fn(move || {
-        let (kind, len) = match rest {
-            [] => return None,
-            // Option values in text format also allow `#` comments.
-            [b'/', b'/', ..] | [b'#', ..] => {
-                (Kind::Comment, rest.iter().position(|byte| *byte == b'\n'))
-            }
-            [b'/', b'*', body @ ..] => {
-                let end = body.windows(2).position(|pair| pair == b"*/");
-                (Kind::Comment, end.map(|end| end + 4))
-            }
-            [b'"' | b'\'', ..] => (Kind::String, string_len(rest)),
-            [byte, ..] if byte.is_ascii_whitespace() => (Kind::Space, Some(1)),
-            [byte, ..] if is_word(*byte) => {
-                (Kind::Code, rest.iter().position(|byte| !is_word(*byte)))
-            }
-            _ => (Kind::Code, Some(1)),
-        };
-        let text;
-        (text, rest) = rest.split_at(len.unwrap_or(rest.len()));
+        let (kind, len) = first_token(rest)?;
+        let (text, after) = rest.split_at(len);
         let token = Token { kind, text, line };
+
+        rest = after;
         line += text.iter().filter(|byte| **byte == b'\n').count();
         Some(token)
     })
+}
+
+/// Returns the kind and length of the token at the start of `text`, or `None` if `text` is empty.
+fn first_token(text: &[u8]) -> Option<(Kind, usize)> {
+    let (kind, end) = match text {
+        [] => return None,
+        // Option values in text format also allow `#` comments.
+        [b'/', b'/', ..] | [b'#', ..] => {
+            (Kind::Comment, text.iter().position(|byte| *byte == b'\n'))
+        }
+        [b'/', b'*', body @ ..] => {
+            let body_len = body.windows(2).position(|pair| pair == b"*/");
+            (Kind::Comment, body_len.map(|len| len + "/**/".len()))
+        }
+        [b'"' | b'\'', ..] => (Kind::String, string_len(text)),
+        [byte, ..] if byte.is_ascii_whitespace() => (Kind::Space, Some(1)),
+        [byte, ..] if is_word(*byte) => (Kind::Code, text.iter().position(|byte| !is_word(*byte))),
+        _ => (Kind::Code, Some(1)),
+    };
+
+    // A token without an end takes the rest of the text.
+    Some((kind, end.unwrap_or(text.len())))
 }
 
 fn is_word(byte: u8) -> bool {

@@ -15,9 +15,12 @@ pub(crate) fn write(directory: &Path, files: &[GeneratedFile]) -> Result<(), Err
             file: file.name.clone(),
         });
     }
+
     for file in files {
         let path = directory.join(&file.name);
-        path.parent().map_or(Ok(()), create_directory)?;
+        if let Some(parent) = path.parent() {
+            create_directory(parent)?;
+        }
         write_file(&path, file.content.as_bytes())?;
     }
     Ok(())
@@ -29,7 +32,7 @@ pub(crate) fn create_directory(directory: &Path) -> Result<(), Error> {
 
 /// Writes a file unless it is up to date, which avoids needless rebuilds.
 pub(crate) fn write_file(path: &Path, content: &[u8]) -> Result<(), Error> {
-    if fs::read(path).is_ok_and(|there| there == content) {
+    if fs::read(path).is_ok_and(|existing| existing == content) {
         return Ok(());
     }
     fs::write(path, content).map_err(Error::io(path))

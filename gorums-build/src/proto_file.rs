@@ -79,7 +79,11 @@ impl ProtoFile {
                 let is_import = token.kind == Kind::String
                     && matches!(previous, b"import" | b"public" | b"weak" | b"option");
                 previous = token.text;
-                let literal = str::from_utf8(token.text).ok().filter(|_| is_import)?;
+                if !is_import {
+                    return None;
+                }
+
+                let literal = str::from_utf8(token.text).ok()?;
                 Some(literal.trim_matches(['"', '\'']))
             })
     }

@@ -53,6 +53,7 @@ pub(crate) fn compile(
                 .to_owned(),
         });
     }
+
     fs::read(&set).map(Ok).map_err(Error::io(&set))
 }
 

@@ -48,8 +48,10 @@ impl Input {
     /// Returns the content of each file in `names` that the include directories have.
     pub(crate) fn read(&self, names: &[String]) -> Vec<Option<Vec<u8>>> {
         let includes = borrowed(&self.includes);
-        let read = |name: &String| fs::read(below(&includes, name.as_ref())?).ok();
-        names.iter().map(read).collect()
+        names
+            .iter()
+            .map(|name| fs::read(below(&includes, name.as_ref())?).ok())
+            .collect()
     }
 
     /// Replaces each proto with its location on disk.
@@ -96,8 +98,12 @@ pub(crate) fn compile(
     protos: &[&Path],
     includes: &[&Path],
 ) -> Result<Descriptors, Error> {
-    let more = env::var_os(PROTOC_INCLUDE).map(PathBuf::from);
-    let includes: Vec<&Path> = includes.iter().copied().chain(more.as_deref()).collect();
+    let extra_include = env::var_os(PROTOC_INCLUDE).map(PathBuf::from);
+    let includes: Vec<&Path> = includes
+        .iter()
+        .copied()
+        .chain(extra_include.as_deref())
+        .collect();
     let files = ProtoFile::read_all(protos, &includes);
     encoding::check(&files)?;
 
@@ -140,18 +146,21 @@ fn avoid_collisions(
 /// Returns an error if one of `protos` does not exist. The compilers blame the include path
 /// instead.
 fn missing_file(protos: &[&Path], includes: &[&Path]) -> Option<Error> {
-    let is_built_in = |proto: &Path| {
-        proto.starts_with("google/protobuf")
-            || ProtoFile::built_in().iter().any(|file| file.path == proto)
-    };
     let missing = protos
         .iter()
         .find(|proto| !is_built_in(proto) && !located(proto, includes).exists())?;
+
     let directory = env::current_dir().unwrap_or_default();
     let problem = format!(
         "file not found in the working directory {directory:?} or the include directories {includes:?}; check the path"
     );
     Some(Error::input(missing, &problem))
+}
+
+/// Returns whether `proto` comes with the compiler or with this crate.
+fn is_built_in(proto: &Path) -> bool {
+    proto.starts_with("google/protobuf")
+        || ProtoFile::built_in().iter().any(|file| file.path == proto)
 }
 
 fn run(
@@ -160,8 +169,8 @@ fn run(
     includes: &[&Path],
     built_in: &[ProtoFile],
 ) -> Result<Descriptors, Error> {
-    let named = env::var_os("PROTOC").map(|path| Compiler::Protoc(path.into()));
-    let (name, set) = match compiler.or(named.as_ref()) {
+    let from_env = env::var_os("PROTOC").map(|path| Compiler::Protoc(path.into()));
+    let (name, set) = match compiler.or(from_env.as_ref()) {
         Some(Compiler::Protoc(path)) => {
             let set = protoc::compile(path, protos, includes, built_in)?.map_err(|source| {
                 Error::Protoc {
@@ -178,6 +187,7 @@ fn run(
             Err(_) => ("protox".to_string(), pure_rust(protos, includes, built_in)?),
         },
     };
+
     decode(set).map_err(|error| Error::Compile {
         compiler: name,
         message: format!("the output is not a descriptor set: {error}"),
@@ -191,8 +201,10 @@ fn pure_rust(_: &[&Path], _: &[&Path], _: &[ProtoFile]) -> Result<Vec<u8>, Error
 
 fn decode(set: Vec<u8>) -> Result<Descriptors, DecodeError> {
     let files = protoc_gen_gorums_rs::split_descriptor_set(&set)?;
-    let name = |file: &Vec<u8>| Named::decode(file.as_slice()).map(|file| file.name);
-    let names = files.iter().map(name).collect::<Result<_, _>>()?;
+    let names = files
+        .iter()
+        .map(|file| Named::decode(file.as_slice()).map(|named| named.name))
+        .collect::<Result<_, _>>()?;
     Ok(Descriptors { files, names })
 }
 

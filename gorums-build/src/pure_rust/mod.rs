@@ -35,6 +35,7 @@ pub(crate) fn compile(
                 )));
             }
         };
+
         let Some(name) = error.file() else {
             return Err(failure(error.to_string()));
         };
@@ -42,11 +43,13 @@ pub(crate) fn compile(
         let source = path
             .and_then(|path| fs::read(path).ok())
             .unwrap_or_default();
+
         // `inf` may also be an enum value, so rewrite it only in a file that fails as it is.
         let has_infinity = preprocess::find_option_value(&source, b"inf").is_some();
-        if !(has_infinity && with_infinity.insert(name.to_owned())) {
+        if !has_infinity || with_infinity.contains(name) {
             return Err(explain(&error, name, &source));
         }
+        with_infinity.insert(name.to_owned());
     }
 }
 
@@ -80,6 +83,7 @@ fn explain(error: &protox::Error, name: &str, source: &[u8]) -> Error {
             file: name.to_owned(),
         };
     }
+
     // Only the `Debug` output has the line and column.
     let mut message = format!("{error:?}");
     if let Some(line) = preprocess::find_option_value(source, b"nan") {
@@ -126,10 +130,12 @@ impl FileResolver for Include {
         let source = fs::read(self.directory.join(name)).unwrap_or_default();
         preprocess::check_depth(&source)
             .map_err(|error| protox::Error::new(format!("{name}:{error}")))?;
+
         let mut text = preprocess::to_utf8(&source);
         if self.with_infinity.contains(name) {
             text = preprocess::spell_out_infinity(&text);
         }
+
         if text.as_bytes() == source {
             // protox's own resolver also reports I/O errors and shadowed files.
             self.files.open_file(name)

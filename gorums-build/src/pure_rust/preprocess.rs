@@ -11,6 +11,7 @@ pub(super) fn check_depth(source: &[u8]) -> Result<(), String> {
     let mut depths = Vec::new();
     // Each dot in an option name such as `(a).b.c` also nests the value.
     let mut dots = 0;
+
     for token in tokens(source) {
         let depth = depths.last().unwrap_or(&0) + dots;
         if depth > MAX_NESTING_DEPTH {
@@ -19,6 +20,7 @@ pub(super) fn check_depth(source: &[u8]) -> Result<(), String> {
                 token.line
             ));
         }
+
         match token.text {
             b"." => dots += 1,
             b"{" | b"[" | b"<" => {
@@ -74,11 +76,15 @@ pub(super) fn find_option_value(source: &[u8], word: &[u8]) -> Option<usize> {
 
 /// Pairs each token with whether it follows the `=` of anything but a field's `default`.
 fn with_option_values(source: &[u8]) -> impl Iterator<Item = (Token<'_>, bool)> {
-    let mut previous: [&[u8]; 2] = [b""; 2];
+    let mut second_last: &[u8] = b"";
+    let mut last: &[u8] = b"";
+
     tokens(source).map(move |token| {
-        let is_value = previous[0] != b"default" && previous[1] == b"=";
+        let is_value = second_last != b"default" && last == b"=";
+        // Skip the sign, so that the word in `= -inf` counts as a value.
         if token.is_significant() && token.text != b"-" {
-            previous = [previous[1], token.text];
+            second_last = last;
+            last = token.text;
         }
         (token, is_value)
     })
