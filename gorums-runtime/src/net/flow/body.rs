@@ -15,16 +15,21 @@ use tonic::Status;
 use tonic::body::Body;
 
 use super::LinkInfo;
-use super::streams::Streams;
+use super::streams::{Read, Streams};
 use crate::util::{ByteBudget, Flag, MemoryBudget, Mutex};
 
 const TAG_NAME: &str = "gorums-h2-stream";
 const TAG_VALUE_BYTES: usize = 16;
 
-/// The size of a tag in a frame.
+/// The first byte of an HPACK literal that has a new name and is not indexed (RFC 7541, section
+/// 6.2.2).
+const LITERAL_WITHOUT_INDEXING: u8 = 0;
+
+/// The size of a tag in a frame. Its type, and the lengths of its name and value, take a byte each.
 pub(super) const TAG_BYTES: usize = 3 + TAG_NAME.len() + TAG_VALUE_BYTES;
 
-/// The size of a tag, as the limit on a request's headers counts it.
+/// The size of a tag, as the limit on a request's headers counts it. HTTP/2 adds 32 bytes to each
+/// header.
 pub(crate) const TAG_HEADER_BYTES: u32 = (32 + TAG_NAME.len() + TAG_VALUE_BYTES) as u32;
 
 /// The request bodies of one connection to a server. Clones share the state.
@@ -72,30 +77,41 @@ impl InboundStreams {
 
     /// Appends the tag of stream `id`, as an HPACK literal that leaves the decoder's table alone.
     pub(super) fn push_tag(&self, output: &mut Vec<u8>, id: u32) {
-        output.extend_from_slice(&[0, TAG_NAME.len() as u8]);
+        output.extend_from_slice(&[LITERAL_WITHOUT_INDEXING, TAG_NAME.len() as u8]);
         output.extend_from_slice(TAG_NAME.as_bytes());
-        output.push(TAG_VALUE_BYTES as u8);
+
         let masked = u64::from(id) ^ self.secret;
-        let digits = (0..TAG_VALUE_BYTES)
-            .rev()
-            .map(|at| masked >> (4 * at) & 0xf);
-        output.extend(digits.map(|digit| b"0123456789abcdef"[digit as usize]));
+        let hex_digits = (0..TAG_VALUE_BYTES).rev().map(|position| {
+            let nibble = (masked >> (4 * position)) & 0xf;
+            b"0123456789abcdef"[nibble as usize]
+        });
+        output.push(TAG_VALUE_BYTES as u8);
+        output.extend(hex_digits);
     }
 
     /// Removes the tag of `request`, and makes its body report what is read. Returns `None` if the
     /// body has arrived whole, and is too small to matter.
     pub(crate) fn attach(&self, request: &mut Request<Body>) -> Option<StreamWindow> {
         const NAME: HeaderName = HeaderName::from_static(TAG_NAME);
-        let http::header::Entry::Occupied(tags) = request.headers_mut().entry(NAME) else {
+
+        let http::header::Entry::Occupied(entry) = request.headers_mut().entry(NAME) else {
             return None;
         };
-        let tag = tags.remove_entry_mult().1.last()?;
+
+        // The filter appends its tag to the header block, so any earlier one is the client's.
+        let tag = entry.remove_entry_mult().1.last()?;
         let masked = u64::from_str_radix(tag.to_str().ok()?, 16).ok()?;
         let id = u32::try_from(masked ^ self.secret).ok()?;
-        let window = self.streams.lock().attach(id).then(|| StreamWindow {
+
+        let is_attached = self.streams.lock().attach(id);
+        if !is_attached {
+            return None;
+        }
+
+        let window = StreamWindow {
             streams: Arc::clone(&self.streams),
             id,
-        })?;
+        };
         *request.body_mut() = Body::new(MeteredBody {
             body: std::mem::take(request.body_mut()),
             window: window.clone(),
@@ -139,15 +155,17 @@ impl http_body::Body for MeteredBody {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let frame = Pin::new(&mut self.body).poll_frame(cx);
-        let len = match &frame {
-            Poll::Ready(Some(Ok(frame))) => Some(frame.data_ref().map_or(0, Bytes::len)),
-            Poll::Ready(_) => Some(0),
-            Poll::Pending => None,
+
+        let read = match &frame {
+            Poll::Ready(Some(Ok(frame))) => Read::Bytes(frame.data_ref().map_or(0, Bytes::len)),
+            Poll::Ready(_) => Read::Bytes(0),
+            Poll::Pending => Read::Pending,
         };
-        let writer = self.window.streams.lock().read(self.window.id, len);
+        let writer = self.window.streams.lock().read(self.window.id, read);
         if let Some(writer) = writer {
             writer.wake();
         }
+
         frame
     }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::task::coop::has_budget_remaining;
 
-use super::filter::{Filter, Write};
+use super::filter::{Filter, Write, first_slice};
 use crate::net::io::{
     BoxedConnection, Connection, Heartbeat, IoBudget, PingSettings, Probe, ReadShare, Watchdog,
 };
@@ -22,9 +22,7 @@ pub(crate) struct Http2Io {
     budget: IoBudget,
     read_share: ReadShare,
     filter: Filter,
-    /// Whether the last write, and the last flush, found the socket's buffer full. They differ with
-    /// TLS, which buffers.
-    is_blocked: [bool; 2],
+    blocked: Blocked,
     watchdog: Option<Watchdog>,
     probe: Option<Probe>,
     heartbeat: Heartbeat,
@@ -34,6 +32,29 @@ pub(crate) struct Http2Io {
 enum Output {
     Write,
     Flush,
+}
+
+/// Whether the last write, and the last flush, found the socket's buffer full. They differ with
+/// TLS, which buffers.
+#[derive(Default)]
+struct Blocked {
+    write: bool,
+    flush: bool,
+}
+
+impl Blocked {
+    #[inline]
+    fn any(&self) -> bool {
+        self.write || self.flush
+    }
+
+    #[inline]
+    fn flag_mut(&mut self, kind: Output) -> &mut bool {
+        match kind {
+            Output::Write => &mut self.write,
+            Output::Flush => &mut self.flush,
+        }
+    }
 }
 
 impl Http2Io {
@@ -49,7 +70,7 @@ impl Http2Io {
             budget: IoBudget::default(),
             read_share: ReadShare::default(),
             filter,
-            is_blocked: [false; 2],
+            blocked: Blocked::default(),
             watchdog: keep_alive.map(Watchdog::new),
             probe: None,
             heartbeat: Heartbeat::default(),
@@ -105,7 +126,7 @@ impl Http2Io {
     /// can get past it.
     #[inline]
     fn check_alive(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let is_waiting = self.is_blocked != [false; 2] || self.filter.unanswered_pings > 0;
+        let is_waiting = self.blocked.any() || self.filter.unanswered_pings > 0;
         match &mut self.watchdog {
             Some(watchdog) if is_waiting => watchdog.check(cx),
             _ => Ok(()),
@@ -130,29 +151,42 @@ impl Http2Io {
         kind: Output,
         operation: impl FnOnce(Pin<&mut dyn Connection>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        if (self.filter.inserted.bytes.is_empty() || self.poll_inserted(cx).is_ready())
-            && let Poll::Ready(result) = operation(self.connection.as_mut(), cx)
-        {
-            // A write to a dead peer succeeds too, but only a live peer drains a full buffer.
-            if std::mem::take(&mut self.is_blocked[kind as usize]) {
-                self.record_progress();
-            }
-            return Poll::Ready(result);
+        let inserted = if self.filter.inserted.bytes.is_empty() {
+            Poll::Ready(())
+        } else {
+            self.poll_inserted(cx)
+        };
+        let outcome = match inserted {
+            Poll::Ready(()) => operation(self.connection.as_mut(), cx),
+            Poll::Pending => Poll::Pending,
+        };
+
+        let Poll::Ready(result) = outcome else {
+            // If tokio's cooperative budget is used up, the operation has merely yielded.
+            *self.blocked.flag_mut(kind) |= has_budget_remaining();
+            return self.wait(cx);
+        };
+
+        // A write to a dead peer succeeds too, but only a live peer drains a full buffer.
+        let was_blocked = std::mem::take(self.blocked.flag_mut(kind));
+        if was_blocked {
+            self.record_progress();
         }
-        // Without budget, the operation merely yielded.
-        self.is_blocked[kind as usize] |= has_budget_remaining();
-        self.wait(cx)
+        Poll::Ready(result)
     }
 
     fn poll_inserted(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let inserted = &mut self.filter.inserted;
         while !inserted.bytes.is_empty() {
             match ready!(self.connection.as_mut().poll_write(cx, &inserted.bytes)) {
-                Ok(written @ 1..) => drop(inserted.bytes.drain(..written)),
+                Ok(written @ 1..) => {
+                    inserted.bytes.drain(..written);
+                }
                 // The peer has closed the connection, but its last data may still be readable.
                 _ => inserted.bytes.clear(),
             }
         }
+
         inserted.record_write();
         self.heartbeat.record_write();
         Poll::Ready(())
@@ -166,27 +200,42 @@ impl AsyncRead for Http2Io {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let (this, before) = (self.get_mut(), buffer.filled().len());
+        let this = self.get_mut();
+        let before = buffer.filled().len();
+
+        // The filter may hold back all of a read, and h2 would take an empty one for the end of the
+        // input. So read until there is something to return.
         loop {
             this.filter.read_changed(buffer);
             if buffer.filled().len() > before || buffer.remaining() == 0 {
                 return Poll::Ready(Ok(()));
             }
+
             ready!(this.read_share.poll_proceed(cx));
             if this.connection.as_mut().poll_read(cx, buffer)?.is_pending() {
                 this.read_share.reset();
                 return this.wait(cx);
             }
+
             let len = buffer.filled().len() - before;
-            if len == 0 && !this.filter.end_input() {
-                return Poll::Ready(Ok(()));
+            if len == 0 {
+                let has_leftover = this.filter.end_input();
+                if !has_leftover {
+                    return Poll::Ready(Ok(()));
+                }
             }
+
             this.read_share.charge(&this.budget, cx, len);
             this.heartbeat.record_read(len);
             this.record_progress();
-            let kept = this.filter.read(&mut buffer.filled_mut()[before..]);
-            buffer.set_filled(before + *kept.as_ref().unwrap_or(&0));
-            kept?;
+
+            match this.filter.read(&mut buffer.filled_mut()[before..]) {
+                Ok(kept) => buffer.set_filled(before + kept),
+                Err(error) => {
+                    buffer.set_filled(before);
+                    return Poll::Ready(Err(error));
+                }
+            }
         }
     }
 }
@@ -207,21 +256,23 @@ impl AsyncWrite for Http2Io {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = match self.filter.write(slices)? {
+        let outcome = match self.filter.write(slices)? {
             Write::Taken(len) => return Poll::Ready(Ok(len)),
             Write::All => self.poll_output(cx, Output::Write, |io, cx| {
                 io.poll_write_vectored(cx, slices)
             }),
             Write::Prefix(len) => self.poll_output(cx, Output::Write, |io, cx| {
-                let first = slices.iter().find(|it| !it.is_empty());
-                io.poll_write(cx, first.map_or(&[], |it| &it[..len.min(it.len())]))
+                let first = first_slice(slices);
+                io.poll_write(cx, &first[..len.min(first.len())])
             }),
         };
-        let written = ready!(written)?;
+        let written = ready!(outcome)?;
+
         self.filter.record_written(slices, written);
         self.filter.inserted.record_write();
         self.budget.charge(cx, written);
         self.heartbeat.record_write();
+
         // If this was a ping, its timeout starts now.
         self.check_alive(cx)?;
         Poll::Ready(Ok(written))
@@ -234,9 +285,12 @@ impl AsyncWrite for Http2Io {
     #[inline]
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
+
+        // Write the frames that were inserted earlier, before any more are queued.
         if !this.filter.inserted.bytes.is_empty() {
             ready!(this.poll_output(cx, Output::Write, |_, _| Poll::Ready(Ok(()))))?;
         }
+
         // h2 0.4 flushes after every round of reads, even if it has written nothing.
         if this.filter.can_insert() {
             this.filter.insert_frames(cx.waker());
@@ -247,6 +301,7 @@ impl AsyncWrite for Http2Io {
                 this.filter.inserted.push_heartbeat();
             }
         }
+
         this.poll_output(cx, Output::Flush, |io, cx| io.poll_flush(cx))
     }
 
@@ -271,9 +326,11 @@ mod tests {
             far.write_all(&vec![0xff; INPUT_BYTES])
                 .await
                 .expect("it fits");
+
             let mut io = Http2Io::new(Box::pin(near), Filter::client(), None);
             let mut buffer = vec![0; read_bytes];
             let mut received = 0;
+
             // Like h2, read until `Pending` and then write.
             while received < INPUT_BYTES {
                 yield_now().await;

@@ -62,6 +62,24 @@ struct Input {
     delivered: usize,
 }
 
+impl Input {
+    /// Takes the next `bytes` of a frame header, and returns the header if they complete it.
+    #[inline]
+    fn start_frame(&mut self, bytes: &[u8]) -> Option<FrameHeader> {
+        let header = match FrameHeader::parse(bytes) {
+            Some(header) => header,
+            None => {
+                self.header.extend_from_slice(bytes);
+                FrameHeader::parse(&self.header)?
+            }
+        };
+
+        self.header.clear();
+        self.remaining = header.len;
+        Some(header)
+    }
+}
+
 #[derive(Default)]
 struct Output {
     /// The bytes before the next frame header.
@@ -116,56 +134,73 @@ impl Filter {
         if self.is_foreign {
             return Ok(bytes.len());
         }
-        let (mut at, mut kept) = (0, (!self.input.header.is_empty()).then_some(0));
-        while at < bytes.len() {
-            let (start, input) = (at, &mut self.input);
-            if input.remaining > 0 {
-                at = bytes.len().min(at + input.remaining);
-                input.remaining -= at - start;
-                if kept.is_some() {
-                    input.changed.extend_from_slice(&bytes[start..at]);
+
+        // h2 reads the bytes in place up to the first insertion. All later ones are copied to
+        // `changed`. The held start of a frame header counts as an insertion at offset 0.
+        let mut copied_from = if self.input.header.is_empty() {
+            None
+        } else {
+            Some(0)
+        };
+        let mut end = 0;
+
+        while end < bytes.len() {
+            let start = end;
+            if self.input.remaining > 0 {
+                end = bytes.len().min(start + self.input.remaining);
+                self.input.remaining -= end - start;
+
+                if copied_from.is_some() {
+                    self.input.changed.extend_from_slice(&bytes[start..end]);
                 }
-                if let Some((header, inbound)) = input.padded.take().zip(self.inbound.as_ref()) {
-                    let padding = header.len.min(1 + usize::from(bytes[start]));
-                    let mut streams = inbound.streams.lock();
-                    streams.receive_padding(header.stream, padding, padding == header.len);
+                if let Some(header) = self.input.padded.take() {
+                    self.receive_padding(header, bytes[start]);
                 }
             } else {
-                at = bytes.len().min(at + HEADER_BYTES - input.header.len());
-                let Some(mut header) = FrameHeader::parse(&bytes[start..at]).or_else(|| {
-                    input.header.extend_from_slice(&bytes[start..at]);
-                    FrameHeader::parse(&input.header)
-                }) else {
-                    return Ok(kept.unwrap_or(start));
+                end = bytes
+                    .len()
+                    .min(start + HEADER_BYTES - self.input.header.len());
+                let Some(mut header) = self.input.start_frame(&bytes[start..end]) else {
+                    return Ok(copied_from.unwrap_or(start));
                 };
-                input.header.clear();
-                input.remaining = header.len;
+
                 self.receive(&mut header)?;
-                match kept {
+                match copied_from {
                     Some(_) => self.input.changed.extend_from_slice(&header.encode()),
-                    None => bytes[start..at].copy_from_slice(&header.encode()),
+                    None => bytes[start..end].copy_from_slice(&header.encode()),
                 }
             }
+
             if self.input.remaining == 0 && !self.input.suffix.is_empty() {
-                kept.get_or_insert(at);
+                copied_from.get_or_insert(end);
                 self.input.changed.append(&mut self.input.suffix);
             }
         }
-        Ok(kept.unwrap_or(at))
+
+        Ok(copied_from.unwrap_or(end))
     }
 
     /// Checks a client's preface, and looks for the marker of a gorums-rs client.
     #[cold]
     fn read_opening(&mut self, bytes: &[u8]) {
-        let Some((opening, inbound)) = self.input.opening.as_mut().zip(self.inbound.as_ref())
-        else {
+        let Some(opening) = &mut self.input.opening else {
             return;
         };
+        let Some(inbound) = &self.inbound else {
+            return;
+        };
+
         opening.extend(bytes.iter().take(OPENING_BYTES - opening.len()));
-        self.is_foreign = opening.iter().zip(PREFACE).any(|(a, b)| a != b);
-        let whole = self.input.opening.take_if(|it| it.len() == OPENING_BYTES);
-        if whole.is_some_and(|it| it.ends_with(DIRECT_MARKER)) {
-            inbound.is_direct.set();
+        self.is_foreign = opening
+            .iter()
+            .zip(PREFACE)
+            .any(|(byte, expected)| byte != expected);
+
+        if opening.len() == OPENING_BYTES {
+            if opening.ends_with(DIRECT_MARKER) {
+                inbound.is_direct.set();
+            }
+            self.input.opening = None;
         }
     }
 
@@ -173,14 +208,19 @@ impl Filter {
     #[inline]
     pub(super) fn read_changed(&mut self, buffer: &mut ReadBuf<'_>) {
         let input = &mut self.input;
-        if !input.changed.is_empty() {
-            let end = (input.changed.len()).min(input.delivered + buffer.remaining());
-            buffer.put_slice(&input.changed[input.delivered..end]);
-            input.delivered = end % input.changed.len();
-            if end == input.changed.len() {
-                input.changed.clear();
-                input.changed.shrink_to(MAX_RETAINED_BYTES);
-            }
+        if input.changed.is_empty() {
+            return;
+        }
+
+        let unread = &input.changed[input.delivered..];
+        let len = unread.len().min(buffer.remaining());
+        buffer.put_slice(&unread[..len]);
+        input.delivered += len;
+
+        if input.delivered == input.changed.len() {
+            input.delivered = 0;
+            input.changed.clear();
+            input.changed.shrink_to(MAX_RETAINED_BYTES);
         }
     }
 
@@ -193,7 +233,9 @@ impl Filter {
     /// Records a frame from the peer, and changes its `header` if necessary.
     #[inline]
     fn receive(&mut self, header: &mut FrameHeader) -> io::Result<()> {
-        let (id, is_end) = (header.stream, header.ends_stream());
+        let id = header.stream;
+        let is_end = header.ends_stream();
+
         match (header.kind, &self.inbound) {
             (FrameKind::DATA, None) => self.pacer.record_data(header.len),
             (FrameKind::DATA, Some(inbound)) => {
@@ -201,14 +243,20 @@ impl Filter {
                 if self.pacer.overrun() > MAX_OVERRUN_BYTES {
                     return Err(overrun());
                 }
-                self.input.padded = Some(*header).filter(|it| it.is_padded() && it.len > 0);
-                (inbound.streams.lock()).receive_data(id, header.len, is_end)?;
+
+                let has_padding = header.is_padded() && header.len > 0;
+                self.input.padded = has_padding.then_some(*header);
+                inbound
+                    .streams
+                    .lock()
+                    .receive_data(id, header.len, is_end)?;
             }
             (FrameKind::HEADERS, Some(inbound)) => {
                 let is_new = inbound.streams.lock().receive_headers(id, is_end);
                 self.input.new_stream = is_new.then_some(id);
             }
-            (FrameKind::RST_STREAM, Some(inbound)) => inbound.streams.lock().close(id, true),
+            (FrameKind::RST_STREAM, Some(inbound)) => inbound.streams.lock().reset(id),
+            (FrameKind::SETTINGS, _) if id == 0 && header.is_ack() => self.receive_ack(header),
             (FrameKind::SETTINGS, _) if id == 0 => self.receive_settings(header),
             (FrameKind::PING, _) if header.is_ack() => {
                 self.unanswered_pings = self.unanswered_pings.saturating_sub(1);
@@ -216,40 +264,74 @@ impl Filter {
             (FrameKind::GOAWAY, _) => self.has_received_goaway = true,
             _ => {}
         }
-        if let Some(id) = (self.input.new_stream).take_if(|_| header.ends_header_block())
-            && let Some(inbound) = &self.inbound
-        {
-            // A separate frame is the second choice, because h2 0.4 then takes a malformed request
-            // for a connection error.
-            if header.is_padded() || header.len + TAG_BYTES > MIN_MAX_FRAME_BYTES {
-                let continuation = header.continue_block(TAG_BYTES);
-                self.input.suffix.extend_from_slice(&continuation.encode());
-            } else {
-                header.len += TAG_BYTES;
-            }
-            inbound.push_tag(&mut self.input.suffix, id);
+
+        if header.ends_header_block() {
+            self.tag_new_stream(header);
         }
         Ok(())
     }
 
-    /// Records a SETTINGS frame, and hides it from h2 if the filter deals with it.
+    /// Appends a tag to the header block that ends with this frame, if the block opens a stream.
+    #[inline]
+    fn tag_new_stream(&mut self, header: &mut FrameHeader) {
+        let Some(id) = self.input.new_stream.take() else {
+            return;
+        };
+        let Some(inbound) = &self.inbound else {
+            return;
+        };
+
+        // Extend the frame if possible. With a separate frame, h2 0.4 takes a malformed request for
+        // a connection error.
+        if header.is_padded() || header.len + TAG_BYTES > MIN_MAX_FRAME_BYTES {
+            let continuation = header.continue_block(TAG_BYTES);
+            self.input.suffix.extend_from_slice(&continuation.encode());
+        } else {
+            header.len += TAG_BYTES;
+        }
+        inbound.push_tag(&mut self.input.suffix, id);
+    }
+
+    /// Records the padding of a DATA frame whose payload starts with the byte `pad_length`.
+    fn receive_padding(&self, header: FrameHeader, pad_length: u8) {
+        let Some(inbound) = &self.inbound else {
+            return;
+        };
+
+        // The reader does not see the length byte either.
+        let padding = header.len.min(1 + usize::from(pad_length));
+        let is_whole_frame = padding == header.len;
+        let mut streams = inbound.streams.lock();
+        streams.receive_padding(header.stream, padding, is_whole_frame);
+    }
+
+    /// Records an acknowledgement of SETTINGS, and hides it from h2 if it is for an inserted frame.
+    #[cold]
+    fn receive_ack(&mut self, header: &mut FrameHeader) {
+        let ack = self.inserted.receive_ack();
+        if let Some(round_trip) = ack.round_trip {
+            self.pacer.record_round_trip(round_trip);
+        }
+        if let Some(inbound) = &self.inbound {
+            inbound.streams.lock().receive_ack(self.pacer.round_trip());
+        }
+
+        // h2 0.4 treats an acknowledgement that it does not expect as a protocol error.
+        if ack.is_for_inserted {
+            header.kind = FrameKind::UNASSIGNED;
+        }
+    }
+
+    /// Records a SETTINGS frame, and hides it from h2 if the filter will acknowledge it.
     #[cold]
     fn receive_settings(&mut self, header: &mut FrameHeader) {
-        let is_hidden = if header.is_ack() {
-            let (is_inserted, round_trip) = self.inserted.receive_ack();
-            round_trip.inspect(|it| self.pacer.record_round_trip(*it));
-            if let Some(inbound) = &self.inbound {
-                inbound.streams.lock().receive_ack(self.pacer.round_trip());
-            }
-            // h2 0.4 treats an acknowledgement that it does not expect as a protocol error.
-            is_inserted
-        } else {
-            // h2 0.4 stops reading until it can write an acknowledgement. If both ends sent a probe
-            // over full sockets, neither would read again.
-            let is_first = !std::mem::replace(&mut self.input.has_settings, true);
-            !is_first && header.len == 0 && !std::mem::replace(&mut self.inserted.owes_ack, true)
-        };
-        if is_hidden {
+        let is_probe = self.input.has_settings && header.len == 0;
+        self.input.has_settings = true;
+
+        // h2 0.4 stops reading until it can write an acknowledgement. If both ends sent a probe
+        // over full sockets, neither would read again.
+        if is_probe && !self.inserted.owes_ack {
+            self.inserted.owes_ack = true;
             header.kind = FrameKind::UNASSIGNED;
         }
     }
@@ -257,20 +339,17 @@ impl Filter {
     /// Looks for the frames in h2's output that must be dropped or changed.
     #[inline]
     pub(super) fn write(&mut self, slices: &[IoSlice<'_>]) -> io::Result<Write> {
-        let is_server = self.inbound.is_some();
-        let intercepted = frames(slices, self.output.remaining).find(|(_, it)| match it.kind {
-            FrameKind::WINDOW_UPDATE => it.stream == 0 || is_server,
-            FrameKind::SETTINGS => is_server && !it.is_ack(),
-            FrameKind::GOAWAY => is_server,
-            _ => false,
-        });
-        match intercepted.filter(|_| !self.is_foreign) {
+        if self.is_foreign {
+            return Ok(Write::All);
+        }
+
+        let mut frames = frames(slices, self.output.remaining);
+        match frames.find(|(_, header)| self.must_intercept(*header)) {
             None => Ok(Write::All),
             Some((0, header)) => {
-                let first = slices.iter().find(|it| !it.is_empty());
-                let frame = first.and_then(|it| it.get(..HEADER_BYTES + header.len));
-                let frame =
-                    frame.ok_or_else(|| io::Error::other("h2 has split a control frame"))?;
+                let Some(frame) = first_slice(slices).get(..HEADER_BYTES + header.len) else {
+                    return Err(io::Error::other("h2 has split a control frame"));
+                };
                 self.intercept(header, frame);
                 Ok(Write::Taken(frame.len()))
             }
@@ -278,15 +357,31 @@ impl Filter {
         }
     }
 
+    #[inline]
+    fn must_intercept(&self, header: FrameHeader) -> bool {
+        let is_server = self.inbound.is_some();
+        match header.kind {
+            FrameKind::WINDOW_UPDATE => header.stream == 0 || is_server,
+            FrameKind::SETTINGS => is_server && !header.is_ack(),
+            FrameKind::GOAWAY => is_server,
+            _ => false,
+        }
+    }
+
     /// Takes a whole `frame` from h2, and drops it or queues it for output.
     fn intercept(&mut self, header: FrameHeader, frame: &[u8]) {
-        let first_word = frame[HEADER_BYTES..].first_chunk().copied();
-        let first_word = u32::from_be_bytes(first_word.unwrap_or_default());
         match (header.kind, &self.inbound) {
             (FrameKind::WINDOW_UPDATE, _) if header.stream == 0 => {
-                return self.pacer.raise_ceiling(first_word);
+                let increment = first_word(frame);
+                self.pacer.raise_ceiling(increment);
             }
-            (FrameKind::GOAWAY, Some(inbound)) => inbound.streams.lock().go_away(first_word),
+            (FrameKind::GOAWAY, Some(inbound)) => {
+                let last_id = first_word(frame);
+                inbound.streams.lock().go_away(last_id);
+
+                self.inserted.bytes.extend_from_slice(frame);
+                self.record_frame(header);
+            }
             (FrameKind::SETTINGS, Some(inbound)) => {
                 let mut frame = frame.to_vec();
                 if let Some(announced) = self.announced {
@@ -296,13 +391,13 @@ impl Filter {
                         Setting::MaxConcurrentStreams.replace(&mut frame, limit);
                     }
                 }
+
                 self.inserted.bytes.append(&mut frame);
-                return self.record_frame(header);
+                self.record_frame(header);
             }
-            _ => return,
+            // A stream's WINDOW_UPDATE is dropped, because `Streams` sends its own.
+            _ => {}
         }
-        self.inserted.bytes.extend_from_slice(frame);
-        self.record_frame(header);
     }
 
     /// Records that `written` bytes of `slices` were sent.
@@ -320,15 +415,22 @@ impl Filter {
     #[inline]
     fn record_frame(&mut self, header: FrameHeader) {
         self.output.allows_any_frame = header.allows_any_frame();
+        if self.is_foreign {
+            return;
+        }
+
         match header.kind {
-            _ if self.is_foreign => {}
             FrameKind::PING if !header.is_ack() => self.unanswered_pings += 1,
             FrameKind::SETTINGS if !header.is_ack() => self.inserted.record_settings_of_h2(),
             FrameKind::GOAWAY => self.has_sent_goaway = true,
-            kind if kind == FrameKind::RST_STREAM || header.ends_stream() => {
+            FrameKind::RST_STREAM => {
                 if let Some(inbound) = &self.inbound {
-                    let is_reset = kind == FrameKind::RST_STREAM;
-                    inbound.streams.lock().close(header.stream, is_reset);
+                    inbound.streams.lock().reset(header.stream);
+                }
+            }
+            _ if header.ends_stream() => {
+                if let Some(inbound) = &self.inbound {
+                    inbound.streams.lock().end_response(header.stream);
                 }
             }
             _ => {}
@@ -344,40 +446,57 @@ impl Filter {
     /// Queues the frames that are due. `writer` is woken when a stream's reader makes more due.
     #[inline]
     pub(super) fn insert_frames(&mut self, writer: &Waker) {
-        let Self {
-            pacer, inserted, ..
-        } = self;
-        inserted.push_owed_ack();
+        self.inserted.push_owed_ack();
+
         if let Some(inbound) = &self.inbound {
             let mut streams = inbound.streams.lock();
-            streams.write_frames(inserted, writer, pacer);
+            streams.write_frames(&mut self.inserted, writer, &self.pacer);
             if streams.is_throttling() {
                 return;
             }
         }
-        if let Some(increment) = pacer.update() {
-            inserted.push_window_update(0, increment);
-            if pacer.needs_round_trip() {
-                inserted.push_probe();
+
+        if let Some(increment) = self.pacer.update() {
+            self.inserted.push_window_update(0, increment);
+            if self.pacer.needs_round_trip() {
+                self.inserted.push_probe();
             }
         }
     }
+}
+
+/// Returns the first slice that is not empty, or else an empty one.
+pub(super) fn first_slice<'a>(slices: &'a [IoSlice<'_>]) -> &'a [u8] {
+    match slices.iter().find(|slice| !slice.is_empty()) {
+        Some(slice) => slice,
+        None => &[],
+    }
+}
+
+/// Returns the first 32 bits of the payload of a whole `frame`, or 0 if it is shorter.
+fn first_word(frame: &[u8]) -> u32 {
+    let bytes = frame[HEADER_BYTES..].first_chunk().copied();
+    u32::from_be_bytes(bytes.unwrap_or_default())
 }
 
 /// Returns the offset and header of each frame that starts in `slices`, from the offset `first` on.
 /// h2 never splits a header between slices.
 #[inline]
 fn frames<'a>(
-    slices: &'a [IoSlice<'_>],
+    mut slices: &'a [IoSlice<'_>],
     first: usize,
 ) -> impl Iterator<Item = (usize, FrameHeader)> + 'a {
-    let (mut slices, mut base, mut next) = (slices, 0, first);
+    let mut slice_start = 0;
+    let mut next_frame = first;
+
     std::iter::from_fn(move || {
-        while next >= base + slices.first()?.len() {
-            base += slices.split_off_first()?.len();
+        while next_frame >= slice_start + slices.first()?.len() {
+            slice_start += slices.split_off_first()?.len();
         }
-        let (start, header) = (next, FrameHeader::parse(&slices[0][next - base..])?);
-        next += HEADER_BYTES + header.len;
+
+        let start = next_frame;
+        let header = FrameHeader::parse(&slices[0][start - slice_start..])?;
+        next_frame += HEADER_BYTES + header.len;
         Some((start, header))
     })
 }

@@ -60,7 +60,8 @@ pub(crate) struct LinkInfo {
 
 impl LinkInfo {
     pub(crate) fn is_long(self) -> bool {
-        self.round_trip.is_none_or(|it| it >= LONG_ROUND_TRIP)
+        self.round_trip
+            .is_none_or(|round_trip| round_trip >= LONG_ROUND_TRIP)
     }
 }
 

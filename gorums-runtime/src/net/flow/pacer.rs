@@ -19,6 +19,22 @@ const CLIENT_BASE_BYTES: usize = 1024 * 1024;
 /// The window that is left when memory is short and frames are tiny.
 const MIN_WINDOW_BYTES: usize = 32 * 1024;
 
+/// The data that must arrive between two updates of the sizer, so that a small message causes no
+/// read of the clock or of the shared budget.
+const MIN_SAMPLE_BYTES: usize = MIN_WINDOW_BYTES / 2;
+
+/// With less data than that, the window is left alone until it is this fraction (1/n) below its
+/// base size.
+const SLACK_DIVISOR: i64 = 4;
+
+/// A server refills the window once this fraction (1/n) of it is used. Its client gives each
+/// increment to one request, so large increments would make a small call wait long.
+const SERVER_REFILL_DIVISOR: i64 = 16;
+
+/// A client refills the window once this fraction (1/n) of it is used. Small increments would
+/// interleave the server's replies so evenly that they all end late.
+const CLIENT_REFILL_DIVISOR: i64 = 4;
+
 /// The bounds on the sizing period. The lower one covers scheduling delays, and the upper one a
 /// slow handshake.
 const MIN_PERIOD: Duration = Duration::from_millis(25);
@@ -46,14 +62,20 @@ pub(super) struct Pacer {
     /// The bytes and frames received since the last update of the sizer.
     received: usize,
     frames: usize,
-    /// The ratio of memory use to size, for the frames before those.
+    /// The ratio of h2's memory use to the size of the data, as of the last update of the sizer.
     amplification: usize,
-    /// The round trip of the handshake, and the time of the latest measurement.
-    round_trip: Option<(Duration, Instant)>,
-    /// A server's budget.
+    round_trip: Option<RoundTrip>,
+    /// A server's budget. A client has none.
     memory: Option<Arc<MemoryBudget>>,
     /// Charges the growth of the window, once the round trip is known.
     reservation: Option<Reservation>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct RoundTrip {
+    /// The first measurement, which is that of the handshake.
+    first: Duration,
+    last_measured_at: Instant,
 }
 
 impl Default for Pacer {
@@ -64,9 +86,11 @@ impl Default for Pacer {
 
 impl Pacer {
     pub(super) fn new(memory: Option<Arc<MemoryBudget>>) -> Self {
-        let base = memory
-            .as_ref()
-            .map_or(CLIENT_BASE_BYTES, |it| it.base_window());
+        let base = match &memory {
+            Some(memory) => memory.base_window(),
+            None => CLIENT_BASE_BYTES,
+        };
+
         Self {
             sizer: WindowSizer::new(base, MIN_PERIOD),
             window: DEFAULT_WINDOW_BYTES,
@@ -80,14 +104,20 @@ impl Pacer {
         }
     }
 
+    fn is_server(&self) -> bool {
+        self.memory.is_some()
+    }
+
     /// Returns the size that the window should have.
     pub(super) fn size(&self) -> usize {
-        let growth = match (&self.memory, &self.reservation) {
-            (None, _) => usize::MAX,
-            (Some(_), None) => 0,
-            (Some(_), Some(reservation)) => reservation.budget().max_bytes(),
+        let max_growth = match &self.reservation {
+            Some(reservation) => reservation.budget().max_bytes(),
+            // The growth cannot be charged until the round trip is known.
+            None if self.is_server() => 0,
+            None => usize::MAX,
         };
-        let affordable = self.sizer.min_bytes().saturating_add(growth) / self.amplification;
+
+        let affordable = self.sizer.min_bytes().saturating_add(max_growth) / self.amplification;
         self.sizer.window().min(affordable.max(MIN_WINDOW_BYTES))
     }
 
@@ -95,7 +125,8 @@ impl Pacer {
     #[inline]
     pub(super) fn uncharged(&self) -> usize {
         let charged = self.reservation.as_ref().map_or(0, Reservation::bytes);
-        (self.window.max(0) as usize).saturating_sub(self.sizer.min_bytes() + charged)
+        let window = self.window.max(0) as usize;
+        window.saturating_sub(self.sizer.min_bytes() + charged)
     }
 
     /// Returns the sizing period, which is at least one round trip.
@@ -109,20 +140,29 @@ impl Pacer {
     }
 
     pub(super) fn round_trip(&self) -> Option<Duration> {
-        self.round_trip.map(|(round_trip, _)| round_trip)
+        self.round_trip.map(|round_trip| round_trip.first)
     }
 
     pub(super) fn needs_round_trip(&self) -> bool {
-        (self.round_trip).is_some_and(|(_, at)| at.elapsed() >= MEASUREMENT_INTERVAL)
+        self.round_trip
+            .is_some_and(|round_trip| round_trip.last_measured_at.elapsed() >= MEASUREMENT_INTERVAL)
     }
 
     pub(super) fn record_round_trip(&mut self, measured: Duration) {
         let first = self.round_trip().unwrap_or(measured);
-        self.round_trip = Some((first, Instant::now()));
-        // With half of the round trip, the window still fills the link.
+        self.round_trip = Some(RoundTrip {
+            first,
+            last_measured_at: Instant::now(),
+        });
+
+        // The window holds the data of three periods, so it fills the link even if a period is only
+        // half a round trip.
         let remeasured = (measured / 2).min(MAX_REMEASURED_PERIOD);
         self.sizer.period = first.max(remeasured).clamp(MIN_PERIOD, MAX_PERIOD);
-        if let (Some(memory), None) = (&self.memory, &self.reservation) {
+
+        if let Some(memory) = &self.memory
+            && self.reservation.is_none()
+        {
             let is_long = first >= LONG_ROUND_TRIP;
             let account = memory.account(Purpose::Window { is_long });
             self.reservation = Some(Reservation::new(&account, 0));
@@ -146,29 +186,58 @@ impl Pacer {
     #[inline]
     pub(super) fn update(&mut self) -> Option<u32> {
         let base = self.sizer.min_bytes() as i64;
-        // Small messages need no look at the clock or at the shared budget.
-        if self.received >= MIN_WINDOW_BYTES / 2 {
-            self.amplification = 1 + std::mem::take(&mut self.frames) * FRAME_BYTES / self.received;
-            self.sizer.record(std::mem::take(&mut self.received));
-        } else if self.window > base - base / 4 {
-            let is_idle =
-                |it: &&mut Reservation| it.bytes() > 0 && self.sizer.idle_for() >= IDLE_TIME;
-            if let Some(reservation) = self.reservation.as_mut().filter(is_idle) {
-                reservation.set(0);
-            }
+        if self.received >= MIN_SAMPLE_BYTES {
+            self.update_sizer();
+        } else if self.window > base - base / SLACK_DIVISOR {
+            self.release_if_idle();
             return None;
         }
+
         let size = (self.size() as i64).min(self.ceiling).max(0);
-        // A client gives each increment to one request, so large ones would make a small call wait
-        // long for its turn. Small ones would interleave a server's replies so evenly that they all
-        // end late.
-        let min_increment = size / if self.memory.is_some() { 16 } else { 4 };
-        let increment = Some(size - self.window).filter(|it| *it > min_increment);
-        self.window += increment.unwrap_or(0);
+        let increment = self.refill(size);
+
         if let Some(reservation) = &mut self.reservation {
             let growth = (self.window.min(size) - base).max(0) as usize;
             reservation.set_coarse(growth);
         }
-        increment.and_then(|it| it.try_into().ok())
+        increment
+    }
+
+    /// Passes the received data on to the sizer. There must be some.
+    #[inline]
+    fn update_sizer(&mut self) {
+        let bytes = std::mem::take(&mut self.received);
+        let frames = std::mem::take(&mut self.frames);
+
+        self.amplification = 1 + frames * FRAME_BYTES / bytes;
+        self.sizer.record(bytes);
+    }
+
+    /// Stops charging the window after [`IDLE_TIME`] without traffic.
+    #[inline]
+    fn release_if_idle(&mut self) {
+        if let Some(reservation) = &mut self.reservation
+            && reservation.bytes() > 0
+            && self.sizer.idle_for() >= IDLE_TIME
+        {
+            reservation.set(0);
+        }
+    }
+
+    /// Raises the window to `size` if that is worth a frame, and returns the increment.
+    #[inline]
+    fn refill(&mut self, size: i64) -> Option<u32> {
+        let min_increment = if self.is_server() {
+            size / SERVER_REFILL_DIVISOR
+        } else {
+            size / CLIENT_REFILL_DIVISOR
+        };
+        let increment = size - self.window;
+        if increment <= min_increment {
+            return None;
+        }
+
+        self.window = size;
+        u32::try_from(increment).ok()
     }
 }

@@ -8,6 +8,9 @@ use tokio::time::Instant;
 /// it in each round trip.
 const GAIN: usize = 3;
 
+/// The window shrinks by this fraction (1/n) in each period with traffic.
+const DECAY_DIVISOR: usize = 8;
+
 /// An estimate of the window that keeps a link busy.
 #[derive(Debug)]
 pub(crate) struct WindowSizer {
@@ -39,15 +42,18 @@ impl WindowSizer {
         self.window
     }
 
-    /// Records that `bytes` have just arrived. The window grows at once, and shrinks by an eighth
-    /// per period with traffic.
+    /// Records that `bytes` have just arrived. The window grows at once, and shrinks gradually.
     #[inline]
     pub(crate) fn record(&mut self, bytes: usize) {
         let now = Instant::now();
         if now - self.period_start >= self.period {
-            (self.period_start, self.period_bytes) = (now, 0);
-            self.window = self.min_bytes.max(self.window - self.window / 8);
+            self.period_start = now;
+            self.period_bytes = 0;
+
+            let decayed = self.window - self.window / DECAY_DIVISOR;
+            self.window = decayed.max(self.min_bytes);
         }
+
         self.period_bytes = self.period_bytes.saturating_add(bytes);
         self.window = self.window.max(self.period_bytes.saturating_mul(GAIN));
     }

@@ -39,6 +39,13 @@ const MAX_LEAD_BYTES: i64 = 256 * 1024 * 1024;
 /// A window is refilled once this fraction (1/n) of it is used.
 const REFILL_DIVISOR: i64 = 16;
 
+/// A throttled stream gets at most this fraction (1/n) of the room for grants, because its reader
+/// may stop at any time and leave the window full.
+const GRANT_DIVISOR: i64 = 2;
+
+/// A throttle ends only once the connection is below this fraction (1/n) of each of its limits.
+const LOW_WATER_DIVISOR: usize = 2;
+
 /// The number of unread frames at which a connection is throttled even if memory is plentiful,
 /// because h2 never returns their memory.
 const MAX_UNREAD_FRAMES: usize = 32 * 1024;
@@ -46,6 +53,10 @@ const MAX_UNREAD_FRAMES: usize = 32 * 1024;
 /// The limit on the overhead of a throttled connection's unread frames beyond their data, while the
 /// budget is exhausted.
 const MAX_FRAME_OVERHEAD_BYTES: usize = 4 * 1024 * 1024;
+
+/// The unread frames of each stream that do not count towards that overhead, because the server's
+/// own small windows split a few frames.
+const EXEMPT_FRAMES_PER_STREAM: usize = 2;
 
 /// The data that a peer may send beyond its windows before it loses its connection.
 pub(super) const MAX_OVERRUN_BYTES: i64 = 1024 * 1024;
@@ -85,9 +96,10 @@ struct Throttle {
     changed_at: Option<Instant>,
     /// Whether the latest SETTINGS frame is unacknowledged.
     awaits_ack: bool,
-    /// The size and the sizing period of the connection's window, which bound a throttled stream's
-    /// too.
-    link: (i64, Duration),
+    /// The size of the connection's window, which bounds a throttled stream's too.
+    connection_window: i64,
+    /// The sizing period of the connection's window, which a throttled stream uses too.
+    period: Duration,
 }
 
 /// The connection's charges to the server's memory budget.
@@ -142,6 +154,14 @@ struct Stream {
     is_ended: bool,
 }
 
+/// The result of a reader's poll of a request body.
+#[derive(Clone, Copy)]
+pub(super) enum Read {
+    /// The reader has taken this much data. Trailers, an error and the end of the body have none.
+    Bytes(usize),
+    Pending,
+}
+
 impl Streams {
     pub(super) fn new(memory: &Arc<MemoryBudget>) -> Self {
         Self {
@@ -167,9 +187,10 @@ impl Streams {
     /// Records a HEADERS frame. Returns whether it opens a stream, and is not a request's trailers.
     pub(super) fn receive_headers(&mut self, id: u32, is_end: bool) -> bool {
         if id <= self.last_id || id > self.max_id {
-            self.end_if(id, true);
+            self.end_request(id);
             return false;
         }
+
         self.last_id = id;
         self.open.entry(id).or_default().is_ended = is_end;
         true
@@ -182,9 +203,12 @@ impl Streams {
             return Ok(());
         };
         if len == 0 {
-            self.end_if(id, is_end);
+            if is_end {
+                self.end_request(id);
+            }
             return Ok(());
         }
+
         stream.is_ended |= is_end;
         if stream.received < stream.expected {
             self.stalled_since = None;
@@ -193,28 +217,41 @@ impl Streams {
         stream.is_starved = false;
         stream.received += len as i64;
         stream.unread_frames += 1;
+
         self.memory.promised += stream.update_promise();
-        let beyond = (stream.received - self.throttle.initial - stream.granted).min(len as i64);
         self.memory.unread_bytes += len;
         self.memory.unread_frames += 1;
         self.memory.charge();
-        self.overrun += beyond.max(0);
+
+        let beyond_window = stream.received - self.throttle.initial - stream.granted;
+        self.overrun += beyond_window.min(len as i64).max(0);
+        self.check_limits(len)
+    }
+
+    /// Fails if the peer has sent far beyond its windows, or wastes scarce memory with tiny frames.
+    /// Its latest DATA frame has `len` bytes.
+    #[inline]
+    fn check_limits(&self, len: usize) -> io::Result<()> {
         // Until the peer has seen the throttle, it may use all of the connection's window.
         let is_enforced = !self.is_throttling() || self.memory.budget.is_overdrawn();
+        if self.overrun > MAX_OVERRUN_BYTES && is_enforced {
+            return Err(overrun());
+        }
+
         let is_wasteful = self.throttle.is_on
             && len < FRAME_BYTES
             && self.memory.has_tiny_frames(self.open.len());
-        if (self.overrun > MAX_OVERRUN_BYTES && is_enforced)
-            || (is_wasteful && self.memory.budget.is_exhausted())
-        {
+        if is_wasteful && self.memory.budget.is_exhausted() {
             return Err(overrun());
         }
+
         Ok(())
     }
 
     /// Records that `bytes` of the latest DATA frame are padding, which the reader does not see.
     pub(super) fn receive_padding(&mut self, id: u32, bytes: usize, is_whole_frame: bool) {
         self.consume(id, bytes, is_whole_frame);
+
         if let Some(stream) = self.open.get_mut(&id) {
             stream.padding += bytes as i64;
             // h2 drops an empty frame without waking the reader.
@@ -222,29 +259,42 @@ impl Streams {
         }
     }
 
-    fn end_if(&mut self, id: u32, is_end: bool) {
-        if let Some(stream) = self.open.get_mut(&id).filter(|_| is_end) {
+    /// Records that a stream will receive no more data.
+    fn end_request(&mut self, id: u32) {
+        if let Some(stream) = self.open.get_mut(&id) {
             stream.is_ended = true;
             self.memory.promised += stream.update_promise();
             self.memory.charge();
         }
     }
 
-    /// Records that a stream was reset, or that its response has ended. It may never have reached a
-    /// reader.
-    pub(super) fn close(&mut self, id: u32, is_reset: bool) {
-        match self.open.get(&id) {
-            Some(stream) if stream.is_attached => self.end_if(id, is_reset),
-            _ => self.remove(id),
+    /// Records that a stream was reset, and forgets it if it has not reached a reader.
+    pub(super) fn reset(&mut self, id: u32) {
+        if self.is_attached(id) {
+            self.end_request(id);
+        } else {
+            self.remove(id);
         }
+    }
+
+    /// Forgets a stream whose response has ended, if it has not reached a reader.
+    pub(super) fn end_response(&mut self, id: u32) {
+        if !self.is_attached(id) {
+            self.remove(id);
+        }
+    }
+
+    fn is_attached(&self, id: u32) -> bool {
+        self.open.get(&id).is_some_and(|stream| stream.is_attached)
     }
 
     /// Records the server's GOAWAY.
     pub(super) fn go_away(&mut self, last_id: u32) {
         self.max_id = last_id;
+
         let ignored = self.open.keys().filter(|id| **id > last_id);
         for id in Vec::from_iter(ignored.copied()) {
-            self.close(id, true);
+            self.reset(id);
         }
     }
 
@@ -257,7 +307,8 @@ impl Streams {
     /// Records an acknowledgement of SETTINGS.
     pub(super) fn receive_ack(&mut self, round_trip: Option<Duration>) {
         self.round_trip = round_trip;
-        if std::mem::take(&mut self.throttle.awaits_ack) {
+        if self.throttle.awaits_ack {
+            self.throttle.awaits_ack = false;
             self.overrun = 0;
         }
     }
@@ -274,15 +325,22 @@ impl Streams {
     pub(super) fn write_frames(&mut self, output: &mut Inserted, writer: &Waker, pacer: &Pacer) {
         let is_full = self.memory.is_full(pacer.uncharged());
         if self.throttle.is_on || is_full {
-            self.throttle.link = (pacer.size() as i64, pacer.period());
+            self.throttle.connection_window = pacer.size() as i64;
+            self.throttle.period = pacer.period();
             self.adapt(output, is_full);
         }
-        if !self.writer.as_ref().is_some_and(|it| it.will_wake(writer)) {
+
+        let registered = self.writer.as_ref();
+        if !registered.is_some_and(|waker| waker.will_wake(writer)) {
             self.writer = Some(writer.clone());
         }
+
         for id in self.due.drain(..) {
-            if let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_ended) {
-                output.push_window_update(id, std::mem::take(&mut stream.unsent) as u32);
+            if let Some(stream) = self.open.get_mut(&id)
+                && !stream.is_ended
+            {
+                let increment = std::mem::take(&mut stream.unsent);
+                output.push_window_update(id, increment as u32);
             }
         }
     }
@@ -290,24 +348,24 @@ impl Streams {
     /// Starts or ends the throttle, and announces the initial window that goes with that.
     #[cold]
     fn adapt(&mut self, output: &mut Inserted, is_full: bool) {
-        let has_room = |account: &ByteBudget| account.bytes() < account.max_bytes() / 2;
         let changed_at = self.throttle.changed_at;
         let is_settled = changed_at.is_none_or(|at| at.elapsed() >= MIN_THROTTLE_TIME);
-        let may_open = is_settled
-            && !is_full
-            && has_room(self.memory.unread.budget())
-            && has_room(&self.memory.messages)
-            && self.memory.unread_frames < MAX_UNREAD_FRAMES / 2;
+        let may_open = is_settled && !is_full && self.memory.is_below_low_water();
+
         if !self.throttle.is_on && is_full {
             self.throttle.is_on = true;
             self.overrun = 0;
+            // Too many frames throttle a connection even if memory is plentiful.
             if self.memory.unread_frames <= MAX_UNREAD_FRAMES {
                 telemetry::memory_budget_reached(&self.memory.messages);
             }
         }
+
+        // Only one SETTINGS frame may be unacknowledged at a time.
         if output.awaits_ack() {
             return;
         }
+
         let initial = if self.throttle.is_on && self.throttle.initial > THROTTLED_WINDOW_BYTES {
             THROTTLED_WINDOW_BYTES
         } else if may_open {
@@ -317,14 +375,24 @@ impl Streams {
             return;
         };
         tracing::trace!(is_on = self.throttle.is_on, "throttle changed");
+        self.set_initial_window(output, initial);
+    }
+
+    /// Announces the `initial` window of all streams, and sizes their windows anew.
+    fn set_initial_window(&mut self, output: &mut Inserted, initial: i64) {
         self.throttle.changed_at = Some(Instant::now());
-        if std::mem::replace(&mut self.throttle.initial, initial) != initial {
+        if self.throttle.initial != initial {
+            self.throttle.initial = initial;
             self.throttle.awaits_ack = true;
             output.push_initial_window(initial as u32);
         }
-        self.open.values_mut().for_each(|it| it.sizer = None);
-        // These readers do not poll again until data arrives.
-        let starved = self.open.iter().filter(|(_, it)| it.is_starved);
+
+        for stream in self.open.values_mut() {
+            stream.sizer = None;
+        }
+
+        // A starved reader does not poll again until data arrives, so it cannot cause the refill.
+        let starved = self.open.iter().filter(|(_, stream)| stream.is_starved);
         for id in Vec::from_iter(starved.map(|(id, _)| *id)) {
             self.refill(id, 0);
         }
@@ -333,28 +401,29 @@ impl Streams {
     /// Hands a stream to its reader. Returns `false`, and forgets the stream, if it has arrived
     /// whole and is too small to matter.
     pub(super) fn attach(&mut self, id: u32) -> bool {
-        let Some(stream) = self.open.get_mut(&id).filter(|it| !it.is_attached) else {
+        let Some(stream) = self.open.get_mut(&id).filter(|stream| !stream.is_attached) else {
             return false;
         };
         if stream.is_ended && stream.received <= THROTTLED_WINDOW_BYTES {
             self.remove(id);
             return false;
         }
+
         stream.is_attached = true;
         true
     }
 
     /// Returns whether the peer has sent the whole body.
     pub(super) fn is_ended(&self, id: u32) -> bool {
-        self.open.get(&id).is_none_or(|it| it.is_ended)
+        self.open.get(&id).is_none_or(|stream| stream.is_ended)
     }
 
     pub(super) fn stalled_for(&mut self) -> Duration {
-        let is_waiting = |it: &Stream| it.is_starved && !it.is_ended && it.received < it.expected;
-        if !self.open.values().any(is_waiting) {
+        if !self.open.values().any(Stream::awaits_expected_data) {
             self.stalled_since = None;
             return Duration::ZERO;
         }
+
         self.stalled_since
             .get_or_insert_with(Instant::now)
             .elapsed()
@@ -368,18 +437,28 @@ impl Streams {
         }
     }
 
-    /// Records that the reader has taken a frame of `len` bytes, or found none. Returns the
-    /// connection's task if it must send an update.
+    /// Records a reader's poll. Returns the connection's task if it must send an update.
     #[inline]
-    pub(super) fn read(&mut self, id: u32, len: Option<usize>) -> Option<Waker> {
+    pub(super) fn read(&mut self, id: u32, read: Read) -> Option<Waker> {
         let stream = self.open.get_mut(&id)?;
-        stream.is_starved = len.is_none();
-        if len.is_some() || self.throttle.is_on {
-            let len = (len.unwrap_or(0)).min((stream.received - stream.consumed) as usize);
-            self.consume(id, len, len > 0);
+        stream.is_starved = matches!(read, Read::Pending);
+
+        match read {
+            Read::Bytes(len) => {
+                let unread = (stream.received - stream.consumed) as usize;
+                let bytes = len.min(unread);
+                let ends_frame = bytes > 0;
+                self.consume(id, bytes, ends_frame);
+            }
+            // A throttled stream gets a larger window only when its reader asks for data.
+            Read::Pending if self.throttle.is_on => self.refill(id, 0),
+            Read::Pending => {}
         }
-        let is_due = !self.due.is_empty();
-        self.writer.take_if(|_| is_due)
+
+        if self.due.is_empty() {
+            return None;
+        }
+        self.writer.take()
     }
 
     /// Records that `bytes` have left h2's buffer, and whether they were the rest of a frame.
@@ -388,11 +467,14 @@ impl Streams {
         let Some(stream) = self.open.get_mut(&id) else {
             return;
         };
-        let frames = usize::from(ends_frame).min(stream.unread_frames);
+
         stream.consumed += bytes as i64;
-        stream.unread_frames -= frames;
         self.memory.unread_bytes -= bytes;
-        self.memory.unread_frames -= frames;
+        if ends_frame && stream.unread_frames > 0 {
+            stream.unread_frames -= 1;
+            self.memory.unread_frames -= 1;
+        }
+
         self.refill(id, bytes);
     }
 
@@ -404,36 +486,48 @@ impl Streams {
         let Some(stream) = self.open.get_mut(&id) else {
             return;
         };
+
+        // The window should end at the position `limit`. Its size is `step`, apart from the message
+        // that the reader expects.
         let (limit, step) = if is_shrunk {
-            let (shared, period) = self.throttle.link;
-            // A reader may stop at any time and leave its window full.
-            let room = (self.memory.grants.budget().max_bytes() as i64 + stream.promised) / 2;
-            let step = stream.throttled_window(bytes, period, room.min(shared).min(self.window));
+            let room = self.memory.grants.budget().max_bytes() as i64 + stream.promised;
+            let affordable = room / GRANT_DIVISOR;
+            let max_step = affordable
+                .min(self.throttle.connection_window)
+                .min(self.window);
+
+            let step = stream.throttled_window(bytes, self.throttle.period, max_step);
             let limit = stream.consumed.max(stream.expected) + step;
             (limit.min(stream.consumed + MAX_LEAD_BYTES), step)
         } else {
             (stream.consumed + self.window, self.window)
         };
+
         let increment = limit - self.throttle.initial - stream.granted;
         if increment > step / REFILL_DIVISOR && !stream.is_ended {
-            self.due.extend((stream.unsent == 0).then_some(id));
+            if stream.unsent == 0 {
+                self.due.push(id);
+            }
             stream.granted += increment;
             stream.unsent += increment;
         }
+
         self.memory.promised += stream.update_promise();
         self.memory.charge();
     }
 
     pub(super) fn remove(&mut self, id: u32) {
-        if let Some(stream) = self.open.remove(&id) {
-            self.memory.unread_bytes -= (stream.received - stream.consumed) as usize;
-            self.memory.unread_frames -= stream.unread_frames;
-            self.memory.promised -= stream.promised;
-            if stream.received < stream.expected {
-                self.stalled_since = None;
-            }
-            self.memory.charge();
+        let Some(stream) = self.open.remove(&id) else {
+            return;
+        };
+        if stream.received < stream.expected {
+            self.stalled_since = None;
         }
+
+        self.memory.unread_bytes -= (stream.received - stream.consumed) as usize;
+        self.memory.unread_frames -= stream.unread_frames;
+        self.memory.promised -= stream.promised;
+        self.memory.charge();
     }
 }
 
@@ -448,10 +542,18 @@ impl Accounts {
             || (uncharged > 0 && uncharged > self.unread.budget().max_bytes())
     }
 
-    /// Returns whether the unread frames cost far more than their data. Small windows split a few
-    /// frames of each stream.
+    /// Returns whether the connection holds so little memory that its throttle may end.
+    fn is_below_low_water(&self) -> bool {
+        let unread = self.unread.budget();
+        unread.bytes() < unread.max_bytes() / LOW_WATER_DIVISOR
+            && self.messages.bytes() < self.messages.max_bytes() / LOW_WATER_DIVISOR
+            && self.unread_frames < MAX_UNREAD_FRAMES / LOW_WATER_DIVISOR
+    }
+
+    /// Returns whether the unread frames of this many `streams` cost far more than their data.
     fn has_tiny_frames(&self, streams: usize) -> bool {
-        let frames = self.unread_frames.saturating_sub(2 * streams);
+        let exempt = EXEMPT_FRAMES_PER_STREAM * streams;
+        let frames = self.unread_frames.saturating_sub(exempt);
         frames * FRAME_BYTES > MAX_FRAME_OVERHEAD_BYTES + self.unread_bytes
     }
 
@@ -459,6 +561,7 @@ impl Accounts {
     fn charge(&mut self) {
         self.peak_frames = self.peak_frames.max(self.unread_frames);
         let spare_frames = self.peak_frames - self.unread_frames;
+
         self.spare.set_coarse(spare_frames * FRAME_BYTES);
         self.grants.set_coarse(self.promised as usize);
         self.unread
@@ -467,25 +570,33 @@ impl Accounts {
 }
 
 impl Stream {
+    fn awaits_expected_data(&self) -> bool {
+        self.is_starved && !self.is_ended && self.received < self.expected
+    }
+
     /// Recomputes the promise, and returns its change.
     #[inline]
     fn update_promise(&mut self) -> i64 {
         let unused = self.granted - self.received.max(self.expected);
         let promised = if self.is_ended { 0 } else { unused.max(0) };
-        promised - std::mem::replace(&mut self.promised, promised)
+        let before = std::mem::replace(&mut self.promised, promised);
+        promised - before
     }
 
     /// Records that the reader has taken `bytes` during a throttle, and returns the window that
     /// keeps up with it, within `max`.
     fn throttled_window(&mut self, bytes: usize, period: Duration, max: i64) -> i64 {
-        // An announcing reader gets each message whole in any case, and may still turn down the
-        // first.
-        let (min, first) = match self.is_announcing {
-            true => (THROTTLED_WINDOW_BYTES, THROTTLED_WINDOW_BYTES),
-            false => (MIN_STEP_BYTES, FIRST_STEP_BYTES),
+        // An announcing reader needs only the smallest window: `expected` covers each message that
+        // it accepts, and it may still refuse the first one.
+        let (min, first) = if self.is_announcing {
+            (THROTTLED_WINDOW_BYTES, THROTTLED_WINDOW_BYTES)
+        } else {
+            (MIN_STEP_BYTES, FIRST_STEP_BYTES)
         };
-        let new = || Box::new(WindowSizer::new(first as usize, period));
-        let sizer = self.sizer.get_or_insert_with(new);
+
+        let sizer = self
+            .sizer
+            .get_or_insert_with(|| Box::new(WindowSizer::new(first as usize, period)));
         if bytes > 0 {
             sizer.record(bytes);
         }

@@ -69,6 +69,7 @@ impl ReadShare {
         if self.used_units < MAX_READ_UNITS {
             return Poll::Ready(());
         }
+
         self.reset();
         pin!(tokio::task::yield_now()).poll(cx)
     }
@@ -140,6 +141,7 @@ mod tests {
         assert!(has_budget_after(&budget, BYTES_PER_UNIT - 1).await);
         assert!(has_budget_after(&budget, 100 * BYTES_PER_UNIT).await);
         assert!(!has_budget_after(&budget, 100 * BYTES_PER_UNIT).await);
+
         yield_now().await;
         assert!(has_budget_after(&budget, BYTES_PER_UNIT).await);
     }
@@ -154,11 +156,13 @@ mod tests {
             mark_bulk(&mut request);
             request
         });
+
         for request in requests {
             yield_now().await;
             assert!(!has_budget_after(&budget, bytes).await);
             drop(request);
         }
+
         yield_now().await;
         assert!(has_budget_after(&budget, bytes).await);
         mark_bulk(&mut Extensions::new());

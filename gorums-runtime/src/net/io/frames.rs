@@ -13,6 +13,11 @@ pub(crate) const HEADER_BYTES: usize = 9;
 /// The size of every window before the first SETTINGS or WINDOW_UPDATE frame.
 pub(crate) const DEFAULT_WINDOW_BYTES: i64 = 65_535;
 
+/// The sizes of a SETTINGS parameter, and of its two parts.
+const SETTING_BYTES: usize = SETTING_ID_BYTES + SETTING_VALUE_BYTES;
+const SETTING_ID_BYTES: usize = 2;
+const SETTING_VALUE_BYTES: usize = 4;
+
 // Frame flags.
 pub(super) const ACK: u8 = 1;
 const END_STREAM: u8 = 1;
@@ -53,21 +58,22 @@ impl Setting {
 
     /// Replaces the value in a whole SETTINGS `frame`, if it has one.
     pub(crate) fn replace(self, frame: &mut [u8], value: u32) {
-        if let Some(at) = self.offset(frame) {
-            frame[at..at + 4].copy_from_slice(&value.to_be_bytes());
+        if let Some(offset) = self.offset(frame) {
+            frame[offset..offset + SETTING_VALUE_BYTES].copy_from_slice(&value.to_be_bytes());
         }
     }
 
-    pub(super) fn id(self) -> [u8; 2] {
+    pub(super) fn id(self) -> [u8; SETTING_ID_BYTES] {
         [0, self as u8]
     }
 
-    /// Returns the position of the value. Each parameter is an identifier (2 bytes) and a value (4
-    /// bytes).
+    /// Returns the position of the value.
     fn offset(self, frame: &[u8]) -> Option<usize> {
         let parameters = frame.get(HEADER_BYTES..frame_len(frame)?)?;
-        let index = (parameters.chunks_exact(6)).position(|it| it.starts_with(&self.id()))?;
-        Some(HEADER_BYTES + 6 * index + 2)
+        let index = parameters
+            .chunks_exact(SETTING_BYTES)
+            .position(|parameter| parameter.starts_with(&self.id()))?;
+        Some(HEADER_BYTES + index * SETTING_BYTES + SETTING_ID_BYTES)
     }
 }
 

@@ -23,6 +23,13 @@ pub(crate) struct Inserted {
     written_at: Option<Instant>,
 }
 
+/// The peer's acknowledgement of a SETTINGS frame.
+pub(crate) struct SettingsAck {
+    /// Whether that frame was an inserted one, and not h2's.
+    pub(crate) is_for_inserted: bool,
+    pub(crate) round_trip: Option<Duration>,
+}
+
 impl Inserted {
     pub(crate) fn awaits_ack(&self) -> bool {
         self.unacknowledged > 0
@@ -39,11 +46,12 @@ impl Inserted {
         }
     }
 
-    /// Records an acknowledgement. Returns whether it is for an inserted frame, and the round trip.
-    pub(crate) fn receive_ack(&mut self) -> (bool, Option<Duration>) {
+    pub(crate) fn receive_ack(&mut self) -> SettingsAck {
         self.unacknowledged = self.unacknowledged.saturating_sub(1);
-        let round_trip = self.written_at.take().map(|it| it.elapsed());
-        (std::mem::take(&mut self.is_first_inserted), round_trip)
+        SettingsAck {
+            is_for_inserted: std::mem::take(&mut self.is_first_inserted),
+            round_trip: self.written_at.take().map(|time| time.elapsed()),
+        }
     }
 
     /// Asks for an acknowledgement, unless one is awaited already. A PING would count against the
@@ -56,17 +64,21 @@ impl Inserted {
 
     /// Sets the initial window of all streams. No acknowledgement may be awaited.
     pub(crate) fn push_initial_window(&mut self, bytes: u32) {
-        self.push_settings(&[&Setting::InitialWindow.id()[..], &bytes.to_be_bytes()].concat());
+        let id = Setting::InitialWindow.id();
+        let value = bytes.to_be_bytes();
+        self.push_settings(&[id.as_slice(), &value].concat());
     }
 
     fn push_settings(&mut self, payload: &[u8]) {
-        (self.unacknowledged, self.is_first_inserted) = (1, true);
+        self.unacknowledged = 1;
+        self.is_first_inserted = true;
         self.push(FrameKind::SETTINGS, 0, 0, payload);
     }
 
     #[inline]
     pub(crate) fn push_owed_ack(&mut self) {
-        if std::mem::take(&mut self.owes_ack) {
+        if self.owes_ack {
+            self.owes_ack = false;
             self.push(FrameKind::SETTINGS, ACK, 0, &[]);
         }
     }

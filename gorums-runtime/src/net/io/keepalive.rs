@@ -56,15 +56,18 @@ impl Watchdog {
         let Some(last_progress) = self.last_progress else {
             return Ok(());
         };
+
         let PingSettings { interval, timeout } = self.settings;
         let waiting_since = *self.waiting_since.get_or_insert_with(Instant::now);
         let deadline = Deadline::at(waiting_since.max(last_progress + interval) + timeout);
-        while self
-            .timer
-            .get_or_insert_with(|| deadline.timer())
-            .poll_unpin(cx)
-            .is_ready()
-        {
+
+        loop {
+            let timer = self.timer.get_or_insert_with(|| deadline.timer());
+            if timer.poll_unpin(cx).is_pending() {
+                return Ok(());
+            }
+
+            // The timer may have been set for an earlier deadline.
             self.timer = None;
             if deadline.has_passed() {
                 return Err(io::Error::new(
@@ -73,7 +76,6 @@ impl Watchdog {
                 ));
             }
         }
-        Ok(())
     }
 }
 
@@ -98,12 +100,13 @@ impl Heartbeat {
         self.received = self.received.saturating_add(bytes);
         if self.received >= HEARTBEAT_AFTER_BYTES {
             let now = Instant::now();
-            self.is_due = now - *self.since.get_or_insert(now) >= HEARTBEAT_DELAY;
+            let since = *self.since.get_or_insert(now);
+            self.is_due = now - since >= HEARTBEAT_DELAY;
         }
     }
 
     #[inline]
     pub(crate) fn record_write(&mut self) {
-        (self.received, self.since, self.is_due) = (0, None, false);
+        *self = Self::default();
     }
 }

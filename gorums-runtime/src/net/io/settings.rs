@@ -4,6 +4,16 @@
 /// the default of 16 KiB costs a sixth of the throughput (1 KiB calls, 64 in flight).
 pub(crate) const MAX_FRAME_BYTES: u32 = 128 * 1024;
 
+const MIN_WINDOW_BYTES: usize = 64 * 1024;
+
+/// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and closes
+/// the connection when the charges exceed half the connection window.
+const MAX_FRAME_CHARGE_BYTES: u32 = 256;
+
+/// The ratio of the connection window to a stream's. The smallest node stream frame has 20 bytes,
+/// and is charged 11.8 times its size. The connection window must be twice the charges.
+const CONNECTION_WINDOW_FACTOR: u32 = 24;
+
 /// The HTTP/2 receive windows of a connection and of each of its streams.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Window(u32);
@@ -23,7 +33,7 @@ impl Window {
 
     /// Creates a stream window of `bytes`, clamped to between 64 KiB and 1 GiB.
     pub(crate) fn new(bytes: usize) -> Self {
-        Self(bytes.clamp(64 << 10, Self::MAX.0 as usize) as u32)
+        Self(bytes.clamp(MIN_WINDOW_BYTES, Self::MAX.0 as usize) as u32)
     }
 
     pub(crate) fn stream(self) -> u32 {
@@ -31,16 +41,15 @@ impl Window {
     }
 
     /// Returns a connection window that lets a stream fill its own window with small messages.
-    ///
-    /// h2 0.4 charges `256 - len` bytes for each buffered DATA frame shorter than 256 bytes, and
-    /// closes the connection when the charges exceed half the connection window. The smallest node
-    /// stream frame has 20 bytes, and is charged 11.8 times its size.
     pub(crate) fn connection(self) -> u32 {
-        self.0.saturating_mul(24).min(i32::MAX as u32)
+        self.0
+            .saturating_mul(CONNECTION_WINDOW_FACTOR)
+            .min(i32::MAX as u32)
     }
 
     /// Returns the number of frames whose charges always fit.
     pub(crate) fn max_small_frames(self) -> u32 {
-        self.connection() / 2 / 256
+        let max_charges = self.connection() / 2;
+        max_charges / MAX_FRAME_CHARGE_BYTES
     }
 }

@@ -49,6 +49,7 @@ impl SilenceTimer {
     pub(crate) fn poll(&mut self, last: Instant, cx: &mut Context<'_>) -> Poll<()> {
         loop {
             ready!(Pin::new(&mut self.sleep).poll(cx));
+
             let now = Instant::now();
             let overdue = last + self.interval * (MAX_SILENT_INTERVALS - 1);
             if now < overdue {
@@ -96,10 +97,17 @@ impl Probe {
     /// Fails if the server has been silent for too long. Wakes the task when a frame becomes due.
     #[inline]
     pub(crate) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let is_suspended = (self.trigger.as_ref()).is_some_and(|it| it.poll_set(cx).is_pending());
-        if is_suspended || self.timer.poll(self.last_progress, cx).is_pending() {
+        let triggered = match &self.trigger {
+            Some(trigger) => trigger.poll_set(cx),
+            None => Poll::Ready(()),
+        };
+        if triggered.is_pending() {
             return Ok(());
         }
+        if self.timer.poll(self.last_progress, cx).is_pending() {
+            return Ok(());
+        }
+
         self.has_failed.set();
         let message = format!("the node sent nothing for {:?}", self.timer.timeout());
         Err(io::Error::new(io::ErrorKind::TimedOut, message))
