@@ -37,6 +37,12 @@ pub(super) const MAX_RESET_STREAMS: usize = 16_384;
 /// The limit on concurrent streams until the server announces its own, as RFC 9113 recommends.
 const INITIAL_MAX_STREAMS: usize = 100;
 
+/// The limit on a response's headers. It is hyper's default, and thus that of a tonic channel.
+const MAX_HEADER_LIST_BYTES: u32 = 16 * 1024;
+
+/// The limit on a stream's send buffer, which is also hyper's default.
+const MAX_SEND_BUFFER_BYTES: usize = 1024 * 1024;
+
 /// An HTTP/2 client that connects and reconnects on demand. Clones share the connection.
 #[derive(Clone)]
 pub(crate) struct H2Client(Arc<Inner>);
@@ -83,13 +89,13 @@ impl H2Client {
 
     /// Returns a client with the same settings and a connection of its own.
     pub(super) fn fork(&self) -> Self {
-        let it = &self.0;
+        let inner = &self.0;
         Self::new(
-            it.origin.clone(),
-            it.user_agent.clone(),
-            it.window,
-            it.attempts.clone(),
-            it.tasks.clone(),
+            inner.origin.clone(),
+            inner.user_agent.clone(),
+            inner.window,
+            inner.attempts.clone(),
+            inner.tasks.clone(),
         )
     }
 
@@ -101,9 +107,13 @@ impl H2Client {
             ConnectionState::Connected(connection) => connection.current_max_send_streams(),
             _ => return exceeded,
         };
-        if Arc::strong_count(&self.0.in_flight) - 1 <= max_streams {
+
+        // One of the references is the client's own.
+        let in_flight = Arc::strong_count(&self.0.in_flight) - 1;
+        if in_flight <= max_streams {
             return exceeded;
         }
+
         Status::deadline_exceeded(format!(
             "{}: {max_streams} other calls were in flight, which is the node's limit per connection; make fewer concurrent calls, or use node streams",
             exceeded.message()
@@ -121,10 +131,14 @@ impl H2Client {
     ) -> Result<http::Response<ResponseBody>, Status> {
         let mut retry = TransparentRetry::default();
         loop {
-            let sent = self.send_once(request(), frame.clone(), notifier.clone());
-            match sent.await {
-                Err(status) if retry.should_retry(&status) => {}
-                sent => return sent.map_err(with_delivery),
+            let sending = self.send_once(request(), frame.clone(), notifier.clone());
+            let status = match sending.await {
+                Ok(response) => return Ok(response),
+                Err(status) => status,
+            };
+
+            if !retry.should_retry(&status) {
+                return Err(with_delivery(status));
             }
         }
     }
@@ -138,6 +152,7 @@ impl H2Client {
         if let Some(connection) = self.connected() {
             return self.send(connection, request, frame, notifier).await;
         }
+
         // Spawn a task, so that the request is sent once connected even if the caller stops
         // polling.
         let client = self.clone();
@@ -147,9 +162,11 @@ impl H2Client {
             client.send(connection, request, frame, notifier).await
         };
         sending.spawn_on(delayable(send), self.0.tasks.runtime());
-        let sent = sending.join_next().await;
-        sent.and_then(Result::ok)
-            .unwrap_or_else(|| Err(Status::unavailable("the manager's runtime has ended")))
+
+        match sending.join_next().await {
+            Some(Ok(outcome)) => outcome,
+            _ => Err(Status::unavailable("the manager's runtime has ended")),
+        }
     }
 
     async fn send(
@@ -160,6 +177,7 @@ impl H2Client {
         notifier: Option<SendNotifier>,
     ) -> Result<http::Response<ResponseBody>, Status> {
         let _in_flight = Arc::clone(&self.0.in_flight);
+
         let mut uri = self.0.origin.clone().into_parts();
         uri.path_and_query = request.uri().path_and_query().cloned();
         *request.uri_mut() =
@@ -168,6 +186,7 @@ impl H2Client {
             .headers_mut()
             .entry(USER_AGENT)
             .or_insert_with(|| self.0.user_agent.clone());
+
         let (mut response, mut body) = connection
             .send_request(request, false)
             .map_err(|error| Status::from_error(Box::new(ConnectionClosed(error))))?;
@@ -178,6 +197,7 @@ impl H2Client {
             notifier.complete(Ok(()));
         }
         drop(connection);
+
         let response = match body.send_data(frame, true) {
             Ok(()) => response.await,
             // The node has already answered or reset the stream, which explains the error.
@@ -193,10 +213,11 @@ impl H2Client {
         let ConnectionState::Connected(connection) = &*state else {
             return None;
         };
+
         let mut connection = connection.clone();
         // Never pending, because a new clone has sent nothing.
-        if let Poll::Ready(Err(_)) = connection.poll_ready(&mut Context::from_waker(Waker::noop()))
-        {
+        let readiness = connection.poll_ready(&mut Context::from_waker(Waker::noop()));
+        if let Poll::Ready(Err(_)) = readiness {
             *state = ConnectionState::Idle;
             return None;
         }
@@ -208,6 +229,7 @@ impl H2Client {
         if let Some(connection) = self.connected() {
             return Ok(connection);
         }
+
         let attempt = {
             let mut state = self.0.state.lock();
             match &*state {
@@ -215,7 +237,8 @@ impl H2Client {
                 ConnectionState::Connected(connection) => return Ok(connection.clone()),
                 ConnectionState::Connecting(attempt) => attempt.clone(),
                 ConnectionState::Idle => {
-                    let (attempts, tasks) = (self.0.attempts.clone(), self.0.tasks.clone());
+                    let attempts = self.0.attempts.clone();
+                    let tasks = self.0.tasks.clone();
                     let attempt = connect(attempts, self.0.window, tasks).boxed().shared();
                     *state = ConnectionState::Connecting(attempt.clone());
                     attempt
@@ -223,6 +246,8 @@ impl H2Client {
             }
         };
         let outcome = attempt.clone().await;
+
+        // Another waiting call may have recorded the outcome, and a later attempt may have begun.
         let mut state = self.0.state.lock();
         if matches!(&*state, ConnectionState::Connecting(current) if current.ptr_eq(&attempt)) {
             *state = match &outcome {
@@ -234,7 +259,7 @@ impl H2Client {
     }
 }
 
-debug_fields!(H2Client, |it| (it.0.origin));
+debug_fields!(H2Client, |client| (client.0.origin));
 
 /// Connects with the same settings as a tonic channel, and spawns the connection task.
 async fn connect(attempts: Reconnector, window: Window, tasks: Tasks) -> Connected {
@@ -243,19 +268,22 @@ async fn connect(attempts: Reconnector, window: Window, tasks: Tasks) -> Connect
         .initial_window_size(window.stream())
         .initial_connection_window_size(window.connection())
         .max_frame_size(MAX_FRAME_BYTES)
-        .max_header_list_size(16 << 10)
-        .max_send_buffer_size(1 << 20)
+        .max_header_list_size(MAX_HEADER_LIST_BYTES)
+        .max_send_buffer_size(MAX_SEND_BUFFER_BYTES)
         .initial_max_send_streams(INITIAL_MAX_STREAMS)
         .max_concurrent_reset_streams(MAX_RESET_STREAMS)
         .max_local_error_reset_streams(None)
         .enable_push(false);
+
     let recorded = builder.clone();
     let opening = Opening::of(move |pipe| async move {
         let (_requests, connection) = recorded.handshake::<_, Bytes>(pipe).await?;
         connection.await
     });
-    let connection = attempts.connect(&opening).await.map_err(connect_error)?;
-    let (requests, connection) = builder.handshake(connection).await.map_err(connect_error)?;
+
+    let io = attempts.connect(&opening).await.map_err(connect_error)?;
+    let (requests, connection) = builder.handshake(io).await.map_err(connect_error)?;
+
     // Connection errors surface through the calls.
     tasks.spawn(async move { drop(connection.await) });
     Ok(requests)
@@ -294,11 +322,11 @@ impl http_body::Body for ResponseBody {
             Some(Err(error)) => return Poll::Ready(Some(Err(failed(error)))),
             None => {}
         }
-        let trailers = ready!(self.0.poll_trailers(cx)).map_err(failed);
-        Poll::Ready(
-            trailers
-                .transpose()
-                .map(|trailers| trailers.map(Frame::trailers)),
-        )
+
+        Poll::Ready(match ready!(self.0.poll_trailers(cx)) {
+            Ok(Some(trailers)) => Some(Ok(Frame::trailers(trailers))),
+            Ok(None) => None,
+            Err(error) => Some(Err(failed(error))),
+        })
     }
 }

@@ -25,6 +25,9 @@ const MAX_REPLAY_BYTES: usize = 256 * 1024;
 /// The limit on retries of a request whose connection closed before it was sent.
 const MAX_UNSENT_RETRIES: usize = 3;
 
+/// The limit on retries of a request that the node refused, as in gRFC A6.
+const MAX_REFUSED_RETRIES: usize = 1;
+
 /// Sends `request` on a ready `channel`, and retries if the node did not process it. With
 /// `unwritten`, its body is polled only when the earlier chunks are nearly written.
 pub(crate) async fn send(
@@ -38,6 +41,7 @@ pub(crate) async fn send(
         ..ReplayBuffer::default()
     };
     let mut retry = TransparentRetry::default();
+
     loop {
         let (return_to, returned) = oneshot::channel();
         let body = AttemptBody {
@@ -47,6 +51,7 @@ pub(crate) async fn send(
             return_to: Some(return_to),
         };
         let request = http::Request::from_parts(head.clone(), Body::new(body));
+
         let error = match channel.call(request).await {
             Ok(response) => return Ok(response),
             Err(error) => error,
@@ -54,9 +59,12 @@ pub(crate) async fn send(
         if !retry.should_retry(&error) {
             return Err(with_delivery(Status::from_error(error.into())));
         }
+
         // The body comes back when hyper drops it, unless it outgrew the replay buffer.
-        let returned = returned.await;
-        replay = returned.map_err(|_| with_delivery(Status::from_error(error.into())))?;
+        replay = match returned.await {
+            Ok(replay) => replay,
+            Err(_) => return Err(with_delivery(Status::from_error(error.into()))),
+        };
         let ready = channel.ready().await;
         ready.map_err(|error| status::unavailable(error.into()))?;
     }
@@ -87,7 +95,7 @@ impl TransparentRetry {
             Delivery::Refused => self.refused += 1,
             Delivery::Unknown => return false,
         }
-        self.unsent <= MAX_UNSENT_RETRIES && self.refused <= 1
+        self.unsent <= MAX_UNSENT_RETRIES && self.refused <= MAX_REFUSED_RETRIES
     }
 }
 
@@ -97,6 +105,12 @@ struct ReplayBuffer {
     body: Body,
     chunks: Vec<Bytes>,
     bytes: usize,
+}
+
+impl ReplayBuffer {
+    fn has_room_for(&self, data: &Bytes) -> bool {
+        self.chunks.is_empty() || self.bytes + data.len() <= MAX_REPLAY_BYTES
+    }
 }
 
 /// The body of one attempt: the buffered chunks, followed by the rest.
@@ -124,25 +138,26 @@ impl http_body::Body for AttemptBody {
             unwritten,
             return_to,
         } = &mut *self;
+
         if let Some(data) = replay.chunks.get(*next) {
             *next += 1;
             return Poll::Ready(Some(Ok(Frame::data(data.clone()))));
         }
+
         if let Some(unwritten) = unwritten {
             ready!(unwritten.poll_room(cx));
         }
         let frame = ready!(Pin::new(&mut replay.body).poll_frame(cx));
+
         if let Some(sender) = return_to
             && let Some(frame) = &frame
         {
-            // The receiver is dropped when the response arrives.
-            let can_buffer = |data: &&Bytes| {
-                let fits =
-                    replay.chunks.is_empty() || replay.bytes + data.len() <= MAX_REPLAY_BYTES;
-                fits && !sender.is_closed()
-            };
-            let data = frame.as_ref().ok().and_then(Frame::data_ref);
-            if let Some(data) = data.filter(can_buffer) {
+            // The receiver is dropped when the response arrives, after which there is no retry.
+            if let Ok(frame) = frame
+                && let Some(data) = frame.data_ref()
+                && replay.has_room_for(data)
+                && !sender.is_closed()
+            {
                 replay.bytes += data.len();
                 replay.chunks.push(data.clone());
                 *next += 1;
@@ -152,6 +167,7 @@ impl http_body::Body for AttemptBody {
                 replay.chunks = Vec::new();
             }
         }
+
         Poll::Ready(frame).map_ok(|frame| match unwritten {
             Some(unwritten) => frame.map_data(|data| unwritten.count(data)),
             None => frame,

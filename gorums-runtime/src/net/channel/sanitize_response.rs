@@ -47,6 +47,7 @@ pub(crate) fn sanitize_response<K: Send + Unpin + 'static>(
 /// Removes or repairs headers that tonic 0.14 would panic on or misread.
 fn sanitize_headers(headers: &mut HeaderMap) {
     status::sanitize(headers);
+
     if headers.len() > MAX_HEADERS {
         let needed = GRPC_HEADERS.into_iter().filter_map(|name| {
             let value = headers.get(&name)?.clone();
@@ -77,6 +78,7 @@ impl<K: Unpin> http_body::Body for SanitizedBody<K> {
         let body = &mut self.body;
         let next = cooperative(poll_fn(|cx| Pin::new(&mut *body).poll_frame(cx)));
         let frame = ready!(pin!(next).poll(cx));
+
         Poll::Ready(frame.map(|frame| {
             let mut frame = frame.map_err(|error| status::normalise(error, self.deadline))?;
             if let Some(data) = frame.data_ref() {
@@ -134,9 +136,11 @@ mod tests {
         trailers.insert(Status::GRPC_STATUS, HeaderValue::from(code as i32));
         let frames = frames.map(Frame::data).chain([Frame::trailers(trailers)]);
         let response = http::Response::new(Body::new(Frames(frames.collect())));
+
         let body = sanitize_response(response, Deadline::none(), ()).into_body();
         let codec = AnyCodec::for_replies(MessageSize::default());
         let mut replies = Streaming::new_response(codec, body, StatusCode::OK, None, None);
+
         let mut count = 0;
         loop {
             match replies.message().await {
@@ -149,7 +153,8 @@ mod tests {
 
     #[tokio::test]
     async fn failure_is_reported_wherever_it_cuts_the_replies() {
-        let (data, ends) = (b"\0\0\0\0\x03abc\0\0\0\0\0\0\0\0\0\x02de", [8, 13, 20]);
+        let data = b"\0\0\0\0\x03abc\0\0\0\0\0\0\0\0\0\x02de";
+        let ends = [8, 13, 20];
         for len in 0..=data.len() {
             let complete = ends.iter().filter(|end| **end <= len).count();
             for frame_bytes in 1..=data.len() {
@@ -157,6 +162,7 @@ mod tests {
                 assert_eq!(result, (complete, Code::ResourceExhausted), "{len} bytes");
             }
         }
+
         assert_eq!(read(data, 3, Code::Ok).await, (3, Code::Ok));
         assert_eq!(read(&data[..19], 3, Code::Ok).await, (2, Code::Internal));
     }
@@ -183,6 +189,7 @@ mod tests {
         }
         headers.insert("grpc-status", HeaderValue::from_static("5"));
         headers.insert("grpc-message", HeaderValue::from_static("gone"));
+
         sanitize_headers(&mut headers);
         assert_eq!(headers.len(), 2);
         let status = Status::from_header_map(&headers).expect("a status");

@@ -20,6 +20,16 @@ struct Seen {
     replaced: Option<Instant>,
 }
 
+impl Seen {
+    fn now(id: ServerId) -> Self {
+        Self {
+            id,
+            since: Instant::now(),
+            replaced: None,
+        }
+    }
+}
+
 /// A change of the server that answers for a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ServerChange {
@@ -35,33 +45,31 @@ impl Servers {
     /// counts, because a server that shuts down still answers its calls after its successor has
     /// started.
     pub(super) fn record(&mut self, id: ServerId, sent: Instant) -> Option<ServerChange> {
-        for other in self
-            .0
-            .iter_mut()
-            .filter(|it| it.id != id && it.since <= sent)
-        {
-            other.replaced.get_or_insert_with(Instant::now);
+        for other in &mut self.0 {
+            if other.id != id && other.since <= sent {
+                other.replaced.get_or_insert_with(Instant::now);
+            }
         }
-        let new = || Seen {
-            id,
-            since: Instant::now(),
-            replaced: None,
-        };
-        let Some(index) = self.0.iter().position(|it| it.id == id) else {
+
+        let Some(index) = self.0.iter().position(|server| server.id == id) else {
             self.0.truncate(MAX_SERVERS - 1);
-            self.0.insert(0, new());
+            self.0.insert(0, Seen::now(id));
             return Some(ServerChange::Other);
         };
+
+        // Move the server to the front.
         self.0[..=index].rotate_right(1);
-        if self.0[0].replaced.is_some_and(|replaced| replaced <= sent) {
-            self.0[0] = new();
+        let server = &mut self.0[0];
+
+        if server.replaced.is_some_and(|replaced| replaced <= sent) {
+            *server = Seen::now(id);
             return Some(ServerChange::Returned);
         }
         (index > 0).then_some(ServerChange::Other)
     }
 
     pub(super) fn ids(&self) -> impl Iterator<Item = ServerId> {
-        self.0.iter().map(|it| it.id)
+        self.0.iter().map(|server| server.id)
     }
 
     pub(super) fn clear(&mut self) {

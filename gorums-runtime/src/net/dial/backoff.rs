@@ -55,9 +55,12 @@ impl Backoff {
 
     /// Returns a jittered delay for this number of consecutive failures.
     pub(crate) fn delay(&self, failures: u32) -> Duration {
-        let doublings = 2u32.saturating_pow(failures.saturating_sub(1));
-        let delay = self.initial.saturating_mul(doublings).min(self.max);
-        delay.min(MAX_TIMER).mul_f64(0.5 + fastrand::f64() / 2.0)
+        let factor = 2u32.saturating_pow(failures.saturating_sub(1));
+        let delay = self.initial.saturating_mul(factor).min(self.max);
+
+        // Shorten the delay by up to half, so that clients do not all reconnect at once.
+        let jitter = 0.5 + fastrand::f64() / 2.0;
+        delay.min(MAX_TIMER).mul_f64(jitter)
     }
 }
 
@@ -152,6 +155,7 @@ mod tests {
         let backoff = Backoff::new(Duration::ZERO, Duration::ZERO);
         assert_eq!(backoff.initial(), Duration::from_millis(1));
         assert_eq!(backoff.max(), backoff.initial());
+
         let longest = Backoff::new(Duration::MAX, Duration::MAX);
         assert!(longest.delay(1) <= MAX_TIMER);
     }

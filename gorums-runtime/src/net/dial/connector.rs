@@ -50,9 +50,9 @@ impl Connector {
 
     /// Returns a connector that always fails with `reason`.
     pub(crate) fn none(reason: &'static str) -> Self {
-        let refused = move || io::Error::new(io::ErrorKind::Unsupported, reason);
         Self(Arc::new(move |_| {
-            std::future::ready(Err(refused())).boxed()
+            let error = io::Error::new(io::ErrorKind::Unsupported, reason);
+            std::future::ready(Err(error)).boxed()
         }))
     }
 
@@ -71,8 +71,8 @@ impl Connector {
                 let connection = connecting.await.unwrap_or_else(|Panicked(message)| {
                     let error = format!("the connector panicked for {address}: {message}");
                     Err(io::Error::other(error))
-                });
-                Ok(Box::pin(Wrapped(CatchPanicIo(Some(connection?)))) as _)
+                })?;
+                Ok(Box::pin(Wrapped(CatchPanicIo(Some(connection)))) as _)
             }
             .boxed()
         }))
@@ -102,16 +102,21 @@ impl<C: Connection> Wrapper for CatchPanicIo<C> {
             let error = "the connection has already panicked";
             return Poll::Ready(Err(io::Error::other(error)));
         };
-        catch_panic(|| operation(Pin::new(connection), cx)).unwrap_or_else(|panicked| {
-            self.0 = None;
-            let error = format!("the connection panicked: {}", panicked.0);
-            Poll::Ready(Err(io::Error::other(error)))
-        })
+
+        match catch_panic(|| operation(Pin::new(connection), cx)) {
+            Ok(outcome) => outcome,
+            Err(Panicked(message)) => {
+                self.0 = None;
+                let error = format!("the connection panicked: {message}");
+                Poll::Ready(Err(io::Error::other(error)))
+            }
+        }
     }
 
     fn is_write_vectored(&self) -> bool {
-        let connection = self.0.as_ref();
-        connection
-            .is_some_and(|connection| catch_panic(|| connection.is_write_vectored()) == Ok(true))
+        match &self.0 {
+            Some(connection) => catch_panic(|| connection.is_write_vectored()).unwrap_or(false),
+            None => false,
+        }
     }
 }

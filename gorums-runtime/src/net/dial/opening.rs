@@ -40,8 +40,8 @@ impl Opening {
     }
 
     pub(super) async fn bytes(self) -> io::Result<Bytes> {
-        let failed = || io::Error::other("the endpoint does not start an HTTP/2 handshake");
-        self.0.await.ok_or_else(failed)
+        let bytes = self.0.await;
+        bytes.ok_or_else(|| io::Error::other("the endpoint does not start an HTTP/2 handshake"))
     }
 }
 
@@ -50,10 +50,15 @@ async fn record(mut pipe: DuplexStream) -> Option<Bytes> {
     let mut head = [0; PREFACE.len() + HEADER_BYTES];
     pipe.read_exact(&mut head).await.ok()?;
     let header = head.strip_prefix(PREFACE)?;
+
     let mut settings = vec![0; frame_len(header)? - HEADER_BYTES];
     pipe.read_exact(&mut settings).await.ok()?;
+
+    // The marker changes the frame's length, which is the first three bytes of its header.
     let len = u32::try_from(DIRECT_MARKER.len() + settings.len()).ok()?;
-    let len = &len.to_be_bytes()[1..];
-    let parts = [PREFACE, len, &header[len.len()..], DIRECT_MARKER, &settings];
+    let len_field = &len.to_be_bytes()[1..];
+    let other_fields = &header[len_field.len()..];
+
+    let parts = [PREFACE, len_field, other_fields, DIRECT_MARKER, &settings];
     Some(parts.concat().into())
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -49,11 +49,12 @@ impl PrefacedIo {
     /// h2 then learns the server's limit on concurrent streams before it opens one. A stream over
     /// that limit would be refused, and could not be retried.
     pub(super) async fn handshake(mut connection: Http2Io, opening: &[u8]) -> io::Result<Self> {
-        let written = async {
+        let writing = async {
             connection.write_all(opening).await?;
             connection.flush().await
         };
-        let written = written.await;
+        let written = writing.await;
+
         let mut first = [0; 1];
         let reading = connection.read(&mut first);
         let read = match written {
@@ -65,18 +66,23 @@ impl PrefacedIo {
                 _ => Err(error),
             },
         };
+
         match (read.map_err(explain)?, first) {
             (0, _) => return Err(closed()),
             (_, [SETTINGS_FIRST_BYTE]) => {}
             (_, [TLS_ALERT]) => return Err(refused(TlsError::Required)),
             _ => return Err(refused(NotHttp2)),
         }
+
+        // Read the rest of the SETTINGS frame.
         let mut unread = first.to_vec();
         while frame_len(&unread).is_none_or(|len| unread.len() < len) {
-            if connection.read_buf(&mut unread).await.map_err(explain)? == 0 {
+            let len = connection.read_buf(&mut unread).await.map_err(explain)?;
+            if len == 0 {
                 return Err(closed());
             }
         }
+
         Ok(Self {
             connection,
             preface_to_skip: opening.len() - DIRECT_MARKER.len(),
@@ -97,6 +103,7 @@ impl PrefacedIo {
                 None => break,
             }
         }
+
         !self.abort.is_set() && !self.connection.has_received_goaway()
     }
 
@@ -125,6 +132,13 @@ impl PrefacedIo {
         &self.abort
     }
 
+    /// Notifies `on_goaway`, unless that has been done.
+    fn report_goaway(&mut self) {
+        if let Some(on_goaway) = self.on_goaway.take() {
+            on_goaway.send_replace(());
+        }
+    }
+
     /// Discards the part of `bytes` that repeats the preface, and returns its length.
     fn skip(&mut self, bytes: &[u8]) -> usize {
         let skipped = bytes.len().min(self.preface_to_skip);
@@ -142,21 +156,24 @@ impl AsyncRead for PrefacedIo {
         if self.abort.is_set() {
             return Poll::Ready(Err(aborted()));
         }
+
         if !self.unread.is_empty() {
             let mut unread = std::mem::take(&mut self.unread);
             self.unread = unread.split_off(unread.len().min(buffer.remaining()));
             buffer.put_slice(&unread);
             return Poll::Ready(Ok(()));
         }
+
         let read = Pin::new(&mut self.connection).poll_read(cx, buffer);
-        let has_goaway = self.connection.has_received_goaway();
-        if let Some(on_goaway) = self.on_goaway.take_if(|_| has_goaway) {
-            on_goaway.send_replace(());
+        if self.connection.has_received_goaway() {
+            self.report_goaway();
         }
-        if read.is_pending() && self.abort.poll_set(cx).is_ready() {
-            return Poll::Ready(Err(aborted()));
+
+        if read.is_ready() {
+            return read;
         }
-        read
+        ready!(self.abort.poll_set(cx));
+        Poll::Ready(Err(aborted()))
     }
 }
 
@@ -178,7 +195,10 @@ impl AsyncWrite for PrefacedIo {
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         if self.preface_to_skip > 0 {
-            let skipped = bytes.iter().map(|slice| self.skip(slice)).sum();
+            let mut skipped = 0;
+            for slice in bytes {
+                skipped += self.skip(slice);
+            }
             return Poll::Ready(Ok(skipped));
         }
         Pin::new(&mut self.connection).poll_write_vectored(cx, bytes)

@@ -26,11 +26,9 @@ impl Resolver {
         Self(Arc::new(|name| {
             async move {
                 // `getaddrinfo` expects a scoped IPv6 address without brackets.
-                let scoped = name.strip_prefix('[').and_then(|it| it.rsplit_once("]:"));
-                let port = scoped.and_then(|(_, port)| port.parse().ok());
-                Ok(match (scoped, port) {
-                    (Some((host, _)), Some(port)) => lookup_host((host, port)).await?.collect(),
-                    _ => lookup_host(name).await?.collect(),
+                Ok(match split_bracketed(&name) {
+                    Some(host_and_port) => lookup_host(host_and_port).await?.collect(),
+                    None => lookup_host(name).await?.collect(),
                 })
             }
             .boxed()
@@ -79,6 +77,7 @@ impl Resolver {
             #[cfg(unix)]
             Address::Unix(_) => return Ok(vec![PLACEHOLDER]),
         };
+
         let resolved = (self.0)(name.clone()).await.map_err(|error| {
             io::Error::new(error.kind(), format!("cannot resolve {name}: {error}"))
         })?;
@@ -94,6 +93,12 @@ impl Resolver {
 }
 
 debug_fields!(Resolver, |_| {});
+
+/// Splits `[host]:port`. Returns `None` for any other form.
+fn split_bracketed(name: &str) -> Option<(&str, u16)> {
+    let (host, port) = name.strip_prefix('[')?.rsplit_once("]:")?;
+    Some((host, port.parse().ok()?))
+}
 
 #[cfg(test)]
 mod tests {

@@ -1,0 +1,306 @@
+//! Creates a node's channels from its address and the connection options.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Weak};
+
+use futures::FutureExt;
+use http::HeaderValue;
+use http::uri::Authority;
+use hyper_util::rt::TokioIo;
+use tokio::sync::watch;
+use tonic::Status;
+use tonic::transport::Channel;
+
+use super::Channels;
+use super::h2_client::{H2Client, MAX_RESET_STREAMS};
+use crate::net::dial::{ConnectionOptions, Opening, PrefacedIo, Reconnector};
+use crate::net::io::{MAX_FRAME_BYTES, Window};
+use crate::rpc::{Address, ExpectedPeer, NodeAddress, Transport, status};
+use crate::util::{Flag, MAX_TIMER, Mutex, Tasks};
+
+/// Late replies to cancelled calls may use up this fraction (1/n) of the small frames that h2
+/// allows on a connection. The rest is left for the other calls.
+const CANCELLATIONS_DIVISOR: u32 = 2;
+
+/// The facts about the main channel's connections that tonic does not report.
+#[derive(Debug, Default)]
+pub(super) struct MainConnection {
+    /// Notified of each GOAWAY.
+    on_goaway: watch::Sender<()>,
+    /// The abort signal of the latest connection.
+    pub(super) abort: Mutex<Weak<Flag>>,
+}
+
+/// The use of a channel's connections.
+#[derive(Clone)]
+enum Role {
+    Main(Arc<MainConnection>),
+    Bulk,
+}
+
+/// The address and settings from which a node's channels are created.
+#[derive(Clone, Debug)]
+pub(crate) struct Endpoint {
+    pub(super) attempts: Reconnector,
+    endpoint: tonic::transport::Endpoint,
+    /// The window of the bulk channel. `None` if the user's endpoint function may have chosen one.
+    bulk_window: Option<Window>,
+    /// The faster client for unary calls, if the options allow it.
+    pub(super) h2_client: Option<H2Client>,
+    pub(super) max_cancellations: u32,
+    pub(super) expected_peer: ExpectedPeer,
+    pub(super) main: Arc<MainConnection>,
+}
+
+impl Endpoint {
+    /// Creates the endpoint for `address`. Fails if an option is invalid.
+    pub(crate) fn new(
+        address: &NodeAddress,
+        options: &ConnectionOptions,
+        tasks: Tasks,
+    ) -> Result<Self, tonic::transport::Error> {
+        let origin = uri(address, options.scheme());
+        let attempts = Reconnector::new(address, options, tasks.clone());
+
+        let mut endpoint = Channel::builder(destination(&origin, options))
+            .origin(origin.clone())
+            .max_frame_size(MAX_FRAME_BYTES)
+            .http2_max_concurrent_reset_streams(MAX_RESET_STREAMS)
+            .http2_max_local_error_reset_streams(None);
+        endpoint = with_window(endpoint, options.window(options.transport));
+        if let Some(keep_alive) = options.keep_alive {
+            // `Http2Io` enforces the timeout.
+            endpoint = endpoint
+                .http2_keep_alive_interval(keep_alive.interval)
+                .keep_alive_timeout(MAX_TIMER)
+                .keep_alive_while_idle(true);
+        }
+        if let Some(user_agent) = &options.user_agent {
+            endpoint = endpoint.user_agent(user_agent.as_str())?;
+        }
+
+        if let Some(hook) = &options.endpoint_hook {
+            endpoint = (hook.0)(&address.spec(), endpoint);
+        }
+        // Set last, so that the user's function cannot make the connection outlive its manager.
+        let endpoint = endpoint.executor(tasks.clone());
+
+        let h2_client = h2_client(&origin, options, &attempts, tasks);
+        let grpc_window = options.window(Transport::Grpc);
+        Ok(Self {
+            attempts,
+            endpoint,
+            bulk_window: options.endpoint_hook.is_none().then_some(grpc_window),
+            h2_client,
+            max_cancellations: grpc_window.max_small_frames() / CANCELLATIONS_DIVISOR,
+            expected_peer: options.expected_peer(address.id),
+            main: Arc::default(),
+        })
+    }
+
+    /// Returns a copy whose h2 client has a connection of its own.
+    pub(super) fn fork(&self) -> Self {
+        Self {
+            h2_client: self.h2_client.as_ref().map(H2Client::fork),
+            ..self.clone()
+        }
+    }
+
+    /// Connects, and returns the channels once the connection is established.
+    pub(crate) async fn connect(&self, transport: Transport) -> Result<Channels, Status> {
+        if transport == Transport::Grpc
+            && let Some(h2_client) = &self.h2_client
+        {
+            h2_client.ready().await?;
+            return Ok(self.connect_lazy());
+        }
+
+        let service = self.service(&self.endpoint, Role::Main(Arc::clone(&self.main)));
+        let channel = self.endpoint.connect_with_connector(service).await;
+        let channel = channel.map_err(|error| status::unavailable(error.into()))?;
+        Ok(self.channels(channel))
+    }
+
+    /// Returns channels that connect on first use.
+    pub(crate) fn connect_lazy(&self) -> Channels {
+        self.channels(self.channel_lazy())
+    }
+
+    /// Returns a channel that connects when it is first used.
+    pub(super) fn channel_lazy(&self) -> Channel {
+        let service = self.service(&self.endpoint, Role::Main(Arc::clone(&self.main)));
+        self.endpoint.connect_with_connector_lazy(service)
+    }
+
+    /// Returns a channel for bulk transfers that connects on first use.
+    pub(super) fn bulk_channel(&self) -> Channel {
+        let mut endpoint = self.endpoint.clone();
+        if let Some(window) = self.bulk_window {
+            endpoint = with_window(endpoint, window);
+        }
+
+        let service = self.service(&endpoint, Role::Bulk);
+        endpoint.connect_with_connector_lazy(service)
+    }
+
+    fn channels(&self, channel: Channel) -> Channels {
+        Channels::new(channel, self.clone())
+    }
+
+    /// Returns a future that completes at the next GOAWAY.
+    pub(super) fn goaway(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut on_goaway = self.main.on_goaway.subscribe();
+        async move {
+            if on_goaway.changed().await.is_err() {
+                // There will be no more connections.
+                std::future::pending().await
+            }
+        }
+    }
+
+    /// Returns a connector for `endpoint` that prepares each connection for its `role`.
+    fn service(
+        &self,
+        endpoint: &tonic::transport::Endpoint,
+        role: Role,
+    ) -> impl ConnectService + use<> {
+        let attempts = self.attempts.clone();
+        let opening = opening(endpoint.clone());
+
+        tower::service_fn(move |_: http::Uri| {
+            let attempts = attempts.clone();
+            let opening = opening.clone();
+            let role = role.clone();
+
+            async move {
+                let connection = attempts.connect(&opening).await?;
+                let connection = match role {
+                    Role::Main(main) => {
+                        *main.abort.lock() = Arc::downgrade(connection.abort_signal());
+                        connection.notify_goaway(main.on_goaway.clone())
+                    }
+                    Role::Bulk => connection.for_bulk(attempts.new_suspicion()),
+                };
+                Ok(TokioIo::new(connection))
+            }
+            .boxed()
+        })
+    }
+}
+
+/// Returns the first bytes that a channel of `endpoint` sends on a connection.
+fn opening(endpoint: tonic::transport::Endpoint) -> Opening {
+    Opening::of(move |pipe| async move {
+        let mut pipe = Some(TokioIo::new(pipe));
+        let connector = tower::service_fn(move |_: http::Uri| {
+            std::future::ready(match pipe.take() {
+                Some(pipe) => Ok(pipe),
+                None => Err(io::Error::from(io::ErrorKind::NotConnected)),
+            })
+        });
+
+        // The channel must stay alive until its first bytes are recorded.
+        if let Ok(_channel) = endpoint.connect_with_connector(connector).await {
+            std::future::pending().await
+        }
+    })
+}
+
+fn with_window(endpoint: tonic::transport::Endpoint, window: Window) -> tonic::transport::Endpoint {
+    // Many reply streams may be unread at once, and tonic 0.14 does not expose h2's budget for
+    // their small frames.
+    let connection = window.connection().max(Window::NODE_STREAM.connection());
+    endpoint
+        .initial_stream_window_size(window.stream())
+        .initial_connection_window_size(connection)
+}
+
+/// The bounds that tonic requires of a connector.
+trait ConnectService:
+    tower::Service<
+        http::Uri,
+        Response = TokioIo<PrefacedIo>,
+        Error = io::Error,
+        Future: Send + Unpin,
+    > + Send
+    + Clone
+    + 'static
+{
+}
+
+impl<S> ConnectService for S where
+    S: tower::Service<
+            http::Uri,
+            Response = TokioIo<PrefacedIo>,
+            Error = io::Error,
+            Future: Send + Unpin,
+        > + Send
+        + Clone
+        + 'static
+{
+}
+
+/// Creates the h2 client, unless pings or a customised endpoint require tonic's channel.
+fn h2_client(
+    origin: &http::Uri,
+    options: &ConnectionOptions,
+    attempts: &Reconnector,
+    tasks: Tasks,
+) -> Option<H2Client> {
+    if options.keep_alive.is_some() || options.endpoint_hook.is_some() {
+        return None;
+    }
+
+    let ours = concat!("gorums-rs/", env!("CARGO_PKG_VERSION"));
+    let user_agent = match &options.user_agent {
+        Some(theirs) => HeaderValue::try_from(format!("{theirs} {ours}")).ok()?,
+        None => HeaderValue::from_static(ours),
+    };
+
+    let window = options.window(Transport::Grpc);
+    Some(H2Client::new(
+        origin.clone(),
+        user_agent,
+        window,
+        attempts.clone(),
+        tasks,
+    ))
+}
+
+/// Returns `origin` with the scheme `http`, so that tonic leaves the TLS handshake to our
+/// connector.
+fn destination(origin: &http::Uri, options: &ConnectionOptions) -> http::Uri {
+    #[cfg(feature = "_tls-any")]
+    if options.tls.is_some() {
+        let mut uri = origin.clone().into_parts();
+        uri.scheme = Some(http::uri::Scheme::HTTP);
+        return uri.try_into().expect("only the scheme changed");
+    }
+
+    let _ = options;
+    origin.clone()
+}
+
+/// Returns the node's URI. The authority is the address as given if that is valid in a URI, and
+/// otherwise the IP address or the node id.
+fn uri(node: &NodeAddress, scheme: &'static str) -> http::Uri {
+    let authority = match (Authority::try_from(&*node.name), &node.address) {
+        // gRPC's convention for Unix sockets.
+        #[cfg(unix)]
+        (_, Address::Unix(_)) => "localhost".to_owned(),
+        (_, Address::Unusable(_)) => format!("node-{}", node.id),
+        (Ok(authority), _) => authority.to_string(),
+        (Err(_), Address::Socket(socket)) => {
+            SocketAddr::new(socket.ip(), socket.port()).to_string()
+        }
+        (Err(_), Address::Name { port, .. }) => format!("node-{}:{port}", node.id),
+    };
+
+    http::Uri::builder()
+        .scheme(scheme)
+        .authority(authority)
+        .path_and_query("/")
+        .build()
+        .expect("host:port is a valid authority")
+}
