@@ -143,57 +143,68 @@ impl CredentialsBuilder {
     /// server name is invalid, there are both CAs and node keys, or the certificate of a listed key
     /// names no node id.
     pub fn build(self) -> Result<Credentials, CredentialsError> {
-        let mut roots = RootCertStore::empty();
-        for pem in &self.authorities {
-            add_roots(&mut roots, pem)?;
-        }
-        #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
-        if self.trusts_public {
-            add_public_roots(&mut roots)?;
-        }
-        let server_name = self.server_name.map(|name| {
-            let parsed = ServerName::try_from(name.clone());
-            parsed.map_err(|_| CredentialsError::ServerName { name })
-        });
-        let server_name = server_name.transpose()?;
+        let roots = self.roots()?;
+        let server_name = self.server_name.map(parse_server_name).transpose()?;
+
         let identity = self.identity.as_ref().map(IdentityPem::read).transpose()?;
-        let certificate = match identity
+        let leaf = identity
             .as_ref()
-            .and_then(|identity| identity.chain.first())
-        {
-            Some(first) => Some(PeerCertificate::parse(first).map_err(unreadable)?),
+            .and_then(|identity| identity.chain.first());
+        let certificate = match leaf {
+            Some(leaf) => Some(PeerCertificate::parse(leaf).map_err(unreadable)?),
             None => None,
         };
+
         let keys = self.keys.map(Arc::new);
-        let trust = match (&keys, roots.is_empty()) {
-            (Some(_), false) => return Err(CredentialsError::AuthoritiesAndKeys),
-            (Some(keys), true) => Some(Trust::Keys(Arc::clone(keys))),
-            (None, false) => Some(Trust::Authorities(Arc::new(roots))),
-            (None, true) => None,
+        let trust = match &keys {
+            Some(keys) if roots.is_empty() => Some(Trust::Keys(Arc::clone(keys))),
+            Some(_) => return Err(CredentialsError::AuthoritiesAndKeys),
+            None if roots.is_empty() => None,
+            None => Some(Trust::Authorities(Arc::new(roots))),
         };
-        if let (Some(keys), Some(own)) = (&keys, &certificate)
-            && keys.contains(own.public_key())
-            && own.node_id().is_none()
+
+        if let Some(keys) = &keys
+            && let Some(certificate) = &certificate
+            && keys.contains(certificate.public_key())
+            && certificate.node_id().is_none()
         {
             return Err(CredentialsError::NoNodeId);
         }
+
         let client = match &trust {
             Some(trust) => Some(client(trust, identity.as_ref(), server_name)?),
             None => None,
         };
-        let server = |allow_anonymous| {
-            let config = identity
-                .as_ref()
-                .map(|identity| server(trust.as_ref(), identity, allow_anonymous));
-            config.transpose()
-        };
+        let mut server = None;
+        let mut strict_server = None;
+        if let Some(identity) = &identity {
+            let trust = trust.as_ref();
+            server = Some(server_config(trust, identity, self.allow_anonymous)?);
+            strict_server = Some(server_config(trust, identity, false)?);
+        }
+
         Ok(Credentials::new(CredentialsParts {
             certificate,
             keys,
             client,
-            server: server(self.allow_anonymous)?,
-            strict_server: server(false)?,
+            server,
+            strict_server,
         }))
+    }
+
+    /// Parses the certificates of all trusted CAs.
+    fn roots(&self) -> Result<RootCertStore, CredentialsError> {
+        let mut roots = RootCertStore::empty();
+        for pem in &self.authorities {
+            add_roots(&mut roots, pem)?;
+        }
+
+        #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
+        if self.trusts_public {
+            add_public_roots(&mut roots)?;
+        }
+
+        Ok(roots)
     }
 }
 
@@ -201,22 +212,27 @@ impl IdentityPem {
     fn read(&self) -> Result<Identity, CredentialsError> {
         let chain = pem::certificates(&self.certificate).map_err(unreadable)?;
         let key = pem::private_key(&self.key).map_err(CredentialsError::Key)?;
-        let matches_key = |certificate: &CertificateDer<'static>| {
+
+        let matching = chain.iter().position(|certificate| {
             let alone = vec![certificate.clone()];
             CertifiedKey::from_der(alone, key.clone_key(), &provider()).is_ok()
-        };
-        match chain.iter().position(matches_key) {
+        });
+        match matching {
             // If no certificate matches the key, rustls reports that later.
             None | Some(0) => Ok(Identity { chain, key }),
-            Some(at) => {
+            Some(index) => {
                 let why = format!(
                     "the certificate that matches the private key is number {} in its file",
-                    at + 1
+                    index + 1
                 );
                 Err(unreadable(why))
             }
         }
     }
+}
+
+fn parse_server_name(name: String) -> Result<ServerName<'static>, CredentialsError> {
+    ServerName::try_from(name.clone()).map_err(|_| CredentialsError::ServerName { name })
 }
 
 fn unreadable(error: impl Into<BoxError>) -> CredentialsError {
@@ -228,8 +244,6 @@ fn client(
     identity: Option<&Identity>,
     server_name: Option<ServerName<'static>>,
 ) -> Result<Client, CredentialsError> {
-    let config =
-        |verifier: Arc<dyn ServerCertVerifier>| client_config(verifier, identity).map_err(unusable);
     let (to_hosts, to_members) = match trust {
         Trust::Authorities(roots) => {
             let hosts = WebPkiServerVerifier::builder_with_provider(Arc::clone(roots), provider());
@@ -237,16 +251,17 @@ fn client(
                 roots: Arc::clone(roots),
                 provider: provider(),
             };
-            (
-                config(hosts.build().map_err(unusable)?)?,
-                config(Arc::new(members))?,
-            )
+
+            let to_hosts = client_config(hosts.build().map_err(unusable)?, identity)?;
+            let to_members = client_config(Arc::new(members), identity)?;
+            (to_hosts, to_members)
         }
         Trust::Keys(keys) => {
-            let config = config(key_verifier(keys, false))?;
+            let config = client_config(key_verifier(keys, false), identity)?;
             (Arc::clone(&config), config)
         }
     };
+
     Ok(Client {
         to_hosts,
         to_members,
@@ -270,24 +285,26 @@ fn unusable(error: impl Into<BoxError>) -> CredentialsError {
 fn client_config(
     verifier: Arc<dyn ServerCertVerifier>,
     identity: Option<&Identity>,
-) -> Result<Arc<ClientConfig>, rustls::Error> {
+) -> Result<Arc<ClientConfig>, CredentialsError> {
     let builder = ClientConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()?
+        .with_safe_default_protocol_versions()
+        .map_err(unusable)?
         .dangerous()
         .with_custom_certificate_verifier(verifier);
     let mut client = match identity {
-        Some(identity) => {
-            builder.with_client_auth_cert(identity.chain.clone(), identity.key.clone_key())?
-        }
+        Some(identity) => builder
+            .with_client_auth_cert(identity.chain.clone(), identity.key.clone_key())
+            .map_err(unusable)?,
         None => builder.with_no_client_auth(),
     };
+
     client.alpn_protocols = vec![ALPN_H2.to_vec()];
     // A resumed session would not verify the node's certificate again.
     client.resumption = Resumption::disabled();
     Ok(Arc::new(client))
 }
 
-fn server(
+fn server_config(
     trust: Option<&Trust>,
     identity: &Identity,
     allow_anonymous: bool,
@@ -300,19 +317,19 @@ fn server(
             builder.with_client_cert_verifier(key_verifier(keys, allow_anonymous))
         }
         Some(Trust::Authorities(roots)) => {
-            let verifier =
+            let mut verifier =
                 WebPkiClientVerifier::builder_with_provider(Arc::clone(roots), provider());
-            let verifier = if allow_anonymous {
-                verifier.allow_unauthenticated()
-            } else {
-                verifier
-            };
+            if allow_anonymous {
+                verifier = verifier.allow_unauthenticated();
+            }
             builder.with_client_cert_verifier(verifier.build().map_err(unusable)?)
         }
         None => builder.with_no_client_auth(),
     };
-    let server = builder.with_single_cert(identity.chain.clone(), identity.key.clone_key());
-    let mut server = server.map_err(unusable)?;
+    let mut server = builder
+        .with_single_cert(identity.chain.clone(), identity.key.clone_key())
+        .map_err(unusable)?;
+
     server.alpn_protocols = vec![ALPN_H2.to_vec()];
     // A resumed session would not verify the client's certificate again.
     server.session_storage = Arc::new(NoServerSessionStorage {});
@@ -345,16 +362,17 @@ fn add_public_roots(roots: &mut RootCertStore) -> Result<(), CredentialsError> {
     {
         let native = rustls_native_certs::load_native_certs();
         roots.add_parsable_certificates(native.certs);
+
         // Missing platform roots are acceptable if Mozilla's are available.
         if roots.is_empty() && cfg!(not(feature = "tls-webpki-roots")) {
-            let why = native.errors.into_iter().next();
-            let why: BoxError = match why {
+            let why: BoxError = match native.errors.into_iter().next() {
                 Some(error) => error.into(),
                 None => "the platform has none".into(),
             };
             return Err(CredentialsError::Authority(why));
         }
     }
+
     #[cfg(feature = "tls-webpki-roots")]
     roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
     Ok(())
@@ -391,6 +409,7 @@ mod tests {
             .build()
             .expect("there is nothing wrong");
         empty.check_client().expect_err("nobody is trusted");
+
         let public = Credentials::builder().public_authorities().build();
         public
             .expect("valid")

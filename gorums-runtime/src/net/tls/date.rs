@@ -8,10 +8,15 @@ use rustls::pki_types::UnixTime;
 
 /// Converts an ASN.1 date. Returns `None` if the platform cannot represent it.
 pub(super) fn system_time(date: &DateTime) -> Option<SystemTime> {
-    let (year, month, day) = (date.year().into(), date.month(), date.day());
-    let (hour, minute, second) = (date.hour(), date.minute(), date.second());
-    let time = Timestamp::date_time(year, month, day, hour, minute, second).ok()?;
-    time.try_into().ok()
+    let time = Timestamp::date_time(
+        date.year().into(),
+        date.month(),
+        date.day(),
+        date.hour(),
+        date.minute(),
+        date.second(),
+    );
+    time.ok()?.try_into().ok()
 }
 
 /// Formats a time as `2026-01-01T00:00:00Z`.

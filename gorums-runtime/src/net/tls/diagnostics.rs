@@ -107,7 +107,7 @@ fn certificate_error(problem: &CertificateError) -> TlsError {
 fn bare_name(shown: &str) -> String {
     let inner = shown
         .split_once('(')
-        .and_then(|(_, it)| it.strip_suffix(')'));
+        .and_then(|(_, rest)| rest.strip_suffix(')'));
     inner.unwrap_or(shown).trim_matches('"').to_owned()
 }
 

@@ -17,7 +17,7 @@ use crate::util::{debug_is_text, escape};
 ///
 /// let connected = Manager::connect(["replica-1.example.com:4000"]).await;
 /// if let Err(ManagerError::Connect { failed, .. }) = connected {
-///     for error in failed.iter().filter(|it| it.tls() == Some(&TlsError::Required)) {
+///     for error in failed.iter().filter(|error| error.tls() == Some(&TlsError::Required)) {
 ///         eprintln!("{} uses TLS", error.address());
 ///     }
 /// }

@@ -49,19 +49,16 @@ impl PeerCertificate {
     /// Returns `InvalidData` if the certificate is malformed, is larger than 64 KiB, or has more
     /// than 1024 names.
     pub fn parse(der: &[u8]) -> io::Result<Self> {
-        let malformed = |error: &dyn fmt::Display| {
-            let message = format!("the certificate is malformed: {error}");
-            io::Error::new(io::ErrorKind::InvalidData, message)
-        };
         if der.len() > MAX_CERTIFICATE_BYTES {
             return Err(malformed(&"it is larger than 64 KiB"));
         }
+
         let certificate: Certificate<'_> =
             asn1::parse_single(der).map_err(|error| malformed(&error))?;
         let [not_before, not_after] = certificate.validity().map(|date| {
             date::system_time(date).ok_or_else(|| malformed(&"a date is out of range"))
         });
-        let mut names = Self {
+        let mut parsed = Self {
             der: CertificateDer::from(der.to_vec()),
             public_key: certificate.public_key().to_vec(),
             common_name: certificate.common_name().map(str::to_string),
@@ -71,20 +68,23 @@ impl PeerCertificate {
             not_before: not_before?,
             not_after: not_after?,
         };
+
         let alternatives = certificate.alternative_names();
         let alternatives = alternatives.map_err(|error| malformed(&error))?;
         if alternatives.len() > MAX_NAMES {
             return Err(malformed(&"it has more than 1024 names"));
         }
+
         for name in alternatives {
             match name {
-                Name::Dns(name) => names.dns_names.push(name.to_string()),
-                Name::Uri(uri) => names.uris.push(uri.to_string()),
-                Name::Ip(octets) => names.ip_addresses.extend(ip_address(octets)),
+                Name::Dns(name) => parsed.dns_names.push(name.to_string()),
+                Name::Uri(uri) => parsed.uris.push(uri.to_string()),
+                Name::Ip(octets) => parsed.ip_addresses.extend(ip_address(octets)),
                 Name::Other => {}
             }
         }
-        Ok(names)
+
+        Ok(parsed)
     }
 
     /// Parses a certificate chain.
@@ -161,11 +161,10 @@ impl PeerCertificate {
 
     /// Returns the id in the first URI of the form `gorums://node/<id>`, if any.
     pub fn node_id(&self) -> Option<NodeId> {
-        let mut ids = self
-            .uris
+        self.uris
             .iter()
-            .filter_map(|uri| parse_decimal(uri.strip_prefix(NODE_URI_PREFIX)?));
-        ids.next().map(NodeId::new)
+            .find_map(|uri| parse_decimal(uri.strip_prefix(NODE_URI_PREFIX)?))
+            .map(NodeId::new)
     }
 
     /// Returns whether any URI starts with `gorums://node/`.
@@ -179,6 +178,7 @@ impl PeerCertificate {
         fn relative(name: &str) -> &str {
             name.strip_suffix('.').unwrap_or(name)
         }
+
         match host.parse::<IpAddr>() {
             Ok(address) => self.ip_addresses.contains(&address),
             Err(_) => self
@@ -193,15 +193,27 @@ impl PeerCertificate {
 /// `CN=replica, DNS:localhost, IP:127.0.0.1, URI:gorums://node/1`.
 impl fmt::Display for PeerCertificate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = |kind| move |name: &String| format!("{kind}{}", name.escape_debug());
-        let common_name = self.common_name.iter().map(text("CN="));
-        let dns_names = self.dns_names.iter().map(text("DNS:"));
-        let addresses = self.ip_addresses.iter().map(|ip| format!("IP:{ip}"));
-        let uris = self.uris.iter().map(text("URI:"));
-        let names = common_name.chain(dns_names).chain(addresses).chain(uris);
-        let names: Vec<String> = names.collect();
+        let mut names = Vec::new();
+        if let Some(name) = &self.common_name {
+            names.push(format!("CN={}", name.escape_debug()));
+        }
+        for name in &self.dns_names {
+            names.push(format!("DNS:{}", name.escape_debug()));
+        }
+        for address in &self.ip_addresses {
+            names.push(format!("IP:{address}"));
+        }
+        for uri in &self.uris {
+            names.push(format!("URI:{}", uri.escape_debug()));
+        }
+
         f.write_str(&names.join(", "))
     }
+}
+
+fn malformed(error: &dyn fmt::Display) -> io::Error {
+    let message = format!("the certificate is malformed: {error}");
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
 /// Converts to rustls's time type, clamping at 1970.

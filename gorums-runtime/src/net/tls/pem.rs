@@ -12,6 +12,10 @@ const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
 
+/// The byte-order marks of UTF-16.
+const UTF_16_LE_MARK: &[u8] = &[0xff, 0xfe];
+const UTF_16_BE_MARK: &[u8] = &[0xfe, 0xff];
+
 /// Longer than any standard label, and shorter than any encoded key.
 const MAX_LABEL_BYTES: usize = 40;
 
@@ -28,6 +32,7 @@ pub(super) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, B
             return Err(why.into());
         }
     }
+
     if certificates.is_empty() {
         return Err("it has no section CERTIFICATE".into());
     }
@@ -40,6 +45,7 @@ pub(super) fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, BoxError
     if text.contains("ENCRYPTED") {
         return Err("it is encrypted; decrypt it by `openssl pkey -in FILE`".into());
     }
+
     for section in sections(&text) {
         let section = section?;
         if section.label.ends_with("PRIVATE KEY") {
@@ -64,9 +70,10 @@ pub(super) fn public_key(pem: &[u8]) -> Option<SubjectPublicKeyInfoDer<'static>>
 
 /// Removes byte-order marks, and line breaks that are escaped as in JSON.
 fn normalize(pem: &[u8]) -> Result<String, BoxError> {
-    if pem.starts_with(&[0xff, 0xfe]) || pem.starts_with(&[0xfe, 0xff]) {
+    if pem.starts_with(UTF_16_LE_MARK) || pem.starts_with(UTF_16_BE_MARK) {
         return Err("it is in UTF-16; save it as UTF-8".into());
     }
+
     let text = String::from_utf8_lossy(pem).replace('\u{feff}', "");
     Ok(text.replace(r"\r", "").replace(r"\n", ""))
 }
@@ -95,6 +102,7 @@ impl Section<'_> {
         let Some((body, _)) = rest.split_once(&end) else {
             return Err("a section has no matching END line".into());
         };
+
         let base64: String = body.split_whitespace().collect();
         let canonical = format!("{BEGIN}{label}{DASHES}\n{base64}\n{end}\n");
         T::from_pem_slice(canonical.as_bytes()).map_err(|error| match error {

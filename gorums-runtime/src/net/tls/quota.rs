@@ -40,13 +40,17 @@ impl<S> IdentityQuota<S> {
             Some(id) => Identity::Node(id),
             None => Identity::PublicKey(certificate.public_key().to_vec()),
         };
+
         let mut semaphores = self.semaphores.lock();
         if let Some(semaphore) = semaphores.get(&identity).and_then(Weak::upgrade) {
             return semaphore;
         }
+
+        // Purge only when the map would have to grow.
         if semaphores.len() == semaphores.capacity() {
-            semaphores.retain(|_, it| it.strong_count() > 0);
+            semaphores.retain(|_, semaphore| semaphore.strong_count() > 0);
         }
+
         let semaphore = Arc::new((self.create)(self.max));
         semaphores.insert(identity, Arc::downgrade(&semaphore));
         semaphore

@@ -29,8 +29,10 @@ impl KeyedConnections {
         let is_revoked = Flag::default();
         let connection = Arc::new(KeyedConnection { peer, is_revoked });
         connection.revoke_unless_in(keys);
+
+        // Purge only when the list would have to grow.
         if self.0.len() == self.0.capacity() {
-            self.0.retain(|it| it.strong_count() > 0);
+            self.0.retain(|entry| entry.strong_count() > 0);
         }
         self.0.push(Arc::downgrade(&connection));
         connection
@@ -56,6 +58,7 @@ impl KeyedConnection {
         if self.is_revoked.poll_set(cx).is_pending() {
             return Ok(());
         }
+
         let why = "the peer's public key is no longer in the credentials";
         Err(io::Error::new(io::ErrorKind::ConnectionAborted, why))
     }

@@ -90,11 +90,13 @@ impl IdentityRule {
         certificate: &PeerCertificate,
         member: ClaimedMember<'_>,
     ) -> Result<(), String> {
-        let (claimed, proved) = (member.id, self.proved(certificate));
+        let claimed = member.id;
+        let proved = self.proved(certificate);
         let is_by_host = matches!(self, Self::Names) && !certificate.has_node_uri();
-        if proved == Some(claimed) || is_by_host && certificate.has_host(member.host) {
+        if proved == Some(claimed) || (is_by_host && certificate.has_host(member.host)) {
             return Ok(());
         }
+
         let problem = match proved {
             Some(proved) => format!("proves node {proved}, not node {claimed}"),
             None => format!("does not prove node {claimed}"),

@@ -12,6 +12,17 @@ use asn1::{
 const COMMON_NAME: ObjectIdentifier = asn1::oid!(2, 5, 4, 3);
 const ALTERNATIVE_NAMES: ObjectIdentifier = asn1::oid!(2, 5, 29, 17);
 
+// The ASN.1 tags of the string types that are valid UTF-8.
+const UTF8_STRING: u8 = 12;
+const NUMERIC_STRING: u8 = 18;
+const PRINTABLE_STRING: u8 = 19;
+const IA5_STRING: u8 = 22;
+
+// The tags of subject alternative names.
+const DNS_NAME: u8 = 0x82;
+const URI: u8 = 0x86;
+const IP_ADDRESS: u8 = 0x87;
+
 /// An X.509 certificate. Fields with a leading underscore are skipped.
 #[derive(Asn1Read)]
 pub(super) struct Certificate<'a> {
@@ -100,11 +111,13 @@ impl<'a> Certificate<'a> {
     pub(super) fn common_name(&self) -> Option<&'a str> {
         let mut attributes = self.content.subject.clone().flatten();
         let name = attributes.find(|attribute| attribute.kind == COMMON_NAME)?;
-        // UTF8String, NumericString, PrintableString and IA5String are all valid UTF-8.
-        let is_text = matches!(name.value.tag().as_u8(), Some(12 | 18 | 19 | 22));
-        is_text
-            .then(|| str::from_utf8(name.value.data()).ok())
-            .flatten()
+
+        match name.value.tag().as_u8()? {
+            UTF8_STRING | NUMERIC_STRING | PRINTABLE_STRING | IA5_STRING => {
+                str::from_utf8(name.value.data()).ok()
+            }
+            _ => None,
+        }
     }
 
     /// Parses the subject alternative names.
@@ -123,13 +136,16 @@ impl<'a> Certificate<'a> {
 
 impl<'a> Name<'a> {
     fn read(name: &Tlv<'a>) -> Result<Self, String> {
-        // RFC 5280 allows only ASCII, but some CAs use UTF-8.
-        let text = || str::from_utf8(name.data()).map_err(|error| format!("a name: {error}"));
         Ok(match name.tag().as_u8() {
-            Some(0x82) => Self::Dns(text()?),
-            Some(0x86) => Self::Uri(text()?),
-            Some(0x87) => Self::Ip(name.data()),
+            Some(DNS_NAME) => Self::Dns(Self::text(name)?),
+            Some(URI) => Self::Uri(Self::text(name)?),
+            Some(IP_ADDRESS) => Self::Ip(name.data()),
             _ => Self::Other,
         })
+    }
+
+    fn text(name: &Tlv<'a>) -> Result<&'a str, String> {
+        // RFC 5280 allows only ASCII, but some CAs use UTF-8.
+        str::from_utf8(name.data()).map_err(|error| format!("a name: {error}"))
     }
 }
