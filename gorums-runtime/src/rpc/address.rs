@@ -38,6 +38,7 @@ impl Address {
     /// Parses `host:port` or `unix:PATH`.
     pub(crate) fn parse(text: &str) -> io::Result<Self> {
         let text = Self::trim(text);
+
         #[cfg(unix)]
         if let Some(path) = Self::unix_path(text)? {
             if path.starts_with("//") {
@@ -45,6 +46,7 @@ impl Address {
             }
             return Ok(Self::Unix(Path::new(path).into()));
         }
+
         let text = &*Self::without_needless_brackets(text);
         let (host, port) = Self::split(text)?;
         if port == 0 {
@@ -53,24 +55,35 @@ impl Address {
         if let Ok(socket) = text.parse() {
             return Ok(Self::Socket(socket));
         }
+
         if host.is_empty() {
             return invalid("it has no host");
         }
         if host.contains(':') && !host.starts_with('[') {
-            let is_ipv6 = |text: &str| {
-                let ip = text.split_once('%').map_or(text, |(ip, _zone)| ip);
-                ip.parse::<Ipv6Addr>().is_ok()
-            };
             return invalid(if is_ipv6(host) || is_ipv6(text) {
                 "an IPv6 address needs brackets, as in [::1]:80"
             } else {
                 "it has more than one colon"
             });
         }
+
         // A zone is an interface name, which is case-sensitive.
-        let zone = text.find('%').unwrap_or(text.len());
-        let name = text[..zone].to_ascii_lowercase() + &text[zone..];
+        let zone_start = text.find('%').unwrap_or(text.len());
+        let name = text[..zone_start].to_ascii_lowercase() + &text[zone_start..];
         Ok(Self::Name { name, port })
+    }
+
+    /// Parses a `host:port` of bounded length.
+    fn parse_untrusted(text: &str) -> io::Result<Self> {
+        if text.len() > MAX_UNTRUSTED_BYTES {
+            return invalid("it is too long");
+        }
+
+        let address = Self::parse(text)?;
+        match address.port() {
+            Some(_) => Ok(address),
+            None => invalid("it is a Unix socket"),
+        }
     }
 
     /// Removes surrounding whitespace and byte-order marks, which files and copied text often have.
@@ -81,7 +94,10 @@ impl Address {
     /// Removes the brackets around a host that is not an IPv6 address. Go accepts them around any
     /// host.
     pub(crate) fn without_needless_brackets(text: &str) -> Cow<'_, str> {
-        match text.strip_prefix('[').and_then(|it| it.split_once("]:")) {
+        match text
+            .strip_prefix('[')
+            .and_then(|rest| rest.split_once("]:"))
+        {
             Some((host, port)) if !host.contains(':') => format!("{host}:{port}").into(),
             _ => text.into(),
         }
@@ -98,7 +114,6 @@ impl Address {
 
     /// Splits `host:port`, with the checks that apply to both listening and connecting.
     pub(crate) fn split(text: &str) -> io::Result<(&str, u16)> {
-        let is_separator = |c: char| c.is_whitespace() || ",;|".contains(c);
         let items = text.split(is_separator).filter(|item| item.contains(':'));
         if items.count() > 1 {
             return invalid("it is a list of addresses, which must be given one by one");
@@ -111,12 +126,15 @@ impl Address {
         if text.contains("://") {
             return invalid("it has a scheme; write host:port");
         }
+
+        // In `[::1]`, the last colon is part of the host.
         let Some((host, port)) = text.rsplit_once(':').filter(|_| !text.ends_with(']')) else {
             return invalid("it has no port");
         };
         if port.contains(is_separator) || host.trim_matches(is_separator) != host {
             return invalid("it has a stray space or list separator");
         }
+
         match port.parse() {
             Ok(port) => Ok((host, port)),
             Err(_) => invalid("its port is not a number from 1 to 65535"),
@@ -133,6 +151,19 @@ impl Address {
             Self::Unusable(_) => None,
         }
     }
+}
+
+/// Returns whether `character` may separate the items of a list.
+fn is_separator(character: char) -> bool {
+    character.is_whitespace() || ",;|".contains(character)
+}
+
+fn is_ipv6(host: &str) -> bool {
+    without_zone(host).parse::<Ipv6Addr>().is_ok()
+}
+
+fn without_zone(host: &str) -> &str {
+    host.split_once('%').map_or(host, |(ip, _zone)| ip)
 }
 
 fn invalid<T>(reason: &str) -> io::Result<T> {
@@ -155,18 +186,14 @@ impl NodeAddress {
     pub(crate) fn untrusted(id: NodeId, text: &str) -> Self {
         let text = Address::trim(text);
         let name = truncate(text.to_owned(), MAX_UNTRUSTED_BYTES);
-        let parsed = match text.len() {
-            ..=MAX_UNTRUSTED_BYTES => Address::parse(text),
-            _ => invalid("it is too long"),
-        };
-        let parsed = parsed.and_then(|address| match address.port() {
-            Some(_) => Ok(address),
-            None => invalid("it is a Unix socket"),
+        let address = Address::parse_untrusted(text).unwrap_or_else(|why| {
+            let error = format!("the node's address {name:?} is not usable: {why}");
+            Address::Unusable(error.into())
         });
-        let unusable = |why| format!("the node's address {name:?} is not usable: {why}");
+
         Self {
             id,
-            address: parsed.unwrap_or_else(|why| Address::Unusable(unusable(why).into())),
+            address,
             name: name.into(),
         }
     }
@@ -177,10 +204,12 @@ impl NodeAddress {
         if let Address::Unix(path) = &self.address {
             return path.to_str().unwrap_or_default();
         }
-        let host = self.name.rsplit_once(':');
-        let host = host.map_or(&*self.name, |(host, _)| host);
-        let host = host.trim_start_matches('[').trim_end_matches(']');
-        host.split_once('%').map_or(host, |(ip, _)| ip)
+
+        let host = match self.name.rsplit_once(':') {
+            Some((host, _port)) => host,
+            None => &self.name,
+        };
+        without_zone(host.trim_start_matches('[').trim_end_matches(']'))
     }
 
     pub(crate) fn spec(&self) -> NodeSpec {
@@ -233,6 +262,7 @@ mod tests {
             let address = Address::parse(socket).expect("an address");
             assert_eq!(address, Address::Socket(parsed));
         }
+
         for name in ["localhost:80", "Replica-1.example.com:80", "my_host:80"] {
             let address = Address::parse(name).expect("an address");
             assert_eq!(address.port(), Some(80));
@@ -256,6 +286,7 @@ mod tests {
             assert_eq!(address, Address::Unix(Path::new(path).into()));
             assert_eq!(address.port(), None);
         }
+
         for (text, reason) in [
             ("unix:", "no path"),
             ("unix:///run/replica.sock", "unix:PATH"),

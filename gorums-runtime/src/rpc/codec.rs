@@ -140,14 +140,18 @@ pub(crate) struct AnyCodec {
 impl AnyCodec {
     /// Creates a codec that receives requests up to `limit`.
     pub(crate) fn for_requests(limit: MessageSize) -> Self {
-        let kind = "request";
-        Self { limit, kind }
+        Self {
+            limit,
+            kind: "request",
+        }
     }
 
     /// Creates a codec that receives replies up to `limit`.
     pub(crate) fn for_replies(limit: MessageSize) -> Self {
-        let kind = "reply";
-        Self { limit, kind }
+        Self {
+            limit,
+            kind: "reply",
+        }
     }
 }
 
@@ -195,6 +199,7 @@ pub(crate) fn decode_reply<R>(
     let decoded = catch_panic(decode).map_err(|Panicked(message)| {
         Status::internal(format!("the reply decoder panicked: {message}"))
     })?;
+
     decoded.map_err(|error| {
         let error = decode_error(&error);
         Status::internal(format!("the reply does not decode: {error}"))
@@ -218,6 +223,7 @@ mod tests {
         );
         assert!(message.downcast_ref::<Vec<u8>>().is_none());
         assert!(message.downcast_mut::<u32>().is_none());
+
         message
             .downcast_mut::<String>()
             .expect("a string")
@@ -228,6 +234,7 @@ mod tests {
             "AnyMessage { type: \"alloc::string::String\", bytes: 4 }"
         );
         assert_eq!(message.encode_to_vec().len(), message.encoded_len());
+
         let message = message.downcast::<u32>().expect_err("a string");
         assert_eq!(message.downcast::<String>().expect("a string"), "ab");
     }
@@ -247,6 +254,7 @@ mod tests {
             outer.append(&mut bytes);
             bytes = outer;
         }
+
         let status = decode_reply(|| Nested::decode(&*bytes)).expect_err("too deep");
         assert_eq!(status.code(), Code::Internal);
         let text = status.message();

@@ -56,9 +56,9 @@ impl ServerId {
     /// its own.
     pub(crate) fn take(headers: &mut HeaderMap, proved: ProvedIdentity) -> Option<Self> {
         let instance = headers.remove(INSTANCE)?;
-        Some(Self(
-            NonZeroU64::MIN | digest((proved, instance.as_bytes())),
-        ))
+        let key = digest((proved, instance.as_bytes()));
+        // Setting the lowest bit makes the key non-zero.
+        Some(Self(NonZeroU64::MIN | key))
     }
 }
 

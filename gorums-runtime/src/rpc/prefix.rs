@@ -38,11 +38,14 @@ impl MessageTracker {
                 bytes = &bytes[len..];
                 continue;
             }
+
             self.prefix[self.prefix_len] = *first;
             self.prefix_len += 1;
             bytes = rest;
+
             if let Some((_, len)) = decode_prefix(&self.prefix[..self.prefix_len]) {
-                (self.prefix_len, self.remaining) = (0, len);
+                self.prefix_len = 0;
+                self.remaining = len;
             }
         }
     }

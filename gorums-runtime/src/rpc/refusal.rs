@@ -24,5 +24,7 @@ pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Status> {
     if headers.get(CONTENT_TYPE)? != REFUSED {
         return None;
     }
-    Some(status::never_sent(&status::failure(headers)?))
+
+    let failure = status::failure(headers)?;
+    Some(status::never_sent(&failure))
 }

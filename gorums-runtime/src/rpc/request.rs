@@ -33,6 +33,7 @@ impl Envelope {
         if !method.streams_requests() {
             return Self::with_timeout(method, metadata, deadline, now);
         }
+
         // A request stream outlives the call that opens it, so it carries no timeout.
         Self {
             method,
@@ -62,12 +63,15 @@ impl Envelope {
         now: Instant,
     ) -> Self {
         let timeout = deadline.grpc_timeout(now);
+
+        // The deadline takes the place of a timeout in the metadata.
         if timeout.is_some()
             && let Some(metadata) = &mut metadata
             && metadata.contains_key(GRPC_TIMEOUT)
         {
             Arc::make_mut(metadata).remove(GRPC_TIMEOUT);
         }
+
         Self {
             method,
             deadline,
@@ -78,9 +82,9 @@ impl Envelope {
 
     /// Recomputes the timeout for a request that is sent after the start of the call.
     pub(crate) fn refresh_timeout(&mut self) {
-        self.timeout = self
-            .timeout
-            .and_then(|_| self.deadline.grpc_timeout(Instant::now()));
+        if self.timeout.is_some() {
+            self.timeout = self.deadline.grpc_timeout(Instant::now());
+        }
     }
 
     /// Returns the request metadata, without the timeout.
@@ -139,7 +143,10 @@ impl SendNotifier {
     /// Reports `outcome`. Returns `false` if an outcome was already reported, or the receiver is
     /// gone.
     pub(crate) fn complete(&self, outcome: SendResult) -> bool {
-        self.claim().is_some_and(|it| it.send(outcome).is_ok())
+        match self.claim() {
+            Some(sender) => sender.send(outcome).is_ok(),
+            None => false,
+        }
     }
 
     /// Takes the right to report the outcome. A queue does so before it sends the request, so a
@@ -159,8 +166,11 @@ pub(crate) struct WeakNotifier(Weak<NotifierState>);
 impl WeakNotifier {
     /// Closes the channel. Returns `false` if it is too late, and the receiver gets the outcome.
     pub(crate) fn withdraw(&self) -> bool {
-        let notifier = self.0.upgrade().map(SendNotifier);
-        notifier.and_then(|it| it.claim()).is_some()
+        let Some(state) = self.0.upgrade() else {
+            return false;
+        };
+        let sender = SendNotifier(state).claim();
+        sender.is_some()
     }
 }
 

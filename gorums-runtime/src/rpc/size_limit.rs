@@ -9,6 +9,11 @@ use super::method::MethodDescriptor;
 /// The allowance for the method name and metadata of a message on a node stream.
 const MAX_ENVELOPE_BYTES: usize = 64 * 1024;
 
+/// The allowance for a message that compression enlarges: this fraction (1/n) of the limit, and a
+/// fixed part.
+const COMPRESSION_GROWTH_DIVISOR: usize = 128;
+const COMPRESSION_OVERHEAD_BYTES: usize = 128;
+
 /// The text of tonic 0.14's error for an oversized message, split around the size and the limit.
 const TONIC_SIZE_ERROR: [&str; 3] = [
     "Error, decoded message length too large: found ",
@@ -101,8 +106,12 @@ impl MessageSize {
     /// enlarge a message, which matters under the tight limit of a method. The decoder must then
     /// [`check`](Self::check) the exact size.
     pub(crate) fn max_frame_bytes(self) -> usize {
-        let overhead = self.max_bytes / 128 + 128;
-        (self.max_bytes).saturating_add(if self.is_of_method { overhead } else { 0 })
+        if !self.is_of_method {
+            return self.max_bytes;
+        }
+
+        let allowance = self.max_bytes / COMPRESSION_GROWTH_DIVISOR + COMPRESSION_OVERHEAD_BYTES;
+        self.max_bytes.saturating_add(allowance)
     }
 
     /// Returns the limit for a whole node stream message, including its envelope.
@@ -127,7 +136,9 @@ impl MessageSize {
     }
 
     fn exceeded_by(self, kind: &str, bytes: &dyn fmt::Display) -> Status {
-        let (max_bytes, side) = (self.max_bytes, self.side);
+        let max_bytes = self.max_bytes;
+        let side = self.side;
+
         if self.is_of_method {
             return Status::out_of_range(format!(
                 "the {kind} has {bytes} bytes, more than the {max_bytes} that the {side} allows for this method; raise gorums.max_{kind}_bytes in its proto"
@@ -150,14 +161,18 @@ impl MessageSize {
     /// cannot exceed an equal limit at the peer.
     pub(crate) fn explain(self, status: Status, kind: &str) -> Status {
         let message = status.message();
-        match parse_size_error(message) {
-            Some((bytes, limit)) if limit == self.max_frame_bytes() => self.exceeded(kind, bytes),
-            // The decompressed size is unknown.
-            _ if parse_decompression_error(message) == Some(self.max_frame_bytes()) => {
-                self.exceeded_by(kind, &"too many")
-            }
-            _ => status,
+        if let Some((bytes, limit)) = parse_size_error(message)
+            && limit == self.max_frame_bytes()
+        {
+            return self.exceeded(kind, bytes);
         }
+
+        if parse_decompression_error(message) == Some(self.max_frame_bytes()) {
+            // The decompressed size is unknown.
+            return self.exceeded_by(kind, &"too many");
+        }
+
+        status
     }
 }
 
@@ -192,6 +207,7 @@ mod tests {
             status.message(),
             "the reply has 5 bytes, more than the client's max_message_size of 4; raise that option at the client"
         );
+
         let status = MessageSize::new(4, Side::Server).exceeded("request", 5);
         assert_eq!(
             status.message(),
@@ -208,8 +224,10 @@ mod tests {
             );
             Status::out_of_range(text)
         };
+
         let named = limit.explain(tonic_error(4), "request");
         assert_eq!(named.message(), limit.exceeded("request", 5).message());
+
         let other = limit.explain(tonic_error(3), "request");
         assert_eq!(other.message(), tonic_error(3).message());
     }

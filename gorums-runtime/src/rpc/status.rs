@@ -1,15 +1,19 @@
-//! Maps transport failures to gRPC statuses, and bounds the size of statuses.
+//! Reads the statuses of responses, and maps transport failures to gRPC statuses.
+
+mod limits;
+
+pub(crate) use limits::{bounded, check_headers, sendable, shortened, size};
 
 use std::error::Error;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
 use tonic::metadata::MetadataMap;
 use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
+use self::limits::MAX_STATUS_MESSAGE_BYTES;
 use super::deadline::Deadline;
 use crate::util::truncate;
 
@@ -23,6 +27,7 @@ const TIMEOUT_EXPIRED: &str = "Timeout expired";
 pub(crate) fn unavailable(error: Box<dyn Error + Send + Sync>) -> Status {
     let cause = root_cause(&*error);
     let fits = cause.len() <= MAX_STATUS_MESSAGE_BYTES;
+
     let mut status = Status::unavailable(truncate(cause, MAX_STATUS_MESSAGE_BYTES));
     if fits {
         status.set_source(Arc::from(error));
@@ -37,10 +42,13 @@ pub(crate) fn failure(headers: &HeaderMap) -> Option<Status> {
 
 /// Returns the status in a response's headers or trailers, if any.
 pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Status> {
-    headers.get(Status::GRPC_STATUS)?;
+    if !headers.contains_key(Status::GRPC_STATUS) {
+        return None;
+    }
     if has_valid_details(headers) && repaired_message(headers).is_none() {
         return Status::from_header_map(headers).map(bounded);
     }
+
     let mut headers = headers.clone();
     sanitize(&mut headers);
     Status::from_header_map(&headers).map(bounded)
@@ -52,6 +60,7 @@ pub(crate) fn sanitize(headers: &mut HeaderMap) {
     if !has_valid_details(headers) {
         headers.remove(DETAILS);
     }
+
     if let Some(message) = repaired_message(headers) {
         let message = utf8_percent_encode(&message, NON_ALPHANUMERIC).to_string();
         // Cannot fail: it is ASCII.
@@ -66,17 +75,21 @@ fn has_valid_details(headers: &HeaderMap) -> bool {
     let Some(details) = headers.get(DETAILS) else {
         return true;
     };
-    let single = HeaderMap::from_iter([(DETAILS, details.clone())]);
-    let single = MetadataMap::from_headers(single);
-    let details = single.get_bin(DETAILS.as_str());
-    details.is_some_and(|details| details.to_bytes().is_ok())
+
+    // Use tonic's own decoder, which it exposes through binary metadata.
+    let only_details = HeaderMap::from_iter([(DETAILS, details.clone())]);
+    let metadata = MetadataMap::from_headers(only_details);
+    let value = metadata.get_bin(DETAILS.as_str());
+    value.is_some_and(|value| value.to_bytes().is_ok())
 }
 
 /// Returns a lossy conversion of the status message if it is not UTF-8.
 fn repaired_message(headers: &HeaderMap) -> Option<String> {
     let message = percent_decode(headers.get(Status::GRPC_MESSAGE)?.as_bytes());
-    let is_readable = message.clone().decode_utf8().is_ok();
-    (!is_readable).then(|| message.decode_utf8_lossy().into_owned())
+    match message.clone().decode_utf8() {
+        Ok(_) => None,
+        Err(_) => Some(message.decode_utf8_lossy().into_owned()),
+    }
 }
 
 /// Maps a response that is not gRPC to a status, following [gRPC's table][table]. Returns `None`
@@ -87,18 +100,9 @@ pub(crate) fn from_http(status: StatusCode, headers: &HeaderMap) -> Option<Statu
     if headers.contains_key(Status::GRPC_STATUS) {
         return None;
     }
+
     let code = match status {
-        StatusCode::OK => {
-            let kind = headers
-                .get(CONTENT_TYPE)
-                .map_or(&b""[..], |it| it.as_bytes());
-            if kind.starts_with(b"application/grpc") {
-                return None;
-            }
-            let kind = String::from_utf8_lossy(kind);
-            let text = format!("the node answered with {kind:?} instead of gRPC");
-            return Some(Status::unknown(truncate(text, MAX_STATUS_MESSAGE_BYTES)));
-        }
+        StatusCode::OK => return from_content_type(headers),
         StatusCode::BAD_REQUEST => Code::Internal,
         StatusCode::UNAUTHORIZED => Code::Unauthenticated,
         StatusCode::FORBIDDEN => Code::PermissionDenied,
@@ -111,6 +115,21 @@ pub(crate) fn from_http(status: StatusCode, headers: &HeaderMap) -> Option<Statu
     };
     let text = format!("the node answered with the HTTP status {status} instead of gRPC");
     Some(Status::new(code, text))
+}
+
+/// Returns the status for a response whose content type is not gRPC's, or else `None`.
+fn from_content_type(headers: &HeaderMap) -> Option<Status> {
+    let content_type = headers
+        .get(CONTENT_TYPE)
+        .map(HeaderValue::as_bytes)
+        .unwrap_or_default();
+    if content_type.starts_with(b"application/grpc") {
+        return None;
+    }
+
+    let content_type = String::from_utf8_lossy(content_type);
+    let text = format!("the node answered with {content_type:?} instead of gRPC");
+    Some(Status::unknown(truncate(text, MAX_STATUS_MESSAGE_BYTES)))
 }
 
 /// The delivery state of a failed request.
@@ -203,6 +222,7 @@ pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
     if let Some(NeverSent(cause)) = status.source().and_then(|source| source.downcast_ref()) {
         return never_sent(&normalise(cause.clone(), deadline));
     }
+
     let timed_out = find_cause::<TimeoutExpired>(&status).is_some();
     if timed_out || (status.code() == Code::Cancelled && deadline.has_passed()) {
         return Deadline::exceeded();
@@ -210,18 +230,13 @@ pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
     if status.code() == Code::Cancelled && status.message() == TIMEOUT_EXPIRED {
         return Status::deadline_exceeded("the handler exceeded the server's timeout");
     }
+
     match status.source() {
         Some(_) if could_not_connect(&status) => unavailable(Box::new(status)),
         Some(source) if is_transport_error(source) => {
-            let text = match reset_reason(source) {
-                // h2's own text claims that the request was not processed.
-                Some(h2::Reason::REFUSED_STREAM) => {
-                    "the call's stream was reset: refused stream, but a proxy may have forwarded the request".into()
-                }
-                Some(_) => format!("the call's stream was reset: {}", root_cause(source)),
-                None => format!("connection lost: {}", root_cause(source)),
-            };
+            let text = describe_transport_error(source);
             let fits = text.len() <= MAX_STATUS_MESSAGE_BYTES;
+
             let mut lost = Status::unavailable(truncate(text, MAX_STATUS_MESSAGE_BYTES));
             if fits {
                 lost.set_source(Arc::new(status));
@@ -229,6 +244,17 @@ pub(crate) fn normalise(status: Status, deadline: Deadline) -> Status {
             lost
         }
         _ => bounded(status),
+    }
+}
+
+fn describe_transport_error(error: &(dyn Error + 'static)) -> String {
+    match reset_reason(error) {
+        // h2's own text claims that the request was not processed.
+        Some(h2::Reason::REFUSED_STREAM) => {
+            "the call's stream was reset: refused stream, but a proxy may have forwarded the request".into()
+        }
+        Some(_) => format!("the call's stream was reset: {}", root_cause(error)),
+        None => format!("connection lost: {}", root_cause(error)),
     }
 }
 
@@ -273,140 +299,8 @@ fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn
     std::iter::successors(Some(error), |&error| error.source())
 }
 
-/// The length to which a status message is truncated.
-pub(crate) const MAX_STATUS_MESSAGE_BYTES: usize = 4 * 1024;
-
-/// The limit on a status's details, and separately on its metadata. It equals the header limit of a
-/// plain gRPC response.
-pub(crate) const MAX_STATUS_DETAILS_BYTES: usize = 16 * 1024;
-
-/// The overhead per header that HTTP/2 counts towards the size of a header list.
-const HEADER_OVERHEAD_BYTES: usize = 32;
-
-/// The limit on the headers of an outgoing status. gRPC suggests 8 KiB for all response headers,
-/// and a client that receives too much resets the stream or closes the connection.
-const MAX_SENT_STATUS_BYTES: usize = 7 * 1024;
-
-/// Truncates a received status's message, and drops oversized details or metadata. The peer
-/// controls all three, and the client retains them in errors and events.
-///
-/// A truncated status loses its source, which may be equally large.
-pub(crate) fn bounded(mut status: Status) -> Status {
-    // A status prints its metadata, except for sensitive values.
-    for value in status.metadata_mut().as_mut().values_mut() {
-        value.set_sensitive(true);
-    }
-    let fits = status.message().len() <= MAX_STATUS_MESSAGE_BYTES
-        && status.details().len() <= MAX_STATUS_DETAILS_BYTES
-        && metadata_size(&status) <= MAX_STATUS_DETAILS_BYTES;
-    if fits {
-        status
-    } else {
-        truncate_to(&status, MAX_STATUS_MESSAGE_BYTES, MAX_STATUS_DETAILS_BYTES)
-    }
-}
-
-/// Truncates an outgoing status so that every client accepts it.
-pub(crate) fn sendable(status: Status) -> Status {
-    shortened(&status).unwrap_or(status)
-}
-
-/// Returns a truncated copy of `status` if it is too large to send.
-pub(crate) fn shortened(status: &Status) -> Option<Status> {
-    // Percent-encoding at most triples the size, and base64 adds less.
-    if 3 * size(status) + 3 * HEADER_OVERHEAD_BYTES <= MAX_SENT_STATUS_BYTES
-        || encoded_len(status) <= MAX_SENT_STATUS_BYTES
-    {
-        return None;
-    }
-    let mut max_bytes = MAX_STATUS_MESSAGE_BYTES;
-    loop {
-        let shorter = truncate_to(status, max_bytes, max_bytes);
-        if encoded_len(&shorter) <= MAX_SENT_STATUS_BYTES {
-            return Some(shorter);
-        }
-        max_bytes /= 2;
-    }
-}
-
-/// Returns the size of `status` when encoded as headers.
-fn encoded_len(status: &Status) -> usize {
-    let mut headers = HeaderMap::new();
-    // Fails only on metadata that is invalid as a header, which is not sent either.
-    let _ = status.add_header(&mut headers);
-    headers_size(&headers)
-}
-
-/// Truncates the message to `message` bytes, and drops details or metadata larger than `rest`
-/// bytes.
-fn truncate_to(status: &Status, message: usize, rest: usize) -> Status {
-    let (details, metadata) = (status.details().len(), metadata_size(status));
-    let mut text = status.message().to_string();
-    if details > rest {
-        text += &format!(" [{details} bytes of details dropped]");
-    }
-    if metadata > rest {
-        text += &format!(" [{metadata} bytes of metadata dropped]");
-    }
-    let kept_details = if details <= rest {
-        Bytes::copy_from_slice(status.details())
-    } else {
-        Bytes::new()
-    };
-    let kept_metadata = if metadata <= rest {
-        status.metadata().clone()
-    } else {
-        MetadataMap::new()
-    };
-    Status::with_details_and_metadata(
-        status.code(),
-        truncate(text, message),
-        kept_details,
-        kept_metadata,
-    )
-}
-
-/// Checks a request's headers against `max_bytes`. Servers reject oversized headers or close the
-/// connection.
-pub(crate) fn check_headers(
-    path: &str,
-    headers: &HeaderMap,
-    max_bytes: usize,
-) -> Result<(), Status> {
-    /// The headers that the channel adds, without node-specific values. If those exceed the limit,
-    /// the server reports it.
-    const IMPLICIT_HEADER_BYTES: usize =
-        5 * HEADER_OVERHEAD_BYTES + ":methodPOST:schemehttp:path:authorityuser-agent".len();
-    let size = IMPLICIT_HEADER_BYTES + path.len() + headers_size(headers);
-    if size > max_bytes {
-        Err(Status::resource_exhausted(format!(
-            "the request has too much metadata: its headers have {size} bytes, more than the client's max_header_size of {max_bytes}; send less, or raise that option if the servers accept more"
-        )))
-    } else {
-        Ok(())
-    }
-}
-
-/// Returns the heap size of a status, without its source.
-pub(crate) fn size(status: &Status) -> usize {
-    status.message().len() + status.details().len() + metadata_size(status)
-}
-
-fn metadata_size(status: &Status) -> usize {
-    headers_size(status.metadata().as_ref())
-}
-
-fn headers_size(headers: &HeaderMap) -> usize {
-    let entries = headers.iter();
-    entries
-        .map(|(name, value)| name.as_str().len() + value.len() + HEADER_OVERHEAD_BYTES)
-        .sum()
-}
-
 #[cfg(test)]
 mod tests {
-    use tonic::metadata::MetadataValue;
-
     use super::*;
 
     #[test]
@@ -414,6 +308,7 @@ mod tests {
         let mut headers = HeaderMap::new();
         headers.insert(Status::GRPC_STATUS, HeaderValue::from_static("5"));
         headers.insert(DETAILS, HeaderValue::from_static("%%%"));
+
         let status = failure(&headers).expect("the call failed");
         assert_eq!(status.code(), Code::NotFound);
         assert!(status.details().is_empty());
@@ -426,6 +321,7 @@ mod tests {
             headers.insert(Status::GRPC_STATUS, HeaderValue::from_static("5"));
             let message = HeaderValue::from_bytes(message).expect("HTTP allows it");
             headers.insert(Status::GRPC_MESSAGE, message);
+
             let status = failure(&headers).expect("the call failed");
             assert_eq!(status.code(), Code::NotFound);
             assert_eq!(status.message(), "gone\u{fffd}!");
@@ -471,58 +367,5 @@ mod tests {
         assert!(failure(&headers).is_none());
         headers.insert(Status::GRPC_STATUS, HeaderValue::from_static("0"));
         assert!(failure(&headers).is_none());
-    }
-
-    #[test]
-    fn status_within_limits_is_unchanged() {
-        let details = Bytes::from(vec![7; MAX_STATUS_DETAILS_BYTES]);
-        let status =
-            Status::with_details(Code::Aborted, "x".repeat(MAX_STATUS_MESSAGE_BYTES), details);
-        let kept = bounded(status);
-        assert_eq!(kept.message().len(), MAX_STATUS_MESSAGE_BYTES);
-        assert_eq!(kept.details().len(), MAX_STATUS_DETAILS_BYTES);
-    }
-
-    #[test]
-    fn oversized_status_is_truncated_and_keeps_code() {
-        let details = Bytes::from(vec![7; MAX_STATUS_DETAILS_BYTES + 1]);
-        let mut status = Status::with_details(Code::Aborted, "x".repeat(1 << 20), details);
-        let key = "key".parse::<tonic::metadata::MetadataKey<_>>();
-        let value = MetadataValue::try_from("y".repeat(MAX_STATUS_DETAILS_BYTES)).expect("ASCII");
-        status.metadata_mut().insert(key.expect("a key"), value);
-        let kept = bounded(status);
-        assert_eq!(kept.code(), Code::Aborted);
-        assert!(kept.message().len() <= MAX_STATUS_MESSAGE_BYTES);
-        assert!(kept.message().starts_with("xxx"), "{}", kept.message());
-        let end = "[16385 bytes of details dropped] [16419 bytes of metadata dropped]";
-        assert!(kept.message().ends_with(end), "{}", kept.message());
-        assert!(kept.details().is_empty());
-        assert!(kept.metadata().is_empty());
-        assert!(size(&kept) <= MAX_STATUS_MESSAGE_BYTES);
-    }
-
-    #[test]
-    fn small_status_is_sent_unchanged() {
-        for text in [
-            "x".repeat(MAX_SENT_STATUS_BYTES - 200),
-            "é".repeat(MAX_SENT_STATUS_BYTES / 6 - 50),
-        ] {
-            assert!(shortened(&Status::aborted(text)).is_none());
-        }
-    }
-
-    #[test]
-    fn outgoing_status_is_truncated_by_encoded_size() {
-        for text in [
-            "x".repeat(MAX_SENT_STATUS_BYTES),
-            "é".repeat(MAX_SENT_STATUS_BYTES / 6),
-            "%".repeat(1 << 20),
-        ] {
-            let details = Bytes::from(vec![7; 2000]);
-            let sent = sendable(Status::with_details(Code::Aborted, text, details));
-            assert!(encoded_len(&sent) <= MAX_SENT_STATUS_BYTES);
-            assert_eq!(sent.code(), Code::Aborted);
-            assert!(sent.message().contains(" bytes cut] "), "{sent}");
-        }
     }
 }

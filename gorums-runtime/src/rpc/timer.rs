@@ -62,6 +62,7 @@ impl Timer {
                 *self = Self::new(self.sleep.deadline());
             }
         }
+
         // Register the timer even if the task has exhausted its cooperative budget.
         let outcome = pin!(unconstrained(self.sleep.as_mut())).poll(cx);
         self.task = Some(cx.waker().clone());
@@ -108,8 +109,10 @@ impl SpareTimers {
         let DeadlineTimer::At(at) = *timer else {
             return;
         };
+
         let spare = self.shard().lock().pop();
-        if let Some(mut spare) = spare.filter(|it| it.runtime == current_runtime()) {
+        let spare = spare.filter(|spare| spare.runtime == current_runtime());
+        if let Some(mut spare) = spare {
             spare.sleep.as_mut().reset(at);
             *timer = DeadlineTimer::Set(spare);
         }
@@ -123,6 +126,7 @@ impl SpareTimers {
         {
             // The timer may fire before it is lent, and would then have no waker.
             timer.task = None;
+
             // A timer that does not fit is dropped after the lock, because its waker may own other
             // calls.
             let mut spares = self.shard().lock();
@@ -135,8 +139,9 @@ impl SpareTimers {
     /// Cancels all spare timers.
     pub(crate) fn clear(&self) {
         for Shard(spares) in &self.0 {
-            let spares = std::mem::take(&mut *spares.lock());
-            drop(spares);
+            // Drop the timers after the lock is released, as in `keep`.
+            let timers = std::mem::take(&mut *spares.lock());
+            drop(timers);
         }
     }
 
@@ -145,7 +150,9 @@ impl SpareTimers {
         thread_local! {
             static INDEX: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS;
         }
-        &self.0[INDEX.with(|index| *index)].0
+
+        let Shard(spares) = &self.0[INDEX.with(|index| *index)];
+        spares
     }
 }
 
@@ -168,8 +175,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn reused_timer_fires_at_its_own_deadline() {
-        let (spares, mut rng) = (SpareTimers::default(), fastrand::Rng::with_seed(1));
+        let spares = SpareTimers::default();
+        let mut rng = fastrand::Rng::with_seed(1);
         let mut time = || Duration::from_millis(rng.u64(..100));
+
         for _ in 0..500 {
             // The spare timer is earlier or later, may have fired, and may have last woken this
             // task.
@@ -177,15 +186,18 @@ mod tests {
                 add_spare(&spares, time()).await;
             }
             sleep(time()).await;
+
             let deadline = Instant::now() + time();
             let mut timer = DeadlineTimer::At(deadline);
             spares.lend(&mut timer);
+
             let patience = time();
             let limit = Instant::now() + patience;
             let _ = timeout(patience, &mut timer).await;
             assert_eq!(Instant::now(), deadline.min(limit));
             spares.keep(timer, &Handle::current());
         }
+
         assert!(spares.shard().lock().len() <= MAX_SPARE_TIMERS_PER_SHARD);
     }
 
@@ -198,15 +210,18 @@ mod tests {
                 .build()
                 .expect("a runtime")
         };
-        let (spares, second) = (SpareTimers::default(), Duration::from_secs(1));
+        let spares = SpareTimers::default();
+        let second = Duration::from_secs(1);
         let own = runtime();
         own.block_on(add_spare(&spares, second));
+
         runtime().block_on(async {
             let deadline = Instant::now() + second;
             let mut timer = DeadlineTimer::At(deadline);
             spares.lend(&mut timer);
             (&mut timer).await;
             assert_eq!(Instant::now(), deadline);
+
             spares.keep(timer, own.handle());
             assert!(spares.shard().lock().is_empty());
         });
