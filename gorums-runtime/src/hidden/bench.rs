@@ -17,12 +17,12 @@ pub fn encode(
     method: &MethodDescriptor,
     request: &impl Message,
 ) -> Result<Encoded, Status> {
-    let head = MessageHeader {
+    let header = MessageHeader {
         call_id,
         method: Some(MethodName::Descriptor(method)),
         ..MessageHeader::default()
     };
-    head.encode(request).map(Encoded)
+    header.encode(request).map(Encoded)
 }
 
 /// An encoded request.
@@ -37,8 +37,8 @@ impl AsRef<[u8]> for Encoded {
 
 /// Decodes the output of [`encode`] and returns its payload, or `None` if it is malformed.
 pub fn decode(message: &Bytes) -> Option<Bytes> {
-    let message = StreamMessage::decode(message.get(PREFIX_BYTES..)?, message);
-    message.ok().map(|message| message.payload().share())
+    let decoded = StreamMessage::decode(message.get(PREFIX_BYTES..)?, message).ok()?;
+    Some(decoded.payload().share())
 }
 
 #[cfg(test)]

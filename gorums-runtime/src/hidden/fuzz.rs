@@ -22,6 +22,7 @@ pub fn beneath_h2(socket: impl Connection, is_server: bool) -> impl Connection {
         let filter = Filter::server(&memory, InboundStreams::new(&memory), Some(announced));
         return Http2Io::new(Box::pin(socket), filter, None);
     }
+
     let mut io = Http2Io::new(Box::pin(socket), Filter::client(), None);
     io.detect_silence(Duration::from_secs(2), Arc::default());
     io
@@ -133,14 +134,15 @@ impl Message {
         let status =
             failure.map(|(code, text)| RpcStatus::from_status(&Status::new(*code, text.as_str())));
         let entry = self.entries.first();
-        let head = MessageHeader {
+        let header = MessageHeader {
             call_id: self.number,
             method: Some(MethodName::Received(&self.method)),
             status: status.as_ref(),
             entry: entry.map(|(key, value)| (key.as_str(), value.as_bytes())),
             ..MessageHeader::default()
         };
-        let frame = head.encode_empty().ok()?;
+
+        let frame = header.encode_empty().ok()?;
         Some(frame.as_slice().to_vec())
     }
 }

@@ -63,18 +63,27 @@ impl AllowedPeers {
     }
 
     fn applies_to(&self, method: &str) -> bool {
+        if self.names.is_empty() {
+            return true;
+        }
+
         let service = method
             .split_once('/')
             .map_or(method, |(service, _)| service);
-        let mut names = self.names.iter();
-        self.names.is_empty() || names.any(|name| *name == method || *name == service)
+        self.names
+            .iter()
+            .any(|name| name == method || name == service)
+    }
+
+    fn allows(&self, member: NodeId) -> bool {
+        self.ids.as_ref().is_none_or(|ids| ids.contains(&member))
     }
 
     fn check(&self, name: &str, peer: Option<NodeId>) -> Result<(), Status> {
-        let may_call = |id| self.ids.as_ref().is_none_or(|ids| ids.contains(&id));
-        if !self.applies_to(name) || peer.is_some_and(may_call) {
+        if !self.applies_to(name) || peer.is_some_and(|id| self.allows(id)) {
             return Ok(());
         }
+
         let caller = match peer {
             Some(id) => format!("node {id}"),
             None => "a non-member client".to_owned(),

@@ -97,6 +97,7 @@ impl ServerInterceptor for Faults {
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
+
         outcome?;
         next.run(call).await
     }
@@ -112,15 +113,14 @@ impl ClientInterceptor for Faults {
 impl fmt::Debug for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = self.0.lock();
+        let failure = state
+            .failure
+            .as_ref()
+            .map(|(share, status)| (share, status.code()));
+
         f.debug_struct("Faults")
             .field("delay", &state.delay)
-            .field(
-                "failure",
-                &state
-                    .failure
-                    .as_ref()
-                    .map(|(share, status)| (share, status.code())),
-            )
+            .field("failure", &failure)
             .finish_non_exhaustive()
     }
 }

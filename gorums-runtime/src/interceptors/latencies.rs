@@ -73,6 +73,7 @@ impl Latencies {
 
     fn record(&self, method: &str, latency: Duration) {
         let micros = u64::try_from(latency.as_micros()).unwrap_or(MAX_LATENCY_MICROS);
+
         let mut histograms = self.0.lock();
         if !histograms.contains_key(method) {
             // This only fails for invalid bounds, and these constants are valid.
@@ -83,6 +84,7 @@ impl Latencies {
             };
             histograms.insert(method.to_owned(), histogram);
         }
+
         if let Some(histogram) = histograms.get_mut(method) {
             histogram.saturating_record(micros);
         }
@@ -94,6 +96,7 @@ impl ServerInterceptor for Latencies {
         let started = Instant::now();
         // Clients choose the names of unknown methods, so using them would make the map unbounded.
         let method = call.method().map_or("unknown", |method| method.full_name());
+
         let outcome = next.run(call).await;
         self.record(method, started.elapsed());
         outcome
@@ -126,10 +129,8 @@ impl fmt::Debug for Latencies {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let histograms = self.0.lock();
         let medians = histograms.iter().map(|(method, histogram)| {
-            (
-                method,
-                Duration::from_micros(histogram.value_at_quantile(0.5)),
-            )
+            let median = Duration::from_micros(histogram.value_at_quantile(0.5));
+            (method, median)
         });
         f.debug_map().entries(medians).finish()
     }

@@ -43,8 +43,11 @@ impl ServerInterceptor for Logging {
         let started = Instant::now();
         // The caller chooses the name of an unknown method.
         let name = escape(call.name()).into_owned();
-        let (peer, address) = (call.context().peer(), call.context().peer_address());
+        let peer = call.context().peer();
+        let address = call.context().peer_address();
+
         let outcome = next.run(call).await;
+
         let (code, error) = match &outcome {
             Ok(_) => (Code::Ok, None),
             Err(status) => (status.code(), Some(escape(status.message()))),

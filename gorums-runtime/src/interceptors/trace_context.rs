@@ -58,21 +58,24 @@ fn current() -> SpanContext {
 impl ClientInterceptor for TraceContext {
     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
         let span = current();
-        if span.is_valid() {
-            let metadata = call.metadata_mut();
-            let parent = traceparent::format(&span).parse::<AsciiMetadataValue>();
-            let state = span.trace_state().header().parse::<AsciiMetadataValue>();
-            // Both values should be visible ASCII. A value that is not is omitted.
-            if let Ok(parent) = parent {
-                metadata.insert(TRACEPARENT, parent);
-                metadata.remove(TRACESTATE);
-                if let Ok(state) = state
-                    && !state.is_empty()
-                {
-                    metadata.insert(TRACESTATE, state);
-                }
-            }
+        if !span.is_valid() {
+            return Ok(None);
         }
+
+        // Both values should be visible ASCII. A value that is not is omitted.
+        let metadata = call.metadata_mut();
+        let Ok(parent) = traceparent::format(&span).parse::<AsciiMetadataValue>() else {
+            return Ok(None);
+        };
+        metadata.insert(TRACEPARENT, parent);
+
+        metadata.remove(TRACESTATE);
+        if let Ok(state) = span.trace_state().header().parse::<AsciiMetadataValue>()
+            && !state.is_empty()
+        {
+            metadata.insert(TRACESTATE, state);
+        }
+
         Ok(None)
     }
 }

@@ -8,6 +8,15 @@ use tonic::metadata::MetadataMap;
 pub(super) const TRACEPARENT: &str = "traceparent";
 pub(super) const TRACESTATE: &str = "tracestate";
 
+// The lengths of the fields of a `traceparent`.
+const VERSION_DIGITS: usize = 2;
+const TRACE_ID_DIGITS: usize = 32;
+const SPAN_ID_DIGITS: usize = 16;
+const FLAGS_DIGITS: usize = 2;
+
+/// The version that the specification forbids.
+const INVALID_VERSION: &str = "ff";
+
 /// The length of a version 00 `traceparent`.
 const VERSION_00_BYTES: usize = 55;
 
@@ -19,15 +28,17 @@ const MAX_TRACESTATE_BYTES: usize = 512;
 
 /// Formats `span` as a `traceparent` value.
 pub(super) fn format(span: &SpanContext) -> String {
-    let (trace, id) = (span.trace_id(), span.span_id());
+    let trace_id = span.trace_id();
+    let span_id = span.span_id();
     let flags = (span.trace_flags() & TraceFlags::SAMPLED).to_u8();
-    format!("00-{trace}-{id}-{flags:02x}")
+    format!("00-{trace_id}-{span_id}-{flags:02x}")
 }
 
 /// Extracts the remote span context. Returns `None` if it is missing or malformed.
 pub(super) fn read(metadata: &MetadataMap) -> Option<SpanContext> {
     let mut parents = metadata.get_all(TRACEPARENT).iter();
     let parent = parents.next()?.to_str().ok()?;
+
     // A repeated `traceparent` is invalid.
     match parents.next() {
         None => parse(parent, read_state(metadata).unwrap_or_default()),
@@ -41,23 +52,33 @@ fn parse(text: &str, state: TraceState) -> Option<SpanContext> {
     }
     let (fields, rest) = text.split_at_checked(VERSION_00_BYTES)?;
     let mut fields = fields.split('-');
-    let version = hex(fields.next()?, 2)?;
-    let has_valid_suffix = rest.is_empty() || version != "00" && rest.starts_with('-');
-    if version == "ff" || !has_valid_suffix {
+
+    let version = hex(fields.next()?, VERSION_DIGITS)?;
+    let has_valid_suffix = rest.is_empty() || (version != "00" && rest.starts_with('-'));
+    if version == INVALID_VERSION || !has_valid_suffix {
         return None;
     }
-    let trace = TraceId::from_hex(hex(fields.next()?, 32)?).ok()?;
-    let id = SpanId::from_hex(hex(fields.next()?, 16)?).ok()?;
-    let flags = u8::from_str_radix(hex(fields.next()?, 2)?, 16).ok()?;
+
+    let trace_id = TraceId::from_hex(hex(fields.next()?, TRACE_ID_DIGITS)?).ok()?;
+    let span_id = SpanId::from_hex(hex(fields.next()?, SPAN_ID_DIGITS)?).ok()?;
+    let flags = u8::from_str_radix(hex(fields.next()?, FLAGS_DIGITS)?, 16).ok()?;
+    if fields.next().is_some() {
+        return None;
+    }
+
     let flags = TraceFlags::new(flags) & TraceFlags::SAMPLED;
-    let span = SpanContext::new(trace, id, flags, true, state);
-    (span.is_valid() && fields.next().is_none()).then_some(span)
+    let is_remote = true;
+    let span = SpanContext::new(trace_id, span_id, flags, is_remote, state);
+    span.is_valid().then_some(span)
 }
 
 /// Returns `field` if it consists of exactly `digits` lowercase hex digits.
 fn hex(field: &str, digits: usize) -> Option<&str> {
-    let is_digit = |it: u8| matches!(it, b'0'..=b'9' | b'a'..=b'f');
-    (field.len() == digits && field.bytes().all(is_digit)).then_some(field)
+    let is_valid = field.len() == digits
+        && field
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+    is_valid.then_some(field)
 }
 
 /// Parses `tracestate`, which may be split over several entries.
@@ -68,11 +89,13 @@ fn read_state(metadata: &MetadataMap) -> Option<TraceState> {
         if state.len() + part.len() >= MAX_TRACESTATE_BYTES {
             return None;
         }
+
         if !state.is_empty() {
             state.push(',');
         }
         state.push_str(part);
     }
+
     TraceState::from_str(&state).ok()
 }
 
@@ -100,6 +123,7 @@ mod tests {
         for value in [PARENT, &unsampled] {
             assert_eq!(parent(value).as_deref(), Some(value));
         }
+
         let state = metadata(&[
             (TRACEPARENT, PARENT),
             (TRACESTATE, "a=1"),

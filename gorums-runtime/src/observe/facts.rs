@@ -39,7 +39,8 @@ thread_local! {
 #[inline]
 pub fn agree(name: &'static str, key: impl Debug, value: impl Debug) {
     if are_checked() {
-        let (key, value) = (format!("{key:?}"), format!("{value:?}"));
+        let key = format!("{key:?}");
+        let value = format!("{value:?}");
         push(Statement::Fact { name, key, value });
     }
 }
@@ -83,17 +84,24 @@ pub enum Statement {
 #[doc(hidden)]
 pub fn collect<T>(run: impl FnOnce() -> T) -> (T, Vec<Statement>) {
     /// Restores the previous state, even if `run` panics.
-    struct Outer(bool, Vec<Statement>);
+    struct Outer {
+        are_checked: bool,
+        statements: Vec<Statement>,
+    }
 
     impl Drop for Outer {
         fn drop(&mut self) {
-            ARE_CHECKED.set(self.0);
-            STATEMENTS.set(std::mem::take(&mut self.1));
+            ARE_CHECKED.set(self.are_checked);
+            STATEMENTS.set(std::mem::take(&mut self.statements));
         }
     }
 
-    let _outer = Outer(ARE_CHECKED.replace(true), STATEMENTS.take());
-    (run(), STATEMENTS.take())
+    let _outer = Outer {
+        are_checked: ARE_CHECKED.replace(true),
+        statements: STATEMENTS.take(),
+    };
+    let output = run();
+    (output, STATEMENTS.take())
 }
 
 #[cfg(test)]
@@ -111,10 +119,14 @@ mod tests {
             note(format_args!("term {}", 3));
         });
         note(format_args!("{unformattable:?}"));
-        let (key, value) = ("7".to_owned(), "\"put\"".to_owned());
-        let name = "log";
+
+        let fact = Statement::Fact {
+            name: "log",
+            key: "7".to_owned(),
+            value: "\"put\"".to_owned(),
+        };
         let note = Statement::Note("term 3".to_owned());
-        assert_eq!(statements, [Statement::Fact { name, key, value }, note]);
+        assert_eq!(statements, [fact, note]);
     }
 
     fn fmt_panics() -> impl Debug {

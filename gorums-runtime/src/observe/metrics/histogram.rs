@@ -47,6 +47,7 @@ pub(super) struct Histogram {
     shared: Counts,
 }
 
+/// The counters of one shard, aligned so that threads do not share a cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
 struct Counts {
@@ -61,6 +62,7 @@ impl Histogram {
     pub(super) fn record(&self, duration: Duration) {
         let nanoseconds = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         let bucket = BOUNDS_NANOS.partition_point(|bound| *bound < nanoseconds);
+
         match thread_number::current_shard() {
             Some(index) => {
                 let counts = self.shards[index].get_or_init(Box::default);
@@ -82,20 +84,23 @@ impl Histogram {
             .iter()
             .filter_map(OnceLock::get)
             .map(|shard| &**shard);
-        for part in shards.chain([&self.shared]) {
-            for (count, bucket) in counts.iter_mut().zip(&part.buckets) {
+        for shard in shards.chain([&self.shared]) {
+            for (count, bucket) in counts.iter_mut().zip(&shard.buckets) {
                 *count += bucket.load(Ordering::Relaxed);
             }
-            sum = sum.wrapping_add(part.sum.load(Ordering::Relaxed));
+            sum = sum.wrapping_add(shard.sum.load(Ordering::Relaxed));
         }
-        let bounds = BOUNDS_NANOS
-            .iter()
-            .map(|bound| *bound as f64 / SECOND as f64);
+
+        let bounds = BOUNDS_NANOS.into_iter().map(seconds);
         Buckets {
-            sum: sum as f64 / SECOND as f64,
+            sum: seconds(sum),
             counts: bounds.chain([f64::INFINITY]).zip(counts).collect(),
         }
     }
+}
+
+fn seconds(nanoseconds: u64) -> f64 {
+    nanoseconds as f64 / SECOND as f64
 }
 
 /// Adds to a single-writer counter without an atomic read-modify-write.
@@ -115,6 +120,7 @@ mod tests {
         for micros in [0, 10, 11, 5_000, 10_000_000, 10_000_001] {
             histogram.record(Duration::from_micros(micros));
         }
+
         let read = histogram.read();
         let counted = read.counts.iter().filter(|(_, count)| *count > 0);
         let counted: Vec<(f64, u64)> = counted.copied().collect();
@@ -142,6 +148,7 @@ mod tests {
                 });
             }
         });
+
         let read = histogram.read();
         let expected = 3 * THREAD_SHARDS as u64 * 10_000;
         assert_eq!(read.count(), expected);

@@ -7,9 +7,9 @@ use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Unit;
 
-use super::descriptors::{Description, Kind};
+use super::descriptors::Kind;
 use super::registry::Metrics;
-use super::snapshot::{Sample, Value};
+use super::snapshot::{Family, Sample, Value};
 
 /// Encodes all metrics at each scrape.
 ///
@@ -19,39 +19,44 @@ use super::snapshot::{Sample, Value};
 impl Collector for Metrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         for family in self.snapshot() {
-            let Description {
-                name, help, unit, ..
-            } = family.description;
-            let (name, unit) = (underscored(name), unit_of(unit));
-            let kind = match family.description.kind {
-                Kind::Counter => MetricType::Counter,
-                Kind::Gauge => MetricType::Gauge,
-                Kind::Histogram => MetricType::Histogram,
-            };
-            let mut metric = encoder.encode_descriptor(&name, help, unit.as_ref(), kind)?;
-            for Sample { labels, value } in &family.samples {
-                let labels: Vec<(String, &str)> = labels
-                    .iter()
-                    .map(|(name, value)| (underscored(name), &**value))
-                    .collect();
-                if labels.is_empty() {
-                    encode(value, &mut metric)?
-                } else {
-                    encode(value, &mut metric.encode_family(&labels)?)?
-                }
-            }
+            encode_family(&family, &mut encoder)?;
         }
         Ok(())
     }
 }
 
-fn encode(value: &Value, encoder: &mut MetricEncoder<'_>) -> fmt::Result {
+fn encode_family(family: &Family, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    let description = family.description;
+    let name = underscored(description.name);
+    let unit = unit_of(description.unit);
+    let kind = match description.kind {
+        Kind::Counter => MetricType::Counter,
+        Kind::Gauge => MetricType::Gauge,
+        Kind::Histogram => MetricType::Histogram,
+    };
+    let mut metric = encoder.encode_descriptor(&name, description.help, unit.as_ref(), kind)?;
+
+    for Sample { labels, value } in &family.samples {
+        let labels: Vec<(String, &str)> = labels
+            .iter()
+            .map(|(label, text)| (underscored(label), text.as_str()))
+            .collect();
+        if labels.is_empty() {
+            encode_value(value, &mut metric)?;
+        } else {
+            encode_value(value, &mut metric.encode_family(&labels)?)?;
+        }
+    }
+    Ok(())
+}
+
+fn encode_value(value: &Value, encoder: &mut MetricEncoder<'_>) -> fmt::Result {
     match value {
         Value::Counter(count) => encoder.encode_counter::<NoLabelSet, _, u64>(count, None),
-        Value::Gauge(now) => encoder.encode_gauge(now),
+        Value::Gauge(current) => encoder.encode_gauge(current),
         Value::Histogram(buckets) => {
-            let (sum, count) = (buckets.sum, buckets.count());
-            encoder.encode_histogram::<NoLabelSet>(sum, count, &buckets.counts, None)
+            let count = buckets.count();
+            encoder.encode_histogram::<NoLabelSet>(buckets.sum, count, &buckets.counts, None)
         }
     }
 }

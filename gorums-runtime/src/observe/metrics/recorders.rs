@@ -37,8 +37,10 @@ impl ClientMeter {
     /// Starts measuring a call to `method`.
     #[inline]
     pub(crate) fn begin(&self, method: &'static str, started: Instant) -> CallMeter {
-        let metrics = self.metrics.as_ref();
-        CallMeter(metrics.map(|metrics| (metrics.client().begin(method), started)))
+        match &self.metrics {
+            Some(metrics) => CallMeter(Some((metrics.client().begin(method), started))),
+            None => CallMeter(None),
+        }
     }
 
     /// Creates a recorder for one node.
@@ -117,12 +119,13 @@ impl NodeMeter {
     /// Adds the node's samples and returns its labels, or `None` if metrics are disabled.
     pub(crate) fn sample(&self, address: &NodeAddress, samples: &mut Samples) -> Option<Labels> {
         let series = self.series.as_ref()?;
-        // The series that all clients share is sampled once, by `ClientMetrics`.
-        let node = (!self.is_client).then_some(address);
-        if node.is_some() {
-            series.sample(node, samples);
+        if self.is_client {
+            // The series that all clients share is sampled once, by `ClientMetrics`.
+            return Some(node_labels(None));
         }
-        Some(node_labels(node))
+
+        series.sample(Some(address), samples);
+        Some(node_labels(Some(address)))
     }
 }
 
@@ -190,7 +193,9 @@ impl HandlerMeter {
     /// Records how long a request waited for dispatch.
     #[inline]
     pub(crate) fn waited(&self, timer: &WaitTimer) {
-        if let (Some(method), WaitTimer(Some(since))) = (&self.method, timer) {
+        if let Some(method) = &self.method
+            && let WaitTimer(Some(since)) = timer
+        {
             method.waits.record(since.elapsed());
         }
     }
@@ -239,13 +244,20 @@ impl HandlerTimer {
     /// Prepares to time the next handler. `burst` is given for calls on a node stream.
     #[inline]
     pub(crate) fn begin(&mut self, meter: &HandlerMeter, burst: Option<&mut HandlerBurst>) {
-        match (&mut self.running, &meter.method) {
-            (running, None) => *running = None,
+        let Some(method) = &meter.method else {
+            self.running = None;
+            return;
+        };
+
+        match &mut self.running {
             // Calls on a stream reuse one timer and usually have the same method.
-            (Some(running), Some(method)) if Arc::ptr_eq(&running.method, method) => {
-                running.is_timed = burst.is_none_or(HandlerBurst::next_is_timed);
+            Some(running) if Arc::ptr_eq(&running.method, method) => {
+                running.is_timed = match burst {
+                    Some(burst) => burst.next_is_timed(),
+                    None => true,
+                };
             }
-            (running, Some(method)) => {
+            running => {
                 *running = Some(TimerState {
                     method: Arc::clone(method),
                     is_timed: true,
@@ -269,18 +281,20 @@ impl HandlerTimer {
     /// Records the duration and status code of a finished handler.
     #[inline]
     pub(crate) fn end(&self, began: Began, code: Code) {
-        if let Some(running) = &self.running {
-            let duration = match began {
-                Began::At(began) => {
-                    let duration = began.elapsed();
-                    let nanoseconds = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
-                    running.last_nanos.store(nanoseconds, Ordering::Relaxed);
-                    duration
-                }
-                Began::Untimed => Duration::from_nanos(running.last_nanos.load(Ordering::Relaxed)),
-            };
-            running.method.record(code, duration);
-        }
+        let Some(running) = &self.running else {
+            return;
+        };
+
+        let duration = match began {
+            Began::At(start) => {
+                let duration = start.elapsed();
+                let nanoseconds = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
+                running.last_nanos.store(nanoseconds, Ordering::Relaxed);
+                duration
+            }
+            Began::Untimed => Duration::from_nanos(running.last_nanos.load(Ordering::Relaxed)),
+        };
+        running.method.record(code, duration);
     }
 
     /// Counts a call that was rejected before it reached a handler.

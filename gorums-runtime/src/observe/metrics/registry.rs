@@ -37,10 +37,11 @@ impl Metrics {
     ///
     /// # let metrics = Metrics::new();
     /// for family in metrics.snapshot() {
+    ///     let name = family.description.name;
     ///     for sample in &family.samples {
     ///         match &sample.value {
-    ///             Value::Counter(n) | Value::Gauge(n) => println!("{} {n}", family.description.name),
-    ///             Value::Histogram(it) => println!("{} {} x", family.description.name, it.count()),
+    ///             Value::Counter(value) | Value::Gauge(value) => println!("{name} {value}"),
+    ///             Value::Histogram(buckets) => println!("{name} {} x", buckets.count()),
     ///             _ => {}
     ///         }
     ///     }
@@ -100,6 +101,7 @@ impl Sources {
         let mut list = self.0.lock();
         if list.sources.len() >= list.purge_at {
             list.sources.retain(|source| source.strong_count() > 0);
+            // Waiting for the list to double keeps the average cost of an addition constant.
             list.purge_at = MIN_PURGE_LEN.max(2 * list.sources.len());
         }
         list.sources.push(source);
@@ -111,6 +113,7 @@ impl Sources {
             let list = self.0.lock();
             list.sources.iter().filter_map(Weak::upgrade).collect()
         };
+
         for source in alive {
             source.sample(samples);
         }
@@ -147,6 +150,7 @@ mod tests {
             sources.add(Arc::downgrade(&dropped));
         }
         assert!(sources.0.lock().sources.len() <= MIN_PURGE_LEN);
+
         let mut samples = Samples::default();
         sources.sample(&mut samples);
         let families = samples.into_families();

@@ -58,30 +58,44 @@ impl ClientMetrics {
     #[inline]
     pub(super) fn begin(&self, method: &'static str) -> ActiveCall {
         let shard = thread_number::current_shard().unwrap_or(THREAD_SHARDS);
-        self.methods.with(method, |it| {
-            ActiveCall(Arc::clone(it.calls[shard].get_or_init(Arc::default)))
+        self.methods.with(method, |series| {
+            ActiveCall(Arc::clone(series.calls[shard].get_or_init(Arc::default)))
         })
     }
 
     pub(super) fn sample(&self, samples: &mut Samples) {
         for (method, series) in self.methods.all() {
-            let calls = || series.calls.iter().filter_map(OnceLock::get);
-            let active = calls().map(|it| Arc::strong_count(it) - 1).sum();
-            let labels = vec![(METHOD, method.to_owned())];
-            samples.gauge(&CLIENT_ACTIVE, labels, active);
-            for outcome in calls().flat_map(|it| &it.0).filter_map(OnceLock::get) {
-                let mut labels = vec![
-                    (SYSTEM, "grpc".to_owned()),
-                    (METHOD, method.to_owned()),
-                    (OUTCOME, outcome.name.to_owned()),
-                ];
-                if is_failure(outcome.name) {
-                    labels.push((ERROR, outcome.name.to_owned()));
-                }
-                samples.histogram(&CLIENT_CALLS, labels, outcome.durations.read());
-            }
+            series.sample(method, samples);
         }
         self.clients.sample(None, samples);
+    }
+}
+
+impl ClientMethodMetrics {
+    fn shards(&self) -> impl Iterator<Item = &Arc<CallMetrics>> {
+        self.calls.iter().filter_map(OnceLock::get)
+    }
+
+    fn sample(&self, method: &str, samples: &mut Samples) {
+        // One reference to each shard is that of `calls`.
+        let active = self
+            .shards()
+            .map(|shard| Arc::strong_count(shard) - 1)
+            .sum();
+        samples.gauge(&CLIENT_ACTIVE, vec![(METHOD, method.to_owned())], active);
+
+        let outcomes = self.shards().flat_map(|shard| &shard.0);
+        for outcome in outcomes.filter_map(OnceLock::get) {
+            let mut labels = vec![
+                (SYSTEM, "grpc".to_owned()),
+                (METHOD, method.to_owned()),
+                (OUTCOME, outcome.name.to_owned()),
+            ];
+            if is_failure(outcome.name) {
+                labels.push((ERROR, outcome.name.to_owned()));
+            }
+            samples.histogram(&CLIENT_CALLS, labels, outcome.durations.read());
+        }
     }
 }
 
@@ -89,15 +103,18 @@ impl ActiveCall {
     /// Records the outcome and duration of the call.
     #[inline]
     pub(super) fn end(self, outcome: usize, name: &'static str, duration: Duration) {
-        let new = || {
+        let CallMetrics(outcomes) = &*self.0;
+        let Some(slot) = outcomes.get(outcome) else {
+            return;
+        };
+
+        let series = slot.get_or_init(|| {
             Box::new(OutcomeMetrics {
                 name,
                 durations: Histogram::default(),
             })
-        };
-        if let Some(series) = self.0.0.get(outcome) {
-            series.get_or_init(new).durations.record(duration);
-        }
+        });
+        series.durations.record(duration);
     }
 }
 
@@ -116,6 +133,7 @@ impl NodeMetrics {
         if replies.count() > 0 {
             samples.histogram(&NODE_REPLIES, node_labels(node), replies);
         }
+
         for (code, count) in self.errors.iter() {
             let count = count.load(Ordering::Relaxed);
             if count > 0 && code != Code::Ok {
@@ -124,6 +142,7 @@ impl NodeMetrics {
                 samples.counter(&NODE_ERRORS, labels, count);
             }
         }
+
         let dropped = self.dropped.load(Ordering::Relaxed);
         if node.is_some() || dropped > 0 {
             samples.counter(&NODE_DROPPED, node_labels(node), dropped);
@@ -136,11 +155,14 @@ pub(super) fn node_labels(node: Option<&NodeAddress>) -> Labels {
     let Some(node) = node else {
         return vec![(NODE, "clients".to_owned())];
     };
+
     let mut labels = vec![
         (NODE, node.id.get().to_string()),
         (ADDRESS, node.host().to_owned()),
     ];
-    labels.extend(node.address.port().map(|port| (PORT, port.to_string())));
+    if let Some(port) = node.address.port() {
+        labels.push((PORT, port.to_string()));
+    }
     labels
 }
 
@@ -174,6 +196,7 @@ impl ServerMetrics {
             let waiting = self.waiting.load(Ordering::Relaxed);
             samples.gauge(&SERVER_WAITING, Vec::new(), waiting);
         }
+
         for (method, series) in methods {
             series.sample(method, samples);
         }
@@ -194,11 +217,11 @@ impl ServerMethodMetrics {
     }
 
     fn sample(&self, method: &str, samples: &mut Samples) {
-        let labels = || vec![(METHOD, method.to_owned())];
         let waits = self.waits.read();
         if waits.count() > 0 {
-            samples.histogram(&SERVER_WAITS, labels(), waits);
+            samples.histogram(&SERVER_WAITS, vec![(METHOD, method.to_owned())], waits);
         }
+
         for (code, durations) in self.durations.iter() {
             if let Some(durations) = durations.get() {
                 let name = code_name(code);
@@ -221,6 +244,9 @@ const CACHE_SLOTS: usize = 128;
 
 /// The number of slots to probe before falling back to the locked map.
 const MAX_PROBES: usize = 8;
+
+/// The multiplier of Fibonacci hashing: 2^64 divided by the golden ratio.
+const HASH_MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// A map keyed by static method names.
 ///
@@ -246,8 +272,9 @@ impl<T: Default> MethodTable<T> {
     #[inline]
     fn with<R>(&self, name: &'static str, f: impl FnOnce(&Arc<T>) -> R) -> R {
         // The upper bits of the product depend on all bits of the address.
-        let hash = (name.as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let hash = (name.as_ptr().addr() as u64).wrapping_mul(HASH_MULTIPLIER);
         let first = (hash >> (u64::BITS - CACHE_SLOTS.ilog2())) as usize;
+
         for probe in 0..MAX_PROBES {
             let slot = &self.slots[(first + probe) % CACHE_SLOTS];
             let (key, value) = slot.get_or_init(|| (name, self.get_or_insert(name)));
@@ -255,6 +282,7 @@ impl<T: Default> MethodTable<T> {
                 return f(value);
             }
         }
+
         f(&self.get_or_insert(name))
     }
 
@@ -302,6 +330,7 @@ mod tests {
         for name in names.iter().chain(&names) {
             table.with(name, |count| count.fetch_add(1, Ordering::Relaxed));
         }
+
         let all = table.all();
         assert_eq!(all.len(), 200);
         assert!(all.values().all(|count| count.load(Ordering::Relaxed) == 4));

@@ -105,23 +105,30 @@ impl Samples {
         let family = self.0.entry(metric.position()).or_default();
         match family.get_mut(&labels) {
             Some(sum) => sum.add(&value),
-            None => drop(family.insert(labels, value)),
+            None => {
+                family.insert(labels, value);
+            }
         }
     }
 
     /// Groups the samples by metric, in declaration order. Metrics without samples are omitted.
     pub(super) fn into_families(self) -> Vec<Family> {
-        let families = self.0.into_iter();
-        let families = families.filter_map(|(position, samples)| {
-            let samples = samples.into_iter();
-            Some(Family {
-                description: Description::all().get(position)?,
-                samples: samples
-                    .map(|(labels, value)| Sample { labels, value })
-                    .collect(),
-            })
-        });
-        families.collect()
+        let mut families = Vec::new();
+        for (position, values) in self.0 {
+            let Some(description) = Description::all().get(position) else {
+                continue;
+            };
+
+            let samples = values
+                .into_iter()
+                .map(|(labels, value)| Sample { labels, value })
+                .collect();
+            families.push(Family {
+                description,
+                samples,
+            });
+        }
+        families
     }
 }
 
@@ -138,12 +145,14 @@ mod tests {
         samples.counter(&NODE_ERRORS, labels("1"), 1);
         samples.counter(&NODE_ERRORS, labels("2"), 7);
         samples.gauge(&NODE_CONNECTED, labels("1"), 1);
+
         let families = samples.into_families();
         let names = families.iter().map(|family| family.description.name);
         assert_eq!(
             names.collect::<Vec<_>>(),
             ["gorums.client.node.errors", "gorums.client.node.connected"]
         );
+
         let errors = families[0].samples.iter();
         let errors = errors.map(|sample| (&*sample.labels[0].1, sample.value.clone()));
         assert_eq!(

@@ -18,7 +18,7 @@ struct ShardGuard(Option<usize>);
 impl ShardGuard {
     fn take() -> Self {
         let mut taken = TAKEN.lock();
-        let free = taken.iter().position(|taken| !taken);
+        let free = taken.iter().position(|is_taken| !is_taken);
         if let Some(free) = free {
             taken[free] = true;
         }
@@ -38,7 +38,7 @@ impl Drop for ShardGuard {
 /// `None` if no shard was free or the thread is exiting.
 #[inline]
 pub(super) fn current_shard() -> Option<usize> {
-    SHARD.try_with(|shard| shard.0).ok().flatten()
+    SHARD.try_with(|shard| shard.0).unwrap_or(None)
 }
 
 #[cfg(test)]
@@ -63,6 +63,7 @@ mod tests {
                 });
                 threads.map(|thread| thread.join().expect("no panic"))
             });
+
             let owned: Vec<usize> = shards.into_iter().flatten().collect();
             let distinct: BTreeSet<_> = owned.iter().collect();
             assert_eq!(distinct.len(), owned.len());
