@@ -36,7 +36,7 @@ pub struct Client {
     quorums: ReadWrite<NodeId>,
     /// The highest tag number this client has issued. Keeps the tags of concurrent writes distinct.
     last_number: AtomicU64,
-    /// The quorums of phase 1.
+    /// The quorums of phase 1: the read quorums, unless a flaw replaces them.
     queried: Quorums<NodeId>,
     flaw: Option<Flaw>,
 }
@@ -70,10 +70,11 @@ impl Client {
 
     /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
-        let queried = match flaw {
-            Some(Flaw::SmallQuorum) => Quorums::any(self.replicas.configuration().node_ids()),
-            _ => self.quorums.reads().clone(),
-        };
+        let mut queried = self.quorums.reads().clone();
+        if flaw == Some(Flaw::SmallQuorum) {
+            queried = Quorums::any(self.replicas.configuration().node_ids());
+        }
+
         Self {
             queried,
             flaw,
@@ -98,10 +99,15 @@ impl Client {
     pub async fn read(&self, key: &str) -> Result<Option<String>, ClientError> {
         let replies = self.query(key).await?;
         let (newest, holders) = newest(&replies);
-        let agreed = self.quorums.writes().is_quorum_of(&holders);
-        if !agreed && self.flaw != Some(Flaw::NoWriteBack) {
+
+        let mut agreed = self.quorums.writes().is_quorum_of(&holders);
+        if self.flaw == Some(Flaw::NoWriteBack) {
+            agreed = true;
+        }
+        if !agreed {
             self.store(key, newest.clone()).await?;
         }
+
         Ok(newest.tag.map(|_| newest.value))
     }
 
@@ -115,10 +121,17 @@ impl Client {
     ///
     /// If the future is dropped, the write may take effect, now or later.
     pub async fn write(&self, key: &str, value: &str) -> Result<(), ClientError> {
-        let seen = match self.flaw {
-            Some(Flaw::NoQuery) => 0,
-            _ => newest(&self.query(key).await?).0.order().0,
-        };
+        if self.flaw == Some(Flaw::NoQuery) {
+            return self.write_after(0, key, value).await;
+        }
+
+        let (newest, _) = newest(&self.query(key).await?);
+        let (seen, _) = newest.order();
+        self.write_after(seen, key, value).await
+    }
+
+    /// Stores a value with a new tag whose number is above `seen`.
+    async fn write_after(&self, seen: u64, key: &str, value: &str) -> Result<(), ClientError> {
         let tag = Tag {
             number: self
                 .number_after(seen)
@@ -127,15 +140,12 @@ impl Client {
                 })?,
             writer: self.id,
         };
-        let value = value.to_owned();
-        self.store(
-            key,
-            Stored {
-                tag: Some(tag),
-                value,
-            },
-        )
-        .await?;
+        let stored = Stored {
+            tag: Some(tag),
+            value: value.to_owned(),
+        };
+
+        self.store(key, stored).await?;
         Ok(())
     }
 

@@ -83,15 +83,21 @@ impl Replica {
         let stored = request.stored.unwrap_or_default();
         // Tags order the writes only if no two writes share one.
         facts::agree("value", (&request.key, stored.order()), &stored.value);
+
         let mut registers = self.lock();
         let register = registers.entry(request.key.clone());
         let register = register.or_insert_with(|| self.empty.clone());
-        let is_newer = stored.order() > register.stored.order();
-        if is_newer || self.flaw == Some(Flaw::AnyTag) {
+
+        let mut is_newer = stored.order() > register.stored.order();
+        if self.flaw == Some(Flaw::AnyTag) {
+            is_newer = true;
+        }
+        if is_newer {
             let batch = Batch::new().put(request.key, stored.encode_to_vec());
             let durable = self.disk.commit(batch).shared();
             *register = Register { stored, durable };
         }
+
         register.clone()
     }
 
@@ -118,17 +124,20 @@ impl RegistersReplica for Replica {
         if self.flaw == Some(Flaw::ShowBeforeDisk) {
             return Ok(register.stored);
         }
+
         ctx.release();
         register.durable().await
     }
 
     async fn store(&self, ctx: &Context, request: StoreRequest) -> Result<StoreResponse, Status> {
         let register = self.keep(request);
-        if self.flaw != Some(Flaw::AckBeforeDisk) {
-            // Let later requests share a disk commit with this one.
-            ctx.release();
-            register.durable().await?;
+        if self.flaw == Some(Flaw::AckBeforeDisk) {
+            return Ok(StoreResponse {});
         }
+
+        // Let later requests share a disk commit with this one.
+        ctx.release();
+        register.durable().await?;
         Ok(StoreResponse {})
     }
 }

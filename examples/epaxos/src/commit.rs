@@ -42,19 +42,22 @@ impl Replica {
     ) -> Result<(Commit, Option<Write>), Refusal> {
         let unseen = Record::unseen(instance);
         let record = self.record(instance).unwrap_or(&unseen);
-        let led = record.bal.is_default() || self.flaw == Some(Flaw::FastUnchecked);
+        let mut still_leads = record.bal.is_default();
+        if self.flaw == Some(Flaw::FastUnchecked) {
+            still_leads = true;
+        }
+
         match &record.vote {
             Some(Vote {
                 status: Status::PreAccepted { .. },
                 value,
                 ..
-            }) if led => {
-                let (bal, value) = (record.bal, value.clone());
-                let write = self.vote(instance, bal, Status::Committed, value.clone());
-                let write = match self.flaw {
-                    Some(Flaw::FastVolatile) => None,
-                    _ => write,
-                };
+            }) if still_leads => {
+                let value = value.clone();
+                let write = self.vote(instance, record.bal, Status::Committed, value.clone());
+                if self.flaw == Some(Flaw::FastVolatile) {
+                    return Ok((Commit { instance, value }, None));
+                }
                 Ok((Commit { instance, value }, write))
             }
             _ => Err(Refusal::Joined(record.bal)),

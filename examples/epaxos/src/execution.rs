@@ -138,15 +138,8 @@ impl Execution {
     }
 
     fn execute_component(&mut self, mut component: Vec<InstanceId>, progress: &mut Progress) {
-        let seq = |instance: &InstanceId| {
-            let value = self.committed.get(instance);
-            value.map_or(0, |value| value.attributes.seq)
-        };
-        match self.flaw {
-            Some(Flaw::CyclesUnsorted) => {}
-            Some(Flaw::SeqIgnored) => component.sort_unstable(),
-            _ => component.sort_unstable_by_key(|instance| (seq(instance), *instance)),
-        }
+        self.sort_component(&mut component);
+
         for instance in component {
             if let Some(value) = self.committed.remove(&instance) {
                 let outcomes = (0..).zip(&*value.commands).map(|(place, command)| {
@@ -161,6 +154,23 @@ impl Execution {
                 executed.insert(instance.number);
             }
         }
+    }
+
+    /// Puts the instances of a component in the order of their execution.
+    fn sort_component(&self, component: &mut [InstanceId]) {
+        if self.flaw == Some(Flaw::CyclesUnsorted) {
+            return;
+        }
+        if self.flaw == Some(Flaw::SeqIgnored) {
+            component.sort_unstable();
+            return;
+        }
+
+        component.sort_unstable_by_key(|instance| {
+            let value = self.committed.get(instance);
+            let seq = value.map_or(0, |value| value.attributes.seq);
+            (seq, *instance)
+        });
     }
 
     fn is_executed(&self, instance: InstanceId) -> bool {

@@ -55,6 +55,7 @@ pub struct PreAccepted<'a> {
     replied: Votes<&'a Quorums<NodeId>>,
     /// A reply counts as yes if it has the attributes that the leader proposed.
     unchanged: Votes<&'a Quorums<NodeId>>,
+    /// Whether replies are merged into `union`. Only a flaw turns this off.
     merges: bool,
 }
 
@@ -72,12 +73,17 @@ pub enum Phase1 {
 impl<'a> PreAccepted<'a> {
     /// Creates an empty tally.
     pub fn new(proposed: &'a Proposal, quorums: &'a EPaxosQuorums, flaw: Option<Flaw>) -> Self {
+        let mut merges = true;
+        if flaw == Some(Flaw::RepliesNotMerged) {
+            merges = false;
+        }
+
         Self {
             proposed,
             union: proposed.value.attributes.clone(),
             replied: Votes::new(&quorums.slow),
             unchanged: Votes::new(&quorums.fast),
-            merges: flaw != Some(Flaw::RepliesNotMerged),
+            merges,
         }
     }
 

@@ -42,12 +42,15 @@ impl Replica {
         if ballot <= record.bal {
             return (record, None);
         }
+
         record.bal = ballot;
-        if let Some(vote) = &mut record.vote
-            && self.flaw == Some(Flaw::SingleBallot)
-        {
-            vote.vbal = ballot;
+        if self.flaw == Some(Flaw::SingleBallot) {
+            record.vote = record.vote.map(|vote| Vote {
+                vbal: ballot,
+                ..vote
+            });
         }
+
         (record.clone(), Some(self.store(instance, record)))
     }
 }
@@ -81,9 +84,9 @@ pub fn recovery(
         let votes = promises.iter();
         votes.filter_map(|(from, promise)| Some((*from, promise.vote.as_ref()?)))
     };
-    let value = |vote: &Vote| vote.value.clone();
+
     if let Some((_, vote)) = votes().find(|(_, vote)| vote.status == Status::Committed) {
-        return Some(Recovery::Commit(value(vote)));
+        return Some(Recovery::Commit(vote.value.clone()));
     }
     if highest > prepare.ballot {
         return Some(Recovery::Outbid(highest));
@@ -94,33 +97,45 @@ pub fn recovery(
     {
         return None;
     }
-    let accepted = |vote: &Vote| vote.status == Status::Accepted;
-    let best = match flaw {
-        Some(Flaw::AcceptedIgnored) => votes()
-            .filter(|(_, vote)| !accepted(vote))
-            .max_by_key(|(_, vote)| (vote.vbal, vote.status)),
-        Some(Flaw::AcceptedFirst) => {
-            votes().max_by_key(|(_, vote)| (accepted(vote), vote.vbal, vote.status))
-        }
-        _ => votes().max_by_key(|(_, vote)| (vote.vbal, vote.status)),
-    };
+
+    let mut best = votes().max_by_key(|(_, vote)| (vote.vbal, vote.status));
+    if flaw == Some(Flaw::AcceptedIgnored) {
+        best = votes()
+            .filter(|(_, vote)| !is_accepted(vote))
+            .max_by_key(|(_, vote)| (vote.vbal, vote.status));
+    }
+    if flaw == Some(Flaw::AcceptedFirst) {
+        best = votes().max_by_key(|(_, vote)| (is_accepted(vote), vote.vbal, vote.status));
+    }
     let Some((_, best)) = best else {
         return Some(Recovery::Accept(Value::no_op()));
     };
+
     // The command leader's vote is not evidence of a fast commit, since it would have reported that
     // commit.
     let leader = prepare.instance.replica;
-    let unchanged = votes().filter(|(from, vote)| {
-        (*from != leader || flaw == Some(Flaw::LeaderCounted))
-            && vote.vbal.is_default()
-            && vote.status == Status::PreAccepted { unchanged: true }
-    });
-    let fast = best.vbal.is_default() && unchanged.count() >= quorums.faults;
-    Some(if accepted(best) || fast {
-        Recovery::Accept(value(best))
+    let mut fast_votes = votes()
+        .filter(|(from, vote)| *from != leader && is_fast(vote))
+        .count();
+    if flaw == Some(Flaw::LeaderCounted) {
+        fast_votes = votes().filter(|(_, vote)| is_fast(vote)).count();
+    }
+    let may_be_fast_commit = best.vbal.is_default() && fast_votes >= quorums.faults;
+
+    Some(if is_accepted(best) || may_be_fast_commit {
+        Recovery::Accept(best.value.clone())
     } else {
         Recovery::PreAccept(best.value.commands.clone())
     })
+}
+
+fn is_accepted(vote: &Vote) -> bool {
+    vote.status == Status::Accepted
+}
+
+/// Returns whether a vote counts towards a fast quorum.
+fn is_fast(vote: &Vote) -> bool {
+    vote.vbal.is_default() && vote.status == Status::PreAccepted { unchanged: true }
 }
 
 #[cfg(test)]

@@ -36,12 +36,14 @@ impl EPaxosQuorums {
         if n < 3 || n.is_multiple_of(2) {
             return Err(NotOdd(n));
         }
-        let fast = match flaw {
-            Some(Flaw::SmallerFastQuorum) => n - 2,
-            _ => n - 1,
-        };
-        let fast = Quorums::at_least(fast, slow.nodes().iter().copied());
+
+        let mut fast_size = n - 1;
+        if flaw == Some(Flaw::SmallerFastQuorum) {
+            fast_size = n - 2;
+        }
+        let fast = Quorums::at_least(fast_size, slow.nodes().iter().copied());
         let fast = fast.map_err(|_| NotOdd(n))?;
+
         let faults = n / 2;
         Ok(Self { slow, fast, faults })
     }

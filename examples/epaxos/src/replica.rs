@@ -127,8 +127,12 @@ impl Replica {
             bal: ballot,
             vote: Some(vote),
         };
+
         let write = self.store(instance, record);
-        (self.flaw != Some(Flaw::VotesVolatile)).then_some(write)
+        if self.flaw == Some(Flaw::VotesVolatile) {
+            return None;
+        }
+        Some(write)
     }
 
     pub(crate) fn store(&mut self, instance: InstanceId, record: Record) -> Write {
@@ -146,12 +150,18 @@ impl Replica {
     pub(crate) fn may_vote(&self, instance: InstanceId, ballot: Ballot) -> Result<Record, Refusal> {
         let record = self.records.get(&instance).cloned();
         let record = record.unwrap_or_else(|| Record::unseen(instance));
-        let joined = Refusal::Joined(record.bal);
-        match &record.vote {
-            Some(vote) if vote.status == Status::Committed => Err(Refusal::Committed),
-            _ if self.flaw == Some(Flaw::BallotsUnchecked) => Ok(record),
-            _ if ballot < record.bal => Err(joined),
-            _ => Ok(record),
+        if let Some(vote) = &record.vote
+            && vote.status == Status::Committed
+        {
+            return Err(Refusal::Committed);
         }
+
+        if self.flaw == Some(Flaw::BallotsUnchecked) {
+            return Ok(record);
+        }
+        if ballot < record.bal {
+            return Err(Refusal::Joined(record.bal));
+        }
+        Ok(record)
     }
 }

@@ -21,8 +21,12 @@ impl Raft {
             return;
         };
         let acknowledged = leader.acknowledged.acknowledge(&member, index);
-        let is_own_term = self.log.term(acknowledged) == Some(self.term);
-        if is_own_term || self.flaw == Some(Flaw::OldTermCounted) {
+
+        let mut is_own_term = self.log.term(acknowledged) == Some(self.term);
+        if self.flaw == Some(Flaw::OldTermCounted) {
+            is_own_term = true;
+        }
+        if is_own_term {
             self.commit_to(acknowledged);
         }
     }

@@ -94,13 +94,13 @@ impl Members {
     pub(crate) fn quorums_with(&self, flaw: Option<Flaw>) -> Quorums<NodeId> {
         let majority = |members: &Addresses| {
             let ids = members.keys().copied();
-            if flaw == Some(Flaw::SmallQuorum)
-                && let Ok(small) = Quorums::at_least(members.len() / 2, ids.clone())
-            {
-                return small;
+            if flaw == Some(Flaw::SmallQuorum) {
+                let small = Quorums::at_least(members.len() / 2, ids.clone());
+                return small.unwrap_or_else(|_| Quorums::majority(ids));
             }
             Quorums::majority(ids)
         };
+
         match &self.next {
             Some(next) => majority(&self.members).and(majority(next)),
             None => majority(&self.members),

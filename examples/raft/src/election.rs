@@ -37,11 +37,13 @@ impl Raft {
         let Some(term) = self.term.checked_add(1) else {
             return;
         };
+
         self.restart_timer();
         self.term = term;
         self.voted_for = Some(self.id);
         self.role = Role::Candidate(self.no_votes());
         self.write_hard_state();
+
         if self.flaw == Some(Flaw::VoteNotPersisted) {
             self.ask_for_votes();
         }
@@ -81,14 +83,23 @@ impl Raft {
             index: request.last_log_index,
             term: request.last_log_term,
         };
-        let up_to_date = self.log.is_not_ahead_of(last) || self.flaw == Some(Flaw::LogNotCompared);
-        let is_old = request.term < self.term && self.flaw != Some(Flaw::TermNotChecked);
+        let mut up_to_date = self.log.is_not_ahead_of(last);
+        let mut is_old = request.term < self.term;
+
+        if self.flaw == Some(Flaw::LogNotCompared) {
+            up_to_date = true;
+        }
+        if self.flaw == Some(Flaw::TermNotChecked) {
+            is_old = false;
+        }
+
         if is_old || self.has_leader() {
             return false;
         }
         if request.pre_vote {
             return up_to_date && request.term > self.term;
         }
+
         if request.term > self.term {
             self.become_follower(request.term, None);
         }

@@ -18,26 +18,32 @@ impl Raft {
     /// Starts a membership change, unless one is in progress.
     pub(crate) fn change_members(&mut self, ticket: Ticket, next: Configuration) {
         let addresses = next.members.iter();
-        let addresses = addresses.map(|it| (NodeId::new(it.id), &it.address));
+        let addresses = addresses.map(|member| (NodeId::new(member.id), &member.address));
         let is_malformed = next.members.is_empty()
             || !next.next.is_empty()
             || Manager::check_nodes(addresses).is_err();
         if is_malformed {
-            return self.answer(ticket, Outcome::Refusal(Refusal::Malformed.into()));
+            self.answer(ticket, Outcome::Refusal(Refusal::Malformed.into()));
+            return;
         }
+
         let (index, members) = self.log.configuration();
         // Until its first entry commits, a leader does not know which configuration is committed.
         let is_settled = matches!(&self.role, Role::Leader(leader)
             if self.commit_index >= leader.first_index.max(*index) && !members.is_joint());
         if !is_settled {
-            return self.answer(ticket, Outcome::Refusal(Refusal::ChangeUnderWay.into()));
+            self.answer(ticket, Outcome::Refusal(Refusal::ChangeUnderWay.into()));
+            return;
         }
+
         let next = Members::from(next);
-        let first = match self.flaw {
-            Some(Flaw::NoJointConfiguration) => next,
-            _ => members.joint_with(next),
-        };
-        self.propose(ticket, Payload::Configuration((&first).into()));
+        if self.flaw == Some(Flaw::NoJointConfiguration) {
+            self.propose(ticket, Payload::Configuration((&next).into()));
+            return;
+        }
+
+        let joint = members.joint_with(next);
+        self.propose(ticket, Payload::Configuration((&joint).into()));
     }
 
     /// Continues a change once its joint configuration is committed. A leader that is no longer a

@@ -299,12 +299,18 @@ impl Raft {
 
     /// Accepts `from` as the leader of `term`. Returns `false` if the term is stale.
     pub(crate) fn follow(&mut self, from: NodeId, term: u64) -> Result<bool, Violation> {
-        if term < self.term && self.flaw != Some(Flaw::TermNotChecked) {
+        let mut is_old = term < self.term;
+        if self.flaw == Some(Flaw::TermNotChecked) {
+            is_old = false;
+        }
+
+        if is_old {
             return Ok(false);
         }
         if self.is_leader() && term == self.term {
             return Err(Violation::TwoLeaders(from));
         }
+
         self.become_follower(term, Some(from));
         self.restart_timer();
         Ok(true)
@@ -317,14 +323,16 @@ impl Raft {
     }
 
     pub(crate) fn write_hard_state(&mut self) {
-        if self.flaw != Some(Flaw::VoteNotPersisted) {
-            let voted_for = self.voted_for.map_or(0, NodeId::get);
-            let state = HardState {
-                term: self.term,
-                voted_for,
-            };
-            self.write(Write::HardState(state));
+        if self.flaw == Some(Flaw::VoteNotPersisted) {
+            return;
         }
+
+        let voted_for = self.voted_for.map_or(0, NodeId::get);
+        let state = HardState {
+            term: self.term,
+            voted_for,
+        };
+        self.write(Write::HardState(state));
     }
 
     pub(crate) fn write(&mut self, write: Write) {

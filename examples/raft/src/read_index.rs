@@ -29,10 +29,12 @@ impl Raft {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        let sequence = match self.flaw {
-            Some(Flaw::ReadWithoutRound) => 0,
-            _ => leader.sequence + 1,
-        };
+
+        let mut sequence = leader.sequence + 1;
+        if self.flaw == Some(Flaw::ReadWithoutRound) {
+            sequence = 0;
+        }
+
         leader.reads.push_back(Read {
             ticket,
             key,

@@ -391,10 +391,12 @@ impl World {
             asked,
             reply: Some(reply?),
         };
-        let held = match self.flaw {
-            Some(Flaw::AnswerBeforeDisk) => Some(flight),
-            _ => self.server(to).disk.hold(flight),
-        };
+        if self.flaw == Some(Flaw::AnswerBeforeDisk) {
+            self.flights.push(flight);
+            return Ok(());
+        }
+
+        let held = self.server(to).disk.hold(flight);
         self.flights.extend(held);
         Ok(())
     }
