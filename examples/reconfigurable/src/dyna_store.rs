@@ -49,17 +49,22 @@ impl<A: Access> Reconfigurable for DynaStore<A> {
                 newest.advance(known.stored.take().unwrap_or_default());
             }
             if known.cur.is_none() && known.next.is_empty() {
-                let is_read = operation == Operation::Read;
-                if is_read && front.behind().next().is_none() && session.has(Flaw::NoWriteBack) {
-                    return Ok(newest);
+                if session.flaw == Some(Flaw::NoWriteBack) {
+                    let is_read = operation == Operation::Read;
+                    if is_read && front.behind().next().is_none() {
+                        return Ok(newest);
+                    }
                 }
-                if session.has(Flaw::EarlyCur) {
+                if session.flaw == Some(Flaw::EarlyCur) {
                     session.install(DYNA_STORE, &front).await?;
                 }
+
                 // WriteInView
                 newest = session.value(&mut operation, newest)?;
                 let at = DYNA_STORE.at(&this);
-                known = session.write_s(at.clone(), newest.clone(), None).await?;
+                known = session
+                    .write_value(at.clone(), newest.clone(), None)
+                    .await?;
                 if known.cur.is_none() && known.next.is_empty() {
                     session.install(DYNA_STORE, &front).await?;
                     return Ok(newest);
@@ -68,7 +73,7 @@ impl<A: Access> Reconfigurable for DynaStore<A> {
                 // them back so that the next scan finds them, whichever replicas it reads.
                 let next = std::mem::take(&mut known.next);
                 if known.cur.is_none() {
-                    known.cur = session.write_n(at, next).await?.cur;
+                    known.cur = session.write_successors(at, next).await?.cur;
                 }
             }
             if let Some(cur) = known.cur {
@@ -100,7 +105,7 @@ impl<A: Access> DynaStore<A> {
             return Ok(known);
         }
         let at = DYNA_STORE.at(this);
-        self.0.write_n(at, vec![next.clone()]).await
+        self.0.write_successors(at, vec![next.clone()]).await
     }
 
     /// Scans the proposals. All non-empty scans have one proposal in common.
@@ -109,7 +114,11 @@ impl<A: Access> DynaStore<A> {
     /// second collect finds it.
     async fn scan(&self, this: &Blueprint) -> Outcome<Known, A> {
         let known = self.collect(this).await?;
-        if known.cur.is_some() || known.next.is_empty() || self.0.has(Flaw::OneCollect) {
+        if self.0.flaw == Some(Flaw::OneCollect) {
+            return Ok(known);
+        }
+
+        if known.cur.is_some() || known.next.is_empty() {
             return Ok(known);
         }
         self.collect(this).await
@@ -117,12 +126,12 @@ impl<A: Access> DynaStore<A> {
 
     /// Reads all proposals and the value. Later collects return at least these proposals.
     async fn collect(&self, this: &Blueprint) -> Outcome<Known, A> {
-        let known = self.0.read_s(DYNA_STORE.at(this)).await?;
+        let known = self.0.read_state(DYNA_STORE.at(this)).await?;
         if known.cur.is_some() || known.next.is_empty() {
             return Ok(known);
         }
         let at = DYNA_STORE.at(this);
-        let written = self.0.write_n(at, known.next.clone()).await?;
+        let written = self.0.write_successors(at, known.next.clone()).await?;
         Ok(Known {
             cur: written.cur,
             ..known

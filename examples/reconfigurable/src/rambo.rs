@@ -65,19 +65,24 @@ impl<A: Access> Rambo<A> {
         let mut newest = Known::default();
         let mut queried = Vec::new();
         while let Some(this) = outside(&active, &queried) {
-            let known = self.0.read_s(RAMBO.at(&this)).await?;
+            let known = self.0.read_state(RAMBO.at(&this)).await?;
             active.learn(&known);
             newest.merge(known);
             queried.push(this);
         }
         let newest = newest.stored.unwrap_or_default();
-        if operation == Operation::Read && self.0.has(Flaw::NoWriteBack) {
-            return Ok(newest);
+
+        if self.0.flaw == Some(Flaw::NoWriteBack) {
+            let is_read = operation == Operation::Read;
+            if is_read {
+                return Ok(newest);
+            }
         }
+
         let stored = self.0.value(&mut operation, newest)?;
         let mut propagated = Vec::new();
         while let Some(this) = outside(&active, &propagated) {
-            let known = self.0.write_s(RAMBO.at(&this), stored.clone(), None);
+            let known = self.0.write_value(RAMBO.at(&this), stored.clone(), None);
             active.learn(&known.await?);
             propagated.push(this);
         }
@@ -91,7 +96,7 @@ impl<A: Access> Rambo<A> {
             let this = active.last().clone();
             let proposal = self.0.propose(&this, change)?;
             if let Some(next) = self.decide(&mut active, &this, proposal).await? {
-                let known = self.0.write_n(RAMBO.at(&this), vec![next]).await?;
+                let known = self.0.write_successors(RAMBO.at(&this), vec![next]).await?;
                 active.learn(&known);
             }
         }
@@ -220,9 +225,14 @@ impl Request for AcceptRequest {
     fn apply(self, this: &Blueprint, register: &mut Register) -> Promise {
         let request = self.vote.unwrap_or_default();
         let ballot = request.ballot.unwrap_or_default();
-        let is_unchecked = register.flaw() == Some(Flaw::BallotUnchecked);
+        let flaw = register.flaw();
+
         Promise::after(this, register, |promised, vote| {
-            if is_unchecked || ballot.order() >= promised.order() {
+            let mut may_vote = ballot.order() >= promised.order();
+            if flaw == Some(Flaw::BallotUnchecked) {
+                may_vote = true;
+            }
+            if may_vote {
                 *promised = ballot;
                 *vote = Some(request);
             }

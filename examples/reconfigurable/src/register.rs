@@ -131,8 +131,15 @@ impl Register {
         let state = self.configurations.entry(this.clone()).or_default();
         let before = state.clone();
         change(state);
-        let voted = (state.promised, &state.vote) != (before.promised, &before.vote);
-        if *state != before && !(voted && self.flaw == Some(Flaw::VotesNotPersisted)) {
+
+        if self.flaw == Some(Flaw::VotesNotPersisted) {
+            let voted = state.promised != before.promised || state.vote != before.vote;
+            if voted {
+                return;
+            }
+        }
+
+        if *state != before {
             self.writes
                 .push((this.encode_to_vec(), Some(state.encode_to_vec())));
         }

@@ -19,8 +19,8 @@ pub trait Request: Sized + Clone + Send + Sync + 'static {
     /// Returns the blueprints in the request.
     fn blueprints(&self) -> Vec<Option<&Blueprint>>;
 
-    /// Applies the request at a replica that has not abandoned the configuration `this`.
-    fn apply(self, this: &Blueprint, register: &mut Register) -> Self::Reply;
+    /// Applies the request at a replica that has not abandoned `configuration`.
+    fn apply(self, configuration: &Blueprint, register: &mut Register) -> Self::Reply;
 
     /// Calls the replicas.
     fn call(self, replicas: &RegisterConfiguration) -> AggregateCall<Self::Method>;
@@ -41,16 +41,23 @@ pub trait Request: Sized + Clone + Send + Sync + 'static {
         if !blueprints.all(Blueprint::is_normal) {
             return Err(InvalidRequest::NotNormal);
         }
-        let this = self.at().and_then(|at| at.this.clone());
-        let this = this.filter(|this| this.is_normal() && this.members().next().is_some());
-        let this = this.ok_or(InvalidRequest::NoConfiguration)?;
-        Ok(match register.newer_than(&this) {
-            Some(cur) => Self::Reply::from(Known {
-                cur: Some(cur),
+
+        let Some(configuration) = self.at().and_then(|at| at.this.clone()) else {
+            return Err(InvalidRequest::NoConfiguration);
+        };
+        if !configuration.is_normal() || configuration.members().next().is_none() {
+            return Err(InvalidRequest::NoConfiguration);
+        }
+
+        if let Some(installed) = register.newer_than(&configuration) {
+            let redirect = Known {
+                cur: Some(installed),
                 ..Known::default()
-            }),
-            None => self.apply(&this, register),
-        })
+            };
+            return Ok(redirect.into());
+        }
+
+        Ok(self.apply(&configuration, register))
     }
 }
 

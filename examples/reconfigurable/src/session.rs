@@ -14,6 +14,13 @@ use crate::proto::{Algorithm, At, Blueprint, Known, NewCur, Read, Stored, Tag, W
 use crate::reconfigurable::{Operation, OperationError};
 use crate::request::{Reply, Request};
 
+/// The stand-in for a missing configuration. It has no quorums, so a call to it fails.
+const NO_REPLICAS: &Blueprint = &Blueprint {
+    added: Vec::new(),
+    removed: Vec::new(),
+    threshold: None,
+};
+
 /// A client of one algorithm's register.
 #[derive(Debug)]
 pub struct Session<A> {
@@ -23,7 +30,7 @@ pub struct Session<A> {
     /// The highest tag or ballot number this client has issued. Keeps concurrent operations
     /// distinct.
     last_number: AtomicU64,
-    flaw: Option<Flaw>,
+    pub(crate) flaw: Option<Flaw>,
 }
 
 /// The outcome of a client's step.
@@ -60,10 +67,6 @@ impl<A: Access> Session<A> {
         &self.access
     }
 
-    pub(crate) fn has(&self, flaw: Flaw) -> bool {
-        self.flaw == Some(flaw)
-    }
-
     /// Returns a reconfiguration's change, or an empty change for other operations.
     pub(crate) fn change(&self, operation: &Operation) -> Outcome<Blueprint, A> {
         match operation {
@@ -74,8 +77,12 @@ impl<A: Access> Session<A> {
     }
 
     /// Merges a client's change into a configuration. Fails if no replica would remain.
-    pub(crate) fn propose(&self, this: &Blueprint, change: &Blueprint) -> Outcome<Blueprint, A> {
-        let proposal = this.merge(change);
+    pub(crate) fn propose(
+        &self,
+        configuration: &Blueprint,
+        change: &Blueprint,
+    ) -> Outcome<Blueprint, A> {
+        let proposal = configuration.merge(change);
         self.quorums(&proposal)?;
         Ok(proposal)
     }
@@ -85,56 +92,66 @@ impl<A: Access> Session<A> {
     /// From then on, a write only has to propagate the newest value to the last configuration, as a
     /// read does.
     pub(crate) fn value(&self, operation: &mut Operation, newest: Stored) -> Outcome<Stored, A> {
-        match operation {
-            Operation::Write(value) => {
-                let number = self.number_after(newest.order().0);
-                let number = number.ok_or(OperationError::NoGreaterTag)?;
-                let writer = self.id;
-                let tag = Some(Tag { number, writer });
-                let value = std::mem::take(value);
-                *operation = Operation::Read;
-                Ok(Stored { tag, value })
+        if self.flaw == Some(Flaw::NoStateTransfer) {
+            let is_reconfiguration = matches!(operation, Operation::Reconfigure(_));
+            if is_reconfiguration {
+                return Ok(Stored::default());
             }
-            Operation::Reconfigure(_) if self.has(Flaw::NoStateTransfer) => Ok(Stored::default()),
-            _ => Ok(newest),
         }
+
+        let Operation::Write(value) = operation else {
+            return Ok(newest);
+        };
+
+        let (seen, _) = newest.order();
+        let number = self
+            .number_after(seen)
+            .ok_or(OperationError::NoGreaterTag)?;
+        let stored = Stored {
+            tag: Some(Tag {
+                number,
+                writer: self.id,
+            }),
+            value: std::mem::take(value),
+        };
+
+        *operation = Operation::Read;
+        Ok(stored)
     }
 
-    /// Reads the state of a configuration's replicas.
-    pub(crate) async fn read_s(&self, at: At) -> Outcome<Known, A> {
-        let quorums = self.quorums(this(&at))?;
+    /// Reads the state of a configuration's replicas, with the method `ReadS`.
+    pub(crate) async fn read_state(&self, at: At) -> Outcome<Known, A> {
+        let quorums = self.quorums(at.configuration())?;
         let request = Read { at: Some(at) };
-        let known = self.call_quorum(request, quorums.reads()).await?;
-        Ok(merged(known))
+        let replies = self.call_quorum(request, quorums.reads()).await?;
+        Ok(merged(replies))
     }
 
-    /// Stores a value in a configuration.
-    pub(crate) async fn write_s(
+    /// Stores a value in a configuration, with the method `WriteS`.
+    pub(crate) async fn write_value(
         &self,
         at: At,
         stored: Stored,
-        la_state: Option<Blueprint>,
+        lattice_state: Option<Blueprint>,
     ) -> Outcome<Known, A> {
-        let at = Some(at);
-        let stored = Some(stored);
-        let known = self
-            .call(Write {
-                at,
-                stored,
-                la_state,
-            })
-            .await?;
-        if self.has(Flaw::NextUnchecked) {
-            Ok(Known::default())
-        } else {
-            Ok(merged(known))
+        let request = Write {
+            at: Some(at),
+            stored: Some(stored),
+            la_state: lattice_state,
+        };
+        let replies = self.call(request).await?;
+
+        if self.flaw == Some(Flaw::NextUnchecked) {
+            return Ok(Known::default());
         }
+        Ok(merged(replies))
     }
 
-    /// Records a configuration's successors at its replicas.
-    pub(crate) async fn write_n(&self, at: At, next: Vec<Blueprint>) -> Outcome<Known, A> {
-        let at = Some(at);
-        Ok(merged(self.call(WriteNext { at, next }).await?))
+    /// Records a configuration's successors at its replicas, with the method `WriteN`.
+    pub(crate) async fn write_successors(&self, at: At, next: Vec<Blueprint>) -> Outcome<Known, A> {
+        let request = WriteNext { at: Some(at), next };
+        let replies = self.call(request).await?;
+        Ok(merged(replies))
     }
 
     /// Ends an operation by installing the front's last configuration, where a quorum has the
@@ -142,34 +159,39 @@ impl<A: Access> Session<A> {
     /// replica that was ever removed is notified too, so that it can redirect clients with a stale
     /// configuration.
     pub(crate) async fn install(&self, algorithm: Algorithm, front: &Front) -> Outcome<(), A> {
-        let cur = front.last();
+        let last = front.last();
         let mut replicas: BTreeSet<NodeId> = front.behind().collect();
         if !replicas.is_empty() {
-            replicas.extend(cur.members());
-            replicas.extend(cur.removed.iter().copied().map(NodeId::new));
-            let at = Some(algorithm.at(cur));
-            let quorums = self.quorums(cur)?;
+            replicas.extend(last.members());
+            replicas.extend(last.removed.iter().copied().map(NodeId::new));
             let replicas = replicas.into_iter().collect();
-            let request = NewCur { at };
-            let told = self.access.call(replicas, request, quorums.writes()).await;
-            told.map_err(|error| self.failed(error))?;
+
+            let request = NewCur {
+                at: Some(algorithm.at(last)),
+            };
+            let quorums = self.quorums(last)?;
+            self.access
+                .call(replicas, request, quorums.writes())
+                .await
+                .map_err(|error| self.failed(error))?;
         }
-        self.learn_installed(cur);
+
+        self.learn_installed(last);
         Ok(())
     }
 
     /// Remembers an installed configuration for later operations.
-    pub(crate) fn learn_installed(&self, cur: &Blueprint) {
+    pub(crate) fn learn_installed(&self, installed: &Blueprint) {
         let mut known = self.lock();
-        if known.rank() < cur.rank() {
-            *known = cur.clone();
+        if known.rank() < installed.rank() {
+            *known = installed.clone();
         }
     }
 
     /// Calls a write quorum of the request's configuration.
     pub(crate) async fn call<R: Request>(&self, request: R) -> Outcome<Vec<R::Reply>, A> {
-        let this = request.at().map(this).cloned().unwrap_or_default();
-        let quorums = self.quorums(&this)?;
+        let configuration = request.at().map_or(NO_REPLICAS, At::configuration);
+        let quorums = self.quorums(configuration)?;
         self.call_quorum(request, quorums.writes()).await
     }
 
@@ -179,14 +201,19 @@ impl<A: Access> Session<A> {
         quorums: &Quorums<NodeId>,
     ) -> Outcome<Vec<R::Reply>, A> {
         let replicas = quorums.nodes().to_vec();
-        let few = self.has(Flaw::SmallQuorum).then(|| half(&replicas));
-        let quorums = few.as_ref().unwrap_or(quorums);
+        if self.flaw == Some(Flaw::SmallQuorum) {
+            let small = Quorums::at_least(replicas.len() / 2, replicas.iter().copied())
+                .unwrap_or_else(|_| Quorums::majority(replicas.iter().copied()));
+            let replies = self.access.call(replicas, request, &small).await;
+            return replies.map_err(|error| self.failed(error));
+        }
+
         let replies = self.access.call(replicas, request, quorums).await;
         replies.map_err(|error| self.failed(error))
     }
 
-    fn quorums(&self, this: &Blueprint) -> Outcome<ReadWrite<NodeId>, A> {
-        this.quorums().map_err(OperationError::NoReplicas)
+    fn quorums(&self, configuration: &Blueprint) -> Outcome<ReadWrite<NodeId>, A> {
+        configuration.quorums().map_err(OperationError::NoReplicas)
     }
 
     fn failed(&self, error: A::Error) -> OperationError<A::Error> {
@@ -200,6 +227,7 @@ impl<A: Access> Session<A> {
         let last = self
             .last_number
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
+        // `fetch_update` returns the previous number.
         last.ok().and_then(next)
     }
 
@@ -211,27 +239,19 @@ impl<A: Access> Session<A> {
 
 impl Algorithm {
     /// Returns the algorithm's register in a configuration.
-    pub(crate) fn at(self, this: &Blueprint) -> At {
+    pub(crate) fn at(self, configuration: &Blueprint) -> At {
         At {
             algorithm: self.into(),
-            this: Some(this.clone()),
+            this: Some(configuration.clone()),
         }
     }
 }
 
-fn this(at: &At) -> &Blueprint {
-    const NONE: &Blueprint = &Blueprint {
-        added: Vec::new(),
-        removed: Vec::new(),
-        threshold: None,
-    };
-    at.this.as_ref().unwrap_or(NONE)
-}
-
-/// Returns quorums that are one replica smaller than a majority.
-fn half(replicas: &[NodeId]) -> Quorums<NodeId> {
-    let few = Quorums::at_least(replicas.len() / 2, replicas.iter().copied());
-    few.unwrap_or_else(|_| Quorums::majority(replicas.iter().copied()))
+impl At {
+    /// Returns the configuration that a request targets.
+    fn configuration(&self) -> &Blueprint {
+        self.this.as_ref().unwrap_or(NO_REPLICAS)
+    }
 }
 
 /// Merges the states that the replicas reported.

@@ -53,9 +53,10 @@ impl<A: Access> SmartMerge<A> {
     async fn agree(&self, change: &Blueprint) -> Outcome<Blueprint, A> {
         let mut front = Front::new(self.0.configuration());
         let mut proposal = self.0.propose(front.first(), change)?;
-        if self.0.has(Flaw::NoLatticeAgreement) {
+        if self.0.flaw == Some(Flaw::NoLatticeAgreement) {
             return Ok(proposal);
         }
+
         loop {
             let this = front.first().clone();
             let request = LaProposal {

@@ -40,7 +40,7 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
         let mut newest = Stored::default();
         loop {
             let this = front.first().clone();
-            let mut known = session.read_s(SP_SN_STORE.at(&this)).await?;
+            let mut known = session.read_state(SP_SN_STORE.at(&this)).await?;
             let proposed = known.next.iter().chain([&this]);
             proposal = proposed.fold(proposal, |all, it| all.merge(it));
             if known.cur.is_none() && proposal != this {
@@ -48,7 +48,7 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
                 self.speculate(&mut front, &this, &mut proposal).await?;
                 // A quorum now stores proposals, so a write to this configuration is either read
                 // here or sees them.
-                known = session.read_s(SP_SN_STORE.at(&this)).await?;
+                known = session.read_state(SP_SN_STORE.at(&this)).await?;
                 front.leave(&this);
             }
             newest.advance(known.stored.unwrap_or_default());
@@ -58,16 +58,20 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
             if !front.is(&this) {
                 continue;
             }
-            let is_read = operation == Operation::Read;
-            if is_read && front.behind().next().is_none() && session.has(Flaw::NoWriteBack) {
-                return Ok(newest);
+
+            if session.flaw == Some(Flaw::NoWriteBack) {
+                let is_read = operation == Operation::Read;
+                if is_read && front.behind().next().is_none() {
+                    return Ok(newest);
+                }
             }
-            if session.has(Flaw::EarlyCur) {
+            if session.flaw == Some(Flaw::EarlyCur) {
                 session.install(SP_SN_STORE, &front).await?;
             }
+
             newest = session.value(&mut operation, newest)?;
             let at = SP_SN_STORE.at(&this);
-            let known = session.write_s(at, newest.clone(), None).await?;
+            let known = session.write_value(at, newest.clone(), None).await?;
             if let Some(cur) = &known.cur {
                 front.advance(cur);
             } else if known.next.is_empty() {
@@ -105,9 +109,13 @@ impl<A: Access> SpSnStore<A> {
                 front.advance(&cur);
                 break;
             }
+
             let proposals = || replies.iter().flat_map(|reply| &reply.proposals);
-            let is_alone = proposals().all(|other| other == proposal);
-            let commit = is_alone || self.0.has(Flaw::EagerCommit);
+            let mut commit = proposals().all(|other| other == proposal);
+            if self.0.flaw == Some(Flaw::EagerCommit) {
+                commit = true;
+            }
+
             let collect = proposals().fold(proposal.clone(), |all, it| all.merge(it));
             let request = Collect {
                 at: Some(SP_SN_STORE.at(this)),

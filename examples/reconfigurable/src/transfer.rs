@@ -28,10 +28,11 @@ pub(crate) async fn transfer<A: Access>(
         let at = algorithm.at(&this);
         let is_left = next != this;
         let known = if is_left {
-            session.write_n(at, vec![next]).await?
+            session.write_successors(at, vec![next]).await?
         } else {
-            session.read_s(at).await?
+            session.read_state(at).await?
         };
+
         front.learn(&known);
         newest.merge(known);
         if is_left {
@@ -40,18 +41,23 @@ pub(crate) async fn transfer<A: Access>(
         if !front.is(&this) {
             continue;
         }
-        let is_read = operation == Operation::Read;
-        if is_read && front.behind().next().is_none() && session.has(Flaw::NoWriteBack) {
-            return Ok(newest.stored.unwrap_or_default());
+
+        if session.flaw == Some(Flaw::NoWriteBack) {
+            let is_read = operation == Operation::Read;
+            if is_read && front.behind().next().is_none() {
+                return Ok(newest.stored.unwrap_or_default());
+            }
         }
-        if session.has(Flaw::EarlyCur) {
+        if session.flaw == Some(Flaw::EarlyCur) {
             session.install(algorithm, &front).await?;
         }
+
         let stored = newest.stored.take().unwrap_or_default();
         let stored = session.value(&mut operation, stored)?;
         newest.stored = Some(stored.clone());
+
         let at = algorithm.at(&this);
-        let known = session.write_s(at, stored.clone(), newest.la_state.clone());
+        let known = session.write_value(at, stored.clone(), newest.la_state.clone());
         front.learn(&known.await?);
         if front.is(&this) {
             session.install(algorithm, &front).await?;
