@@ -4,7 +4,8 @@ use std::error::Error;
 use std::fs;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
 
 use flate2::read::GzDecoder;
 use gorums_faults::processes::Process;
@@ -17,6 +18,18 @@ use crate::run::run_in;
 /// The number of times that a process is killed while it creates its file.
 const KILLS: u32 = 20;
 
+/// The time that a new process gets to create its file, even on a busy machine.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+
+// `Processes` takes a member's index, which counts from 0. File names and messages have its id,
+// which counts from 1.
+const MEMBER_1: usize = 0;
+const MEMBER_2: usize = 1;
+const MEMBER_3: usize = 2;
+const MEMBER_4: usize = 3;
+const MEMBER_5: usize = 4;
+
+/// Part of the error with which member 3 refuses to start after it has lost state.
 const LOST: &str = "3.redb is not the latest state of member 3";
 
 /// A program under test, and the client commands that exercise its state.
@@ -44,10 +57,12 @@ impl DurabilityChecks<'_> {
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
         members.restart_all()?;
         self.client(dir.path(), &members, self.read, "hello again")?;
-        members.kill(2)?;
+
+        members.kill(MEMBER_3)?;
         self.client(dir.path(), &members, self.write, "")?;
+
         fs::remove_file(dir.path().join("3.redb"))?;
-        contains_all(&members.refusal(2)?, &[LOST])
+        contains_all(&members.refusal(MEMBER_3)?, &[LOST])
     }
 
     /// Checks that three members resume from the format 2 files in `packed`, with their data and
@@ -63,9 +78,10 @@ impl DurabilityChecks<'_> {
         let dir = unpack(packed)?;
         let file = |name: &str| dir.path().join(name);
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
-        members.restart(0)?;
+
+        members.restart(MEMBER_1)?;
         fs::rename(file("3.redb"), file("latest"))?;
-        contains_all(&members.refusal(2)?, &[LOST])?;
+        contains_all(&members.refusal(MEMBER_3)?, &[LOST])?;
         fs::rename(file("latest"), file("3.redb"))?;
 
         members.restart_all()?;
@@ -84,17 +100,20 @@ impl DurabilityChecks<'_> {
     pub fn accepts_unknown_members(&self, packed: &Path) -> Outcome {
         let dir = unpack(packed)?;
         let mut members = Processes::on_sockets(self.binary, dir.path(), 5);
-        for at in [3, 0, 4] {
-            members.restart(at)?;
+        for member in [MEMBER_4, MEMBER_1, MEMBER_5] {
+            members.restart(member)?;
         }
-        members.kill(3)?;
-        members.restart(3)?;
+        members.kill(MEMBER_4)?;
+        members.restart(MEMBER_4)?;
 
         // Having met member 5, member 1 is a witness for it.
-        members.kill(3)?;
-        members.kill(4)?;
+        members.kill(MEMBER_4)?;
+        members.kill(MEMBER_5)?;
         fs::remove_file(dir.path().join("5.redb"))?;
-        contains_all(&members.refusal(4)?, &["member 1 has seen a later state"])
+        contains_all(
+            &members.refusal(MEMBER_5)?,
+            &["member 1 has seen a later state"],
+        )
     }
 
     /// Checks that `--new` admits an empty member, even to a witness that is down, and that a later
@@ -108,18 +127,20 @@ impl DurabilityChecks<'_> {
         let file = dir.path().join("3.redb");
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
         members.restart_all()?;
-        members.kill(1)?;
-        members.kill(2)?;
-        fs::remove_file(&file)?;
-        Process::new(members.command(2, &["--new"])).start()?;
 
-        members.kill(0)?;
-        members.restart(1)?;
-        members.restart(2)?;
-        self.client(dir.path(), &members, self.write, "")?;
-        members.kill(2)?;
+        members.kill(MEMBER_2)?;
+        members.kill(MEMBER_3)?;
         fs::remove_file(&file)?;
-        contains_all(&members.refusal(2)?, &[LOST, "--new"])
+        Process::new(members.command(MEMBER_3, &["--new"])).start()?;
+
+        members.kill(MEMBER_1)?;
+        members.restart(MEMBER_2)?;
+        members.restart(MEMBER_3)?;
+        self.client(dir.path(), &members, self.write, "")?;
+
+        members.kill(MEMBER_3)?;
+        fs::remove_file(&file)?;
+        contains_all(&members.refusal(MEMBER_3)?, &[LOST, "--new"])
     }
 
     /// Checks that the members remember their cluster's name, and refuse a client with another name
@@ -132,11 +153,12 @@ impl DurabilityChecks<'_> {
         let dir = tempfile::tempdir()?;
         let all = Processes::on_sockets(self.binary, dir.path(), 4);
         let mut founders = all.first(3);
-        for at in 0..3 {
-            Process::new(founders.command(at, &["--cluster", "prod"])).start()?;
+        for member in [MEMBER_1, MEMBER_2, MEMBER_3] {
+            Process::new(founders.command(member, &["--cluster", "prod"])).start()?;
         }
         founders.restart_all()?;
         self.client(dir.path(), &founders, self.write, "")?;
+
         let peers = peer::argument(founders.peers());
         let arguments = ["client", "--peers", &peers, "--cluster", "test"];
         let output = run_in(dir.path(), self.binary, &arguments, self.write)?;
@@ -145,11 +167,15 @@ impl DurabilityChecks<'_> {
             &[r#""prod""#, r#""test""#],
         )?;
 
-        founders.kill(2)?;
-        let mut stranger = all.command(3, &["--cluster", "prod"]);
-        let mut stranger = stranger.stderr(Stdio::piped()).spawn()?;
-        let (log, mut warning) = (stranger.stderr.take().ok_or("no pipe")?, String::new());
+        founders.kill(MEMBER_3)?;
+        let mut stranger = all
+            .command(MEMBER_4, &["--cluster", "prod"])
+            .stderr(Stdio::piped())
+            .spawn()?;
+        let log = stranger.stderr.take().ok_or("no pipe")?;
+
         // Member 3 is down, so there is a warning even if the others accept the stranger.
+        let mut warning = String::new();
         BufReader::new(log).read_line(&mut warning)?;
         stranger.kill()?;
         stranger.wait()?;
@@ -165,15 +191,18 @@ impl DurabilityChecks<'_> {
         let dir = tempfile::tempdir()?;
         let file = |name: &str| dir.path().join(name);
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+
         // Member 1 meets member 3, and member 2 does not.
-        members.restart(0)?;
-        members.restart(2)?;
-        members.kill(2)?;
-        members.restart(1)?;
+        members.restart(MEMBER_1)?;
+        members.restart(MEMBER_3)?;
+        members.kill(MEMBER_3)?;
+        members.restart(MEMBER_2)?;
+
         fs::rename(file("3.redb"), file("latest"))?;
-        contains_all(&members.refusal(2)?, &[LOST])?;
+        contains_all(&members.refusal(MEMBER_3)?, &[LOST])?;
+
         fs::rename(file("latest"), file("3.redb"))?;
-        Ok(members.restart(2)?)
+        Ok(members.restart(MEMBER_3)?)
     }
 
     /// Checks that a member that cannot write its file reports the I/O error, and starts once the
@@ -185,20 +214,22 @@ impl DurabilityChecks<'_> {
     pub fn reports_io_errors(&self, packed: &Path) -> Outcome {
         let dir = unpack(packed)?;
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+
         let output = Command::new("sh")
             .args([
                 "-c",
                 r#"trap '' XFSZ; ulimit -f 0; exec "$0" "$@""#,
                 self.binary,
             ])
-            .args(members.command(0, &[]).get_args())
+            .args(members.command(MEMBER_1, &[]).get_args())
             .current_dir(dir.path())
             .output()?;
         contains_all(
             &String::from_utf8(output.stderr)?,
             &["cannot open", "File too large"],
         )?;
-        Ok(members.restart(0)?)
+
+        Ok(members.restart(MEMBER_1)?)
     }
 
     /// Checks that a member starts after being killed while it created its file.
@@ -210,18 +241,22 @@ impl DurabilityChecks<'_> {
         for kill in 0..KILLS {
             let dir = tempfile::tempdir()?;
             let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
-            let mut first = members.command(0, &[]).spawn()?;
-            // Alternate between killing after and before the file is renamed.
-            let name = if kill % 2 == 0 { "1.redb" } else { "" };
-            while !dir.path().join(name).exists() || fs::read_dir(dir.path())?.next().is_none() {
-                std::hint::spin_loop();
+            let file = dir.path().join("1.redb");
+            let mut child = members.command(MEMBER_1, &[]).spawn()?;
+
+            // Alternate between killing after and before the file gets its final name.
+            if kill % 2 == 0 {
+                wait_for_file(&mut child, || Ok(file.exists()))?;
+                if !fs::read(&file)?.starts_with(b"redb") {
+                    return Err("an incomplete file has the final name".into());
+                }
+            } else {
+                wait_for_file(&mut child, || Ok(fs::read_dir(&dir)?.next().is_some()))?;
             }
-            if kill % 2 == 0 && !fs::read(dir.path().join(name))?.starts_with(b"redb") {
-                return Err("an incomplete file has the final name".into());
-            }
-            first.kill()?;
-            first.wait()?;
-            members.restart(0)?;
+            child.kill()?;
+            child.wait()?;
+
+            members.restart(MEMBER_1)?;
         }
         Ok(())
     }
@@ -239,27 +274,31 @@ impl DurabilityChecks<'_> {
         members.restart_all()?;
         self.client(dir.path(), &members, self.write, "")?;
 
-        members.kill(2)?;
+        members.kill(MEMBER_3)?;
         fs::copy(file("3.redb"), file("old"))?;
-        members.restart(2)?;
-        members.kill(2)?;
+        members.restart(MEMBER_3)?;
+        members.kill(MEMBER_3)?;
         fs::copy(file("3.redb"), file("latest"))?;
 
         let lost = [LOST, remedy];
         fs::remove_file(file("3.redb"))?;
-        contains_all(&members.refusal(2)?, &lost)?;
+        contains_all(&members.refusal(MEMBER_3)?, &lost)?;
         fs::copy(file("old"), file("3.redb"))?;
         // Retrying must not erase the evidence.
         for _ in 0..3 {
-            contains_all(&members.refusal(2)?, &lost)?;
+            contains_all(&members.refusal(MEMBER_3)?, &lost)?;
         }
+
         fs::write(file("3.redb"), &fs::read(file("latest"))?[1..])?;
-        contains_all(&members.refusal(2)?, &["3.redb is damaged", "move it away"])?;
+        contains_all(
+            &members.refusal(MEMBER_3)?,
+            &["3.redb is damaged", "move it away"],
+        )?;
 
         self.client(dir.path(), &members, self.write, "")?;
         fs::copy(file("latest"), file("3.redb"))?;
-        members.restart(2)?;
-        members.kill(0)?;
+        members.restart(MEMBER_3)?;
+        members.kill(MEMBER_1)?;
         self.client(dir.path(), &members, self.write, "")
     }
 
@@ -278,6 +317,7 @@ impl DurabilityChecks<'_> {
         let peers = peer::argument(members.peers());
         let arguments = ["client", "--peers", &peers, "--timeout", "10000"];
         let output = run_in(dir, self.binary, &arguments, command)?;
+
         contains_all(std::str::from_utf8(&output.stdout)?, &[expected])?;
         if !output.status.success() {
             return Err(String::from_utf8(output.stderr)?.into());
@@ -294,11 +334,31 @@ impl DurabilityChecks<'_> {
 pub fn unpack(packed: &Path) -> io::Result<TempDir> {
     let dir = tempfile::tempdir()?;
     for id in 1..=3 {
-        let packed = fs::File::open(packed.join(format!("{id}.redb.gz")))?;
+        let compressed = fs::File::open(packed.join(format!("{id}.redb.gz")))?;
         let mut file = fs::File::create(dir.path().join(format!("{id}.redb")))?;
-        io::copy(&mut GzDecoder::new(packed), &mut file)?;
+        io::copy(&mut GzDecoder::new(compressed), &mut file)?;
     }
     Ok(dir)
+}
+
+/// Waits until `exists` finds the file that `child` creates. Fails if the child exits first, or
+/// takes longer than [`START_TIMEOUT`].
+fn wait_for_file(child: &mut Child, exists: impl Fn() -> io::Result<bool>) -> Outcome {
+    let deadline = Instant::now() + START_TIMEOUT;
+    while !exists()? {
+        if let Some(status) = child.try_wait()? {
+            return Err(format!("the member exited before it created its file ({status})").into());
+        }
+        if Instant::now() >= deadline {
+            child.kill()?;
+            child.wait()?;
+            return Err(format!("the member created no file within {START_TIMEOUT:?}").into());
+        }
+
+        // A sleep could miss the short time in which the file is incomplete.
+        std::hint::spin_loop();
+    }
+    Ok(())
 }
 
 fn contains_all(text: &str, parts: &[&str]) -> Outcome {
