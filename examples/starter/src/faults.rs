@@ -43,13 +43,19 @@ impl gorums_faults::Client for Client {
 /// Checks that the latest operation saw no older state than the operations that returned before it
 /// started.
 fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
-    let entries = history.entries().iter();
-    let returned = entries.filter_map(|entry| Some((entry.invoked, entry.returned.as_ref()?)));
-    let Some((invoked, last)) = returned.clone().max_by_key(|(_, returned)| returned.at) else {
+    let completed = history
+        .entries()
+        .iter()
+        .filter_map(|entry| Some((entry.invoked, entry.returned.as_ref()?)));
+    let Some((invoked, last)) = completed.clone().max_by_key(|(_, returned)| returned.at) else {
         return Ok(());
     };
-    let before = returned.filter(|(_, earlier)| earlier.at < invoked);
-    match before.map(|(_, earlier)| earlier.outcome).max() {
+
+    let newest_before = completed
+        .filter(|(_, returned)| returned.at < invoked)
+        .map(|(_, returned)| returned.outcome)
+        .max();
+    match newest_before {
         Some(seen) if seen > last.outcome => Err(format!("{seen:?} was lost")),
         _ => Ok(()),
     }
@@ -58,11 +64,11 @@ fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
 #[test]
 fn no_state_is_lost_under_faults() {
     Simulation::seeds(0..20, |_| {
-        let replica = |_: &_, disk: Disk| {
+        let start_replica = |_: &_, disk: Disk| {
             let replica = Replica::open(disk.into()).expect("the stored state is valid");
             RegisterReplicaServer::new(replica)
         };
         let clients = Clients::new(4, Client::new).invariant(nothing_is_lost);
-        Simulation::new(3, replica, clients).tolerates(1)
+        Simulation::new(3, start_replica, clients).tolerates(1)
     });
 }

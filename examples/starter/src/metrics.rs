@@ -22,9 +22,11 @@ pub static METRICS: LazyLock<Metrics> = LazyLock::new(Metrics::new);
 pub async fn serve(address: &str) -> std::io::Result<SocketAddr> {
     let listener = TcpListener::bind(address).await?;
     let bound = listener.local_addr()?;
+
     let mut registry = Registry::default();
     registry.register_collector(Box::new(METRICS.clone()));
     let registry = Arc::new(registry);
+
     let scrape = get(move || async move {
         let mut encoded = String::new();
         match text::encode(&mut encoded, &registry) {
@@ -32,6 +34,7 @@ pub async fn serve(address: &str) -> std::io::Result<SocketAddr> {
             Err(_) => Err(StatusCode::INTERNAL_SERVER_ERROR),
         }
     });
+
     let routes = Router::new().route("/metrics", scrape);
     tokio::spawn(async { axum::serve(listener, routes).await });
     Ok(bound)
@@ -46,6 +49,7 @@ mod tests {
     async fn response_is_openmetrics() -> io::Result<()> {
         let mut connection = TcpStream::connect(super::serve("127.0.0.1:0").await?)?;
         connection.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
+
         let response = io::read_to_string(connection)?;
         assert!(response.contains("content-type: application/openmetrics-text"));
         assert!(response.ends_with("# EOF\n"));

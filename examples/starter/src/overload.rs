@@ -28,6 +28,7 @@ impl Backend for SlowDisk {
         if batch != Batch::new() {
             *busy_until = Instant::now().max(*busy_until) + WRITE_TIME;
         }
+
         let written = sleep_until(*busy_until);
         tokio::spawn(async move {
             written.await;
@@ -56,8 +57,12 @@ async fn overloaded_disks_still_complete_writes() {
             sleep(WRITE_TIME).await;
         }
     }
+
     // The disks can take 1,000 of the last 2,000 writes.
     let results = join_all(writes.split_off(2800)).await;
-    let successes = results.iter().filter(|it| matches!(it, Ok(true))).count();
+    let successes = results
+        .iter()
+        .filter(|result| matches!(result, Ok(true)))
+        .count();
     assert!(successes >= 800, "{successes} writes succeeded");
 }
