@@ -78,11 +78,17 @@ pub(crate) async fn answer(
         }
         Command::NestedWrite { entry } => {
             let storage = client.all();
-            let written = storage
+            let replies = storage
                 .write_nested_multicast(entry.to_request())
-                .majority();
-            let (some, all) = (written.await?.len(), storage.configuration().size());
-            Ok(writeln!(out, "{entry} (sent by {some} of {all} replicas)")?)
+                .majority()
+                .await?;
+
+            let senders = replies.len();
+            let all = storage.configuration().size();
+            Ok(writeln!(
+                out,
+                "{entry} (sent by {senders} of {all} replicas)"
+            )?)
         }
         Command::Watch { key } => watch(client, key, out).await,
         Command::Peers => {
@@ -114,9 +120,11 @@ async fn quorum(storage: &Storage, call: Quorum, out: &mut impl Write) -> Result
         }
         Quorum::Write(entry) => {
             let written = storage.write_qc(entry.to_request()).with_node_ids().await?;
-            entry.check(written.value.new)?;
-            let (some, all) = (written.node_ids.len(), storage.configuration().size());
-            writeln!(out, "{entry} ({some} of {all} replicas)")?;
+            entry.check_accepted(written.value.new)?;
+
+            let replied = written.node_ids.len();
+            let all = storage.configuration().size();
+            writeln!(out, "{entry} ({replied} of {all} replicas)")?;
         }
     }
     Ok(())
@@ -125,11 +133,13 @@ async fn quorum(storage: &Storage, call: Quorum, out: &mut impl Write) -> Result
 /// Asks the replicas to report new values of a key.
 async fn watch(client: &Client, key: String, out: &mut impl Write) -> Result<(), Failure> {
     client.watch(key.clone());
+
     let membership = client.membership();
     let calls = membership.nodes().map(|replica| {
         let request = WatchRequest { key: key.clone() };
         async move { replica.watch(request).await }
     });
+
     let mut watching = 0;
     let mut failure = None;
     for outcome in join_all(calls).await {
@@ -138,9 +148,12 @@ async fn watch(client: &Client, key: String, out: &mut impl Write) -> Result<(),
             Err(error) => failure = Some(error),
         }
     }
-    if let (0, Some(error)) = (watching, failure) {
+    if watching == 0
+        && let Some(error) = failure
+    {
         return Err(error.into());
     }
+
     let replicas = membership.configuration().size();
     Ok(writeln!(
         out,
@@ -163,7 +176,7 @@ async fn rpc(
         }
         Rpc::Write(entry) => {
             let written = storage.write_rpc(entry.to_request()).await?;
-            entry.check(written.new)?;
+            entry.check_accepted(written.new)?;
             writeln!(out, "{entry} (at {})", name(client, storage.as_node()))?;
         }
     }
@@ -198,7 +211,7 @@ impl Entry {
     }
 
     /// Fails unless the replicas accepted the value as `new`.
-    fn check(&self, new: bool) -> Result<(), Failure> {
+    fn check_accepted(&self, new: bool) -> Result<(), Failure> {
         if new {
             return Ok(());
         }
@@ -217,15 +230,19 @@ fn nodes(client: &Client, out: &mut impl Write) -> io::Result<()> {
     let nodes = client.status().nodes;
     let width = nodes.iter().map(|node| node.address.len()).max();
     let width = width.unwrap_or_default();
+
     for (position, node) in nodes.into_iter().enumerate() {
-        let (id, address) = (node.node_id, node.address);
-        let latency = node
-            .latency
-            .map_or("-".to_owned(), |it| format!("{it:.1?}"));
-        let error = node
-            .last_error
-            .map(|it| format!("  {:?}", it.status.code()));
-        let error = error.unwrap_or_default();
+        let id = node.node_id;
+        let address = node.address;
+        let latency = match node.latency {
+            Some(latency) => format!("{latency:.1?}"),
+            None => "-".to_owned(),
+        };
+        let error = match node.last_error {
+            Some(error) => format!("  {:?}", error.status.code()),
+            None => String::new(),
+        };
+
         match client.numbering() {
             Numbering::Ids => write!(out, "{id:<2}")?,
             Numbering::ZeroBased => write!(out, "{position:>2}  {id:>10}")?,
@@ -236,8 +253,8 @@ fn nodes(client: &Client, out: &mut impl Write) -> io::Result<()> {
 }
 
 fn help(out: &mut impl Write) -> io::Result<()> {
-    for (usage, does) in COMMANDS.iter().chain([&EXIT]) {
-        writeln!(out, "{usage}\n    {does}")?;
+    for (usage, description) in COMMANDS.iter().chain([&EXIT]) {
+        writeln!(out, "{usage}\n    {description}")?;
     }
     Ok(())
 }

@@ -143,20 +143,18 @@ impl<T: FromStr<Err: Display>> FromStr for List<T> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let is_padding = |c: char| c.is_whitespace() || c == '\u{feff}';
-        let is_separator = |c: char| c.is_whitespace() || c == ';' || c == '|';
         let entries = text.split(',').map(|entry| entry.trim_matches(is_padding));
         let mut list = Vec::new();
         for entry in entries.filter(|entry| !entry.is_empty()) {
-            if entry.contains(is_separator) && !entry.starts_with("unix:") {
+            if entry.contains(is_wrong_separator) && !entry.starts_with("unix:") {
                 return Err("separate the entries with commas".to_owned());
             }
-            list.push(
-                entry
-                    .parse()
-                    .map_err(|error| format!("{entry:?}: {error}"))?,
-            );
+            let item = entry
+                .parse()
+                .map_err(|error| format!("{entry:?}: {error}"))?;
+            list.push(item);
         }
+
         if list.is_empty() {
             return Err("the list is empty".to_owned());
         }
@@ -171,6 +169,16 @@ impl<T> IntoIterator for List<T> {
     fn into_iter(self) -> Self::IntoIter {
         self.0.into_iter()
     }
+}
+
+fn is_padding(c: char) -> bool {
+    const BYTE_ORDER_MARK: char = '\u{feff}';
+    c.is_whitespace() || c == BYTE_ORDER_MARK
+}
+
+/// Returns whether a user may have typed `c` in place of a comma.
+fn is_wrong_separator(c: char) -> bool {
+    c.is_whitespace() || c == ';' || c == '|'
 }
 
 #[cfg(test)]
@@ -191,8 +199,10 @@ mod tests {
                 let args = Args::try_parse_from(words.chain([list]));
                 args.map(|args| format!("{args:?}"))
             };
+
             let plain = list.trim_end_matches(',').replace(' ', "");
             assert_eq!(parse(list).unwrap(), parse(&plain).unwrap());
+
             for separator in [";", " "] {
                 let error = parse(&plain.replace(',', separator)).unwrap_err();
                 assert!(error.to_string().contains("with commas"), "{error}");
@@ -207,6 +217,7 @@ mod tests {
             let words = "storage serve".split(' ').chain(arguments.split(' '));
             Args::try_parse_from(words)
         };
+
         for good in [
             "--addr a:1",
             "--id 1 --peers 1=a:1",
@@ -214,6 +225,7 @@ mod tests {
         ] {
             assert!(parse(good).is_ok(), "{good}");
         }
+
         for bad in [
             "--id 1",
             "--peers 1=a:1",

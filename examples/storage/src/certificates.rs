@@ -1,7 +1,9 @@
 //! Creates test certificates for members and clients.
 
 use std::fs;
-use std::io;
+use std::io::{self, Write};
+#[cfg(unix)]
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use rcgen::{
@@ -50,12 +52,12 @@ impl Directory {
 /// Writes a certificate for each member and one for clients, signed by the directory's CA.
 pub(crate) fn make(options: &Certificates) -> Result<(), CertificatesError> {
     let directory = Directory(options.dir.clone());
-    let access = |source| CertificatesError::File {
+    fs::create_dir_all(&options.dir).map_err(|source| CertificatesError::File {
         path: options.dir.clone(),
         source,
-    };
-    fs::create_dir_all(&options.dir).map_err(access)?;
+    })?;
     let ca = load_or_create_ca(&directory)?;
+
     let hosts: Vec<String> = options.hosts.iter().cloned().flatten().collect();
     for id in options.ids.iter().cloned().flatten() {
         let uri = format!("gorums://node/{id}");
@@ -63,6 +65,7 @@ pub(crate) fn make(options: &Certificates) -> Result<(), CertificatesError> {
         issue(&ca, &path, &format!("node {id}"), Some(uri), &hosts)?;
         println!("{}: member {id}", path.display());
     }
+
     let path = directory.client();
     issue(&ca, &path, "client", None, &[])?;
     println!("{}: clients", path.display());
@@ -72,28 +75,35 @@ pub(crate) fn make(options: &Certificates) -> Result<(), CertificatesError> {
 type Ca = Issuer<'static, KeyPair>;
 
 fn load_or_create_ca(directory: &Directory) -> Result<Ca, CertificatesError> {
-    let (path, certificate) = (directory.ca_key(), directory.ca());
-    let what = "the CA certificate";
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params
         .distinguished_name
         .push(DnType::CommonName, "storage example");
+
+    let path = directory.ca_key();
     let key = match fs::read_to_string(&path) {
-        Ok(pem) => KeyPair::from_pem(&pem).map_err(|error| invalid(what, error))?,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let key = KeyPair::generate().map_err(|error| invalid(what, error))?;
-            write(&path, &key.serialize_pem())?;
-            let signed = params.self_signed(&key);
-            let signed = signed.map_err(|error| invalid(what, error))?;
-            write(&certificate, &signed.pem())?;
-            println!("{}: the authority", certificate.display());
-            key
-        }
+        Ok(pem) => KeyPair::from_pem(&pem).map_err(invalid_ca)?,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => create_ca(directory, &params)?,
         Err(source) => return Err(CertificatesError::File { path, source }),
     };
     Ok(Issuer::new(params, key))
+}
+
+/// Writes the private key and the certificate of a new CA, and returns the key.
+fn create_ca(
+    directory: &Directory,
+    params: &CertificateParams,
+) -> Result<KeyPair, CertificatesError> {
+    let key = KeyPair::generate().map_err(invalid_ca)?;
+    write(&directory.ca_key(), &key.serialize_pem())?;
+
+    let certificate = params.self_signed(&key).map_err(invalid_ca)?;
+    let path = directory.ca();
+    write(&path, &certificate.pem())?;
+    println!("{}: the authority", path.display());
+    Ok(key)
 }
 
 /// Writes a new certificate and its private key to `path`.
@@ -104,27 +114,38 @@ fn issue(
     uri: Option<String>,
     hosts: &[String],
 ) -> Result<(), CertificatesError> {
-    let make = || {
-        let mut params = CertificateParams::new(hosts)?;
-        if let Some(uri) = uri {
-            params.subject_alt_names.push(SanType::URI(uri.try_into()?));
-        }
-        params.distinguished_name.push(DnType::CommonName, name);
-        // Members act as both servers and clients.
-        params.extended_key_usages = vec![
-            ExtendedKeyUsagePurpose::ServerAuth,
-            ExtendedKeyUsagePurpose::ClientAuth,
-        ];
-        let key = KeyPair::generate()?;
-        let certificate = params.signed_by(&key, ca)?;
-        Ok(certificate.pem() + &key.serialize_pem())
-    };
-    let pem = make().map_err(|error| invalid(&format!("the certificate of {name}"), error))?;
+    let pem = generate_pem(ca, name, uri, hosts).map_err(|source| CertificatesError::Invalid {
+        what: format!("the certificate of {name}"),
+        source,
+    })?;
     write(path, &pem)
 }
 
-fn invalid(what: &str, source: rcgen::Error) -> CertificatesError {
-    let what = what.to_owned();
+/// Returns a new certificate, followed by its private key.
+fn generate_pem(
+    ca: &Ca,
+    name: &str,
+    uri: Option<String>,
+    hosts: &[String],
+) -> Result<String, rcgen::Error> {
+    let mut params = CertificateParams::new(hosts)?;
+    if let Some(uri) = uri {
+        params.subject_alt_names.push(SanType::URI(uri.try_into()?));
+    }
+    params.distinguished_name.push(DnType::CommonName, name);
+    // Members act as both servers and clients.
+    params.extended_key_usages = vec![
+        ExtendedKeyUsagePurpose::ServerAuth,
+        ExtendedKeyUsagePurpose::ClientAuth,
+    ];
+
+    let key = KeyPair::generate()?;
+    let certificate = params.signed_by(&key, ca)?;
+    Ok(certificate.pem() + &key.serialize_pem())
+}
+
+fn invalid_ca(source: rcgen::Error) -> CertificatesError {
+    let what = "the CA certificate".to_owned();
     CertificatesError::Invalid { what, source }
 }
 
@@ -133,12 +154,13 @@ fn write(path: &Path, text: &str) -> Result<(), CertificatesError> {
     let mut options = fs::OpenOptions::new();
     options.write(true).create(true).truncate(true);
     #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let new = path.with_extension("new");
+    options.mode(0o600);
+
+    let temporary = path.with_extension("new");
     let written = options
-        .open(&new)
-        .and_then(|mut file| io::Write::write_all(&mut file, text.as_bytes()))
-        .and_then(|()| fs::rename(&new, path));
+        .open(&temporary)
+        .and_then(|mut file| file.write_all(text.as_bytes()))
+        .and_then(|()| fs::rename(&temporary, path));
     written.map_err(|source| CertificatesError::File {
         path: path.to_owned(),
         source,

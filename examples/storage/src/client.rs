@@ -49,6 +49,7 @@ impl Client {
             .serve(watch.server())
             .connect_lazy()
             .await?;
+
         tokio::spawn(watch.clone().renew(manager.clone()));
         Ok(Self {
             manager,
@@ -68,19 +69,21 @@ impl Client {
 
     /// Returns a stub for all replicas.
     pub(crate) fn all(&self) -> Storage {
-        self.on(self.replicas())
+        self.stub(self.replicas())
     }
 
     /// Returns a stub for a selection such as `1,3`.
     pub(crate) fn some(&self, selection: &str) -> Result<Storage, SelectionError> {
         let selected = self.numbering.many(selection, &self.ids())?;
-        Ok(self.on(self.manager.configuration_of(selected)?))
+        Ok(self.stub(self.manager.configuration_of(selected)?))
     }
 
     /// Returns a stub for one replica.
     pub(crate) fn one(&self, replica: &str) -> Result<StorageNode, SelectionError> {
-        let node = self.all().node(self.numbering.one(replica, &self.ids())?);
-        node.map_err(|_| SelectionError::Unknown(replica.to_string()))
+        let id = self.numbering.one(replica, &self.ids())?;
+        self.all()
+            .node(id)
+            .map_err(|_| SelectionError::Unknown(replica.to_string()))
     }
 
     /// Returns the nodes whose connectivity the prompt reports.
@@ -110,7 +113,7 @@ impl Client {
         self.replicas().node_ids().collect()
     }
 
-    fn on(&self, replicas: Configuration) -> Storage {
+    fn stub(&self, replicas: Configuration) -> Storage {
         let majority = Majority::of(&replicas);
         let storage = StorageConfiguration::new(replicas).with_spec(majority);
         storage.with_options(self.options())

@@ -252,7 +252,7 @@ mod tests {
     #[test]
     fn invalid_command_reports_usage_or_name() {
         let usage = CommandError::Usage;
-        for (line, why) in [
+        for (line, error) in [
             ("qc", usage(QC)),
             ("qc write k", usage(QC)),
             ("qc read a b", usage(QC)),
@@ -269,7 +269,7 @@ mod tests {
             ("nodes all", usage(NODES)),
             ("reed k", CommandError::Unknown("reed".to_string())),
         ] {
-            assert_eq!(parse(line), Err(why), "{line:?}");
+            assert_eq!(parse(line), Err(error), "{line:?}");
         }
     }
 }

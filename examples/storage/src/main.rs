@@ -62,11 +62,13 @@ fn run(args: Args) -> Result<ExitCode, Error> {
     } else {
         Numbering::Ids
     };
+
     let metrics = Metrics::new();
     if let Some(address) = args.metrics {
         let bound = runtime.block_on(metrics::serve(&address, &metrics))?;
         eprintln!("metrics on http://{bound}/metrics");
     }
+
     match args.mode {
         None => {
             let cluster = runtime.block_on(Cluster::start(args.replicas, |system, _| {
@@ -87,18 +89,19 @@ fn run(args: Args) -> Result<ExitCode, Error> {
             Ok(ExitCode::SUCCESS)
         }
         Some(Mode::Client { peers, addrs, tls }) => {
-            let numbered = (1..).zip(addrs.into_iter().flatten());
-            let numbered = numbered.map(|(id, address)| Peer { id, address });
+            let numbered = addrs
+                .into_iter()
+                .flatten()
+                .zip(1..)
+                .map(|(address, id)| Peer { id, address });
             let peers: Vec<Peer> = peers.into_iter().flatten().chain(numbered).collect();
-            let tls = tls.map(|directory| tls::client(&Directory(directory)));
-            let connecting = Client::connect(
-                &peers,
-                tls.transpose()?,
-                transport,
-                timeout,
-                numbering,
-                &metrics,
-            );
+            let credentials = match tls {
+                Some(directory) => Some(tls::client(&Directory(directory))?),
+                None => None,
+            };
+
+            let connecting =
+                Client::connect(&peers, credentials, transport, timeout, numbering, &metrics);
             let client = runtime.block_on(connecting)?;
             Ok(prompt::run(&runtime, &client)?)
         }

@@ -40,6 +40,7 @@ impl Member {
         if let Some(credentials) = credentials {
             builder = builder.tls(credentials);
         }
+
         let system = builder.bind().await?;
         let running = system.serve(services(&system, metrics))?;
         Ok(Self { system, running })

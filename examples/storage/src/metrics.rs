@@ -24,9 +24,11 @@ pub(crate) async fn serve(address: &str, metrics: &Metrics) -> Result<SocketAddr
     };
     let listener = TcpListener::bind(address).await.map_err(failed)?;
     let bound = listener.local_addr().map_err(failed)?;
+
     let mut registry = Registry::default();
     registry.register_collector(Box::new(metrics.clone()));
     let registry = Arc::new(registry);
+
     let scrape = get(move || {
         let registry = Arc::clone(&registry);
         async move {
@@ -39,6 +41,7 @@ pub(crate) async fn serve(address: &str, metrics: &Metrics) -> Result<SocketAddr
             (status, [(CONTENT_TYPE, OPEN_METRICS)], encoded)
         }
     });
+
     let routes = axum::Router::new().route("/metrics", scrape);
     tokio::spawn(async { axum::serve(listener, routes).await });
     Ok(bound)

@@ -19,6 +19,7 @@ pub(crate) fn run(runtime: &Runtime, client: &Client) -> Result<ExitCode, Prompt
         &COMMANDS,
         async |words, out| answer(client, Command::parse(words)?, out).await,
     );
+
     runtime.block_on(client.shutdown());
     exit
 }

@@ -46,6 +46,7 @@ impl StorageQuorumSpec for Majority {
             .messages()
             .max_by_key(|reply| (reply.ok, written_at(&reply.time)))?
             .clone();
+
         Some(if replies.form(&self.quorums) {
             Correction::last(newest, level)
         } else {
@@ -89,6 +90,7 @@ mod tests {
         let spec = majority_of(4);
         let mut replies = testing::replies([at(2), at(3)]);
         assert_eq!(spec.read_qc_qf(&mut replies), None);
+
         replies.extend([(NodeId::new(3), at(1))]);
         assert_eq!(spec.read_qc_qf(&mut replies), Some(at(3)));
     }
@@ -99,6 +101,7 @@ mod tests {
         let mut replies = testing::replies([at(2)]);
         let first = spec.read_correctable_qf(&mut replies).expect("a level");
         assert_eq!(first, Correction::preliminary(at(2), 1));
+
         replies.extend([(NodeId::new(2), at(1))]);
         let second = spec.read_correctable_qf(&mut replies).expect("a level");
         assert_eq!(second, Correction::last(at(2), 2));

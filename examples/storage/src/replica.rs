@@ -60,6 +60,7 @@ impl Replica {
     fn store(&self, request: WriteRequest) -> WriteResponse {
         let WriteRequest { key, value, time } = request;
         let register = Register { value, time };
+
         let new = match self.registers().entry(key) {
             Entry::Vacant(entry) => {
                 entry.insert(register);
@@ -172,6 +173,7 @@ pub(crate) fn services(clients: Clients, system: Option<&System>) -> Router {
         members,
         manager: system.map(System::manager).cloned(),
     }));
+
     Router::new()
         .add_replica(StorageReplicaServer::new(replica.clone()))
         .add_replica(MembershipReplicaServer::new(replica))

@@ -35,8 +35,10 @@ pub(crate) enum SelectionError {
 impl Numbering {
     /// Resolves the number of one replica in `all`.
     pub(crate) fn one(self, text: &str, all: &[NodeId]) -> Result<NodeId, SelectionError> {
-        let not_a_number = |_| SelectionError::NotANumber(text.to_owned());
-        let number: u32 = text.parse().map_err(not_a_number)?;
+        let Ok(number) = text.parse::<u32>() else {
+            return Err(SelectionError::NotANumber(text.to_owned()));
+        };
+
         let found = match self {
             Self::Ids if number == 0 => return Err(SelectionError::ZeroId),
             Self::Ids => all.iter().find(|id| id.get() == number),
@@ -55,13 +57,15 @@ impl Numbering {
                 selected.push(self.one(part, all)?);
                 continue;
             }
+
             let range = match self {
-                Self::Ids if part.contains(':') => Err(SelectionError::HalfOpenIds(text.into())),
-                Self::Ids => id_range(part, all).ok_or(SelectionError::InvalidIds(text.into())),
-                Self::ZeroBased => {
-                    position_range(part, all).ok_or(SelectionError::InvalidPositions(text.into()))
+                Self::Ids if part.contains(':') => {
+                    return Err(SelectionError::HalfOpenIds(text.into()));
                 }
-            }?;
+                Self::Ids => id_range(part, all).ok_or(SelectionError::InvalidIds(text.into()))?,
+                Self::ZeroBased => position_range(part, all)
+                    .ok_or(SelectionError::InvalidPositions(text.into()))?,
+            };
             if range.is_empty() {
                 return Err(SelectionError::Unknown(part.to_owned()));
             }
@@ -74,21 +78,34 @@ impl Numbering {
 /// Resolves `FIRST-LAST`. Returns `None` if the range is malformed.
 fn id_range(text: &str, all: &[NodeId]) -> Option<Vec<NodeId>> {
     let (first, last) = text.split_once('-')?;
-    let range = first.parse::<u32>().ok()?..=last.parse().ok()?;
+    let first: u32 = first.parse().ok()?;
+    let last: u32 = last.parse().ok()?;
+    let range = first..=last;
+    if range.is_empty() {
+        return None;
+    }
+
     let ids = all.iter().filter(|id| range.contains(&id.get()));
-    (!range.is_empty()).then(|| ids.copied().collect())
+    Some(ids.copied().collect())
 }
 
 /// Resolves `[START]:[END]`. Returns `None` if the range is malformed, and no replicas if it
 /// exceeds the list.
 fn position_range(text: &str, all: &[NodeId]) -> Option<Vec<NodeId>> {
-    let bound = |text: &str, default| match text {
-        "" => Some(default),
-        text => text.parse::<usize>().ok(),
-    };
     let (start, end) = text.split_once(':')?;
-    let range = bound(start, 0)?..bound(end, all.len())?;
-    (!range.is_empty()).then(|| all.get(range).unwrap_or_default().to_vec())
+    let start = match start {
+        "" => 0,
+        number => number.parse().ok()?,
+    };
+    let end = match end {
+        "" => all.len(),
+        number => number.parse().ok()?,
+    };
+    if start >= end {
+        return None;
+    }
+
+    Some(all.get(start..end).unwrap_or_default().to_vec())
 }
 
 #[cfg(test)]
@@ -137,6 +154,7 @@ mod tests {
                 assert!(error.contains(hint), "{text}: {error}");
             }
         }
+
         assert_eq!(
             Ids.one("one", &[]),
             Err(SelectionError::NotANumber("one".into()))

@@ -17,52 +17,72 @@ use crate::tls::MemberFiles;
 /// Runs one replica until SIGINT or SIGTERM, and records its calls in `metrics`.
 pub(crate) async fn run(options: Serve, metrics: &Metrics) -> Result<(), Error> {
     let stop = told_to_end().map_err(Error::Signals)?;
-    match options {
-        Serve {
-            addr: Some(address),
-            ..
-        } => {
-            let clients = Clients::with_options(|options| options.metrics(metrics));
-            let services = replica::services(clients, None);
-            let server = Server::new(services).metrics(metrics);
-            let server = server.bind(address).await?;
-            println!("serving on {}", server.listen_address());
-            server.serve_until(stop).await?;
-        }
-        Serve {
-            id: Some(id),
-            peers,
-            listen,
-            cluster,
-            tls,
-            ..
-        } => {
-            log_warnings();
-            let files = tls.map(|directory| MemberFiles::read(Directory(directory), id));
-            let files = files.transpose()?;
-            let credentials = files.as_ref().map(MemberFiles::credentials).transpose()?;
-            let members: Vec<_> = peers
-                .into_iter()
-                .flatten()
-                .map(|peer| (peer.id, peer.address))
-                .collect();
-            let member = Member::start(id, &members, listen, cluster, credentials, metrics).await?;
-            if let Some(address) = member.address() {
-                println!("member {id} is serving on {address}");
-            }
-            let events = tokio::spawn(member::print_events(member.connectivity()));
-            let renewed = files.map(|files| tokio::spawn(files.reload(member.system())));
-            stop.await;
-            if let Some(renewed) = renewed {
-                renewed.abort();
-            }
-            member.stop().await?;
-            // The event stream ends when the member stops.
-            let _ = events.await;
-        }
+
+    if let Some(address) = options.addr {
+        run_standalone(address, metrics, stop).await
+    } else if let Some(id) = options.id {
+        run_member(id, options, metrics, stop).await
+    } else {
         // clap requires either `--addr` or `--id`.
-        Serve { .. } => {}
+        Ok(())
     }
+}
+
+/// Runs a replica without peers until `stop` completes.
+async fn run_standalone(
+    address: String,
+    metrics: &Metrics,
+    stop: impl Future<Output = ()> + Send,
+) -> Result<(), Error> {
+    let clients = Clients::with_options(|options| options.metrics(metrics));
+    let services = replica::services(clients, None);
+    let server = Server::new(services).metrics(metrics).bind(address).await?;
+    println!("serving on {}", server.listen_address());
+
+    server.serve_until(stop).await?;
+    Ok(())
+}
+
+/// Runs member `id` of a cluster until `stop` completes.
+async fn run_member(
+    id: u32,
+    options: Serve,
+    metrics: &Metrics,
+    stop: impl Future<Output = ()>,
+) -> Result<(), Error> {
+    log_warnings();
+
+    let files = match options.tls {
+        Some(directory) => Some(MemberFiles::read(Directory(directory), id)?),
+        None => None,
+    };
+    let credentials = files.as_ref().map(MemberFiles::credentials).transpose()?;
+
+    let peers = options.peers.into_iter().flatten();
+    let members: Vec<_> = peers.map(|peer| (peer.id, peer.address)).collect();
+    let member = Member::start(
+        id,
+        &members,
+        options.listen,
+        options.cluster,
+        credentials,
+        metrics,
+    )
+    .await?;
+    if let Some(address) = member.address() {
+        println!("member {id} is serving on {address}");
+    }
+
+    let events = tokio::spawn(member::print_events(member.connectivity()));
+    let reloader = files.map(|files| tokio::spawn(files.reload(member.system())));
+    stop.await;
+
+    if let Some(reloader) = reloader {
+        reloader.abort();
+    }
+    member.stop().await?;
+    // The event stream ends when the member stops.
+    let _ = events.await;
     Ok(())
 }
 

@@ -86,25 +86,28 @@ impl MemberFiles {
     pub(crate) async fn reload(mut self, system: System) {
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
-            let path = self.path.display();
+
             match Files::read(&self.directory, &self.path) {
                 Ok(files) if files == self.used => {}
                 Ok(files) => {
                     // Store invalid content too, so that it is reported only once.
                     self.used = files;
-                    let replaced = self.credentials().map_err(|error| error.to_string());
-                    let replaced = replaced.and_then(|credentials| {
-                        let replaced = system.replace_credentials(credentials);
-                        replaced.map_err(|error| format!("{path}: {error}"))
-                    });
-                    match replaced {
-                        Ok(()) => println!("new connections use the new {path}"),
+                    match self.install(&system) {
+                        Ok(()) => println!("new connections use the new {}", self.path.display()),
                         Err(error) => eprintln!("storage: keeping the old certificates: {error}"),
                     }
                 }
                 Err(error) => eprintln!("storage: {error}"),
             }
         }
+    }
+
+    /// Makes `system` use the certificates that were read last.
+    fn install(&self, system: &System) -> Result<(), String> {
+        let credentials = self.credentials().map_err(|error| error.to_string())?;
+        system
+            .replace_credentials(credentials)
+            .map_err(|error| format!("{}: {error}", self.path.display()))
     }
 }
 

@@ -46,6 +46,7 @@ impl Watch {
             if !event.is_connected() {
                 continue;
             }
+
             let replica = MembershipNode::new(node);
             let keys = self.state().keys.clone();
             for key in keys {
@@ -56,11 +57,12 @@ impl Watch {
     }
 
     /// Records a report, and returns whether it is the first for its write.
-    fn is_first(&self, written: &WriteRequest) -> bool {
+    fn record(&self, written: &WriteRequest) -> bool {
         let mut state = self.state();
         if state.seen.contains(written) {
             return false;
         }
+
         if state.seen.len() == MAX_SEEN_REPORTS {
             state.seen.remove(0);
         }
@@ -75,7 +77,8 @@ impl Watch {
 
 impl WatcherReplica for Watch {
     async fn written(&self, _: &Context, written: WriteRequest) {
-        if self.is_first(&written) {
+        let is_first = self.record(&written);
+        if is_first {
             notice(format!("{} = {} (watched)", written.key, written.value));
         }
     }
@@ -100,17 +103,17 @@ mod tests {
         let watch = Watch::default();
         let writes = [written("a", 1), written("b", 2), written("a", 3)];
         for write in &writes {
-            assert!(watch.is_first(write));
-            assert!(!watch.is_first(write));
+            assert!(watch.record(write));
+            assert!(!watch.record(write));
         }
-        assert!(writes.iter().all(|write| !watch.is_first(write)));
+        assert!(writes.iter().all(|write| !watch.record(write)));
     }
 
     #[test]
     fn seen_reports_are_bounded() {
         let watch = Watch::default();
         for seconds in 0..1000 {
-            assert!(watch.is_first(&written("a", seconds)));
+            assert!(watch.record(&written("a", seconds)));
         }
         assert_eq!(watch.state().seen.len(), MAX_SEEN_REPORTS);
     }

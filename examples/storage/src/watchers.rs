@@ -32,9 +32,12 @@ impl Watchers {
         let caller = ctx.caller().ok_or_else(|| {
             Status::failed_precondition("watch requires a client that accepts reverse calls")
         })?;
+
+        // Forget the watches of clients that have disconnected.
         let connected = self.clients.connectivity().connected();
         let mut keys = self.keys();
         keys.retain(|id, _| connected.contains(id));
+
         let watched = keys.entry(caller.id()).or_default();
         if watched.len() >= MAX_KEYS_PER_CLIENT {
             return Err(Status::resource_exhausted(format!(
@@ -49,10 +52,13 @@ impl Watchers {
     pub(crate) fn report(&self, written: WriteRequest) {
         let clients = self.clients.configuration();
         let keys = self.keys();
-        let watches = |id: &NodeId| keys.get(id).is_some_and(|keys| keys.contains(&written.key));
-        let others = clients.node_ids().filter(|id| !watches(id));
+        let others = clients.node_ids().filter(|id| {
+            keys.get(id)
+                .is_none_or(|watched| !watched.contains(&written.key))
+        });
         let watching = clients.without(others);
         drop(keys);
+
         if let Ok(watching) = watching {
             WatcherConfiguration::new(watching)
                 .written(written)
