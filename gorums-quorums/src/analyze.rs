@@ -13,26 +13,27 @@ use crate::report;
 pub(crate) fn run(args: &Analyze) -> Result<String, CliError> {
     let capabilities = Capabilities::new(&[], &args.common)?;
     let question = question(&args.common)?;
-    let expression = |of, text: &Option<String>| {
-        let parsed = text.as_ref().map(|text| parse(of, text));
-        parsed.transpose()
-    };
-    let reads = expression("reads", &args.expression)?;
-    let writes = expression("writes", &args.writes)?;
-    let quorums = match (reads, writes) {
-        (Some(reads), Some(writes)) => check_intersection(reads, writes)?,
-        (Some(reads), None) => ReadWrite::of_reads(reads),
-        (None, Some(writes)) => ReadWrite::of_writes(writes),
-        (None, None) => return Err(CliError::Input(gorums_quorums::Error::NoNodes)),
-    };
     let system = System::new(
-        quorums,
+        quorums(args)?,
         |name| capabilities.of(name),
         args.common.limit.unwrap_or(System::<String>::LIMIT),
     );
     capabilities.check(system.universe())?;
+
     let strategy = question.best(&system).map_err(CliError::Analysis)?;
     report::render(&args.common, &system, &question, &strategy, None)
+}
+
+/// Parses the read and write quorums. If only one kind is given, the other is its dual.
+fn quorums(args: &Analyze) -> Result<ReadWrite<String>, CliError> {
+    match (&args.expression, &args.writes) {
+        (Some(reads), Some(writes)) => {
+            check_intersection(parse("reads", reads)?, parse("writes", writes)?)
+        }
+        (Some(reads), None) => Ok(ReadWrite::of_reads(parse("reads", reads)?)),
+        (None, Some(writes)) => Ok(ReadWrite::of_writes(parse("writes", writes)?)),
+        (None, None) => Err(CliError::Input(gorums_quorums::Error::NoNodes)),
+    }
 }
 
 fn check_intersection(
@@ -57,6 +58,7 @@ pub(crate) fn question(common: &CommonArgs) -> Result<Question, CliError> {
             bounds = bounds.with(metric, max).map_err(CliError::Input)?;
         }
     }
+
     Ok(Question {
         optimize: common.optimize.into(),
         bounds,

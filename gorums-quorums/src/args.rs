@@ -197,19 +197,22 @@ impl From<Optimize> for Metric {
 
 /// Parses a number or a fraction such as `1/1500`.
 fn ratio(text: &str) -> Result<f64, String> {
-    let number = |text: &str| {
-        let number = text.trim().parse::<f64>();
-        number.map_err(|_| format!("`{text}` is not a number: write 0.001 or 1/1000"))
-    };
     let ratio = match text.split_once('/') {
         Some((numerator, denominator)) => number(numerator)? / number(denominator)?,
         None => number(text)?,
     };
+
     if ratio.is_finite() && ratio >= 0.0 {
         Ok(ratio)
     } else {
         Err("it must be finite and not negative".into())
     }
+}
+
+fn number(text: &str) -> Result<f64, String> {
+    text.trim()
+        .parse()
+        .map_err(|_| format!("`{text}` is not a number: write 0.001 or 1/1000"))
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {

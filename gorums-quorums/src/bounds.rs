@@ -50,13 +50,13 @@ impl Bounds {
 /// text is empty if there are no bounds.
 impl fmt::Display for Bounds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bounded = Metric::ALL.map(|metric| (metric, self.most(metric)));
-        let mut and = "";
-        for (metric, max) in bounded {
-            if let Some(max) = max {
+        let mut separator = "";
+        for metric in Metric::ALL {
+            if let Some(max) = self.most(metric) {
                 let max = Rounded(max);
-                write!(f, "{and}a {metric} of at most {max} {}", metric.unit())?;
-                and = " and ";
+                let unit = metric.unit();
+                write!(f, "{separator}a {metric} of at most {max} {unit}")?;
+                separator = " and ";
             }
         }
         Ok(())

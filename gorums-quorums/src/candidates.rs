@@ -19,7 +19,7 @@ pub(crate) struct Candidate {
 /// The candidates for reads or for writes.
 #[derive(Clone, Debug)]
 pub(crate) struct Candidates {
-    pub(crate) of: Vec<Candidate>,
+    pub(crate) list: Vec<Candidate>,
     /// Whether the list contains every set that an optimal strategy could need.
     pub(crate) is_complete: bool,
 }
@@ -35,20 +35,23 @@ pub(crate) fn candidates<N: Ord + Clone + Display>(
     if system.minimal(kind).is_empty() {
         return Err(Error::Empty { kind });
     }
+
     let (sets, is_complete) = match f {
         0 => (system.minimal(kind).to_vec(), system.is_complete(kind)),
         f => resilient_sets(system, kind, f)?,
     };
     let mut candidates = Candidates {
-        of: with_latencies(system, kind, sets),
+        list: with_latencies(system, kind, sets),
         is_complete,
     };
+
     if f > 0 && latencies_matter {
         add_faster(&mut candidates, system, kind);
     }
     Ok(candidates)
 }
 
+/// Returns the minimal `f`-resilient sets, and whether the list is complete.
 fn resilient_sets<N: Ord + Clone + Display>(
     system: &System<N>,
     kind: Kind,
@@ -62,12 +65,14 @@ fn resilient_sets<N: Ord + Clone + Display>(
             resilience,
         });
     }
+
     let blocking = system.blocking(kind);
     let (sets, is_complete) = if blocking.is_complete {
         resilient(&blocking.sets, system.nodes().len(), f, system.limit())
     } else {
         (Vec::new(), false)
     };
+
     if sets.is_empty() {
         Err(Error::TooLarge { kind, f })
     } else {
@@ -80,11 +85,12 @@ fn with_latencies<N: Ord + Clone + Display>(
     kind: Kind,
     sets: impl IntoIterator<Item = NodeSet>,
 ) -> Vec<Candidate> {
-    let candidate = |set| {
-        let latency = system.latency(kind, &set)?;
-        Some(Candidate { set, latency })
-    };
-    sets.into_iter().filter_map(candidate).collect()
+    sets.into_iter()
+        .filter_map(|set| {
+            let latency = system.latency(kind, &set)?;
+            Some(Candidate { set, latency })
+        })
+        .collect()
 }
 
 /// Adds the union of each candidate with each faster quorum. Nodes that add no resilience can still
@@ -95,22 +101,24 @@ fn add_faster<N: Ord + Clone + Display>(
     kind: Kind,
 ) {
     let quorums = with_latencies(system, kind, system.minimal(kind).iter().cloned());
+
     let mut seen: HashSet<NodeSet> = HashSet::new();
     let mut faster = Vec::new();
-    for Candidate { set, latency } in &candidates.of {
+    for Candidate { set, latency } in &candidates.list {
         for quorum in quorums.iter().filter(|quorum| quorum.latency < *latency) {
-            let mut both = set.clone();
-            both.extend_from(&quorum.set);
-            if !seen.insert(both.clone()) {
+            let mut union = set.clone();
+            union.extend_from(&quorum.set);
+            if !seen.insert(union.clone()) {
                 continue;
             }
             if seen.len() > system.limit() {
                 candidates.is_complete = false;
                 break;
             }
-            faster.push(both);
+            faster.push(union);
         }
     }
+
     candidates.is_complete &= system.is_complete(kind);
-    candidates.of.extend(with_latencies(system, kind, faster));
+    candidates.list.extend(with_latencies(system, kind, faster));
 }

@@ -21,6 +21,7 @@ impl Capabilities {
         let default = Node::with_capacities(common.capacity.reads, common.capacity.writes)
             .and_then(|node| node.with_latency(common.latency))
             .map_err(CliError::Input)?;
+
         let mut named = BTreeMap::new();
         for spec in specs.iter().chain(&common.specs) {
             for name in &spec.names {
@@ -31,6 +32,7 @@ impl Capabilities {
                 })?;
             }
         }
+
         Ok(Self { named, default })
     }
 

@@ -166,9 +166,10 @@ fn bound(metric: Metric, most: f64) -> String {
 }
 
 fn conflicting_bounds(given: &Bounds) -> String {
-    match given {
-        given if *given == Bounds::default() => String::new(),
-        given => format!(" with {given}"),
+    if *given == Bounds::default() {
+        String::new()
+    } else {
+        format!(" with {given}")
     }
 }
 
@@ -181,6 +182,7 @@ fn no_system(systems: u64, is_complete: bool, closest: Option<&Error>) -> String
              limit may help"
         )
     };
+
     match closest {
         Some(error) => format!("{summary}; for the first one that is resilient enough, {error}"),
         None => format!("{summary}; none of them is resilient enough"),

@@ -20,6 +20,7 @@ pub(crate) fn parse(of: &'static str, text: &str) -> Result<Quorums<String>, Cli
             max: MAX_EXPRESSION_CHARS,
         });
     }
+
     text.parse().map_err(|error| CliError::Expression {
         of,
         text: text.into(),
@@ -29,16 +30,22 @@ pub(crate) fn parse(of: &'static str, text: &str) -> Result<Quorums<String>, Cli
 
 /// Returns the text around `column` with a caret below it.
 pub(crate) fn snippet_with_caret(text: &str, column: usize) -> String {
-    let at = column.saturating_sub(1);
-    let from = at.saturating_sub(CONTEXT_CHARS);
-    let shown = text.chars().skip(from).take(2 * CONTEXT_CHARS);
+    let caret = column.saturating_sub(1);
+    let start = caret.saturating_sub(CONTEXT_CHARS);
+    let width = 2 * CONTEXT_CHARS;
+
     // Control characters would misalign the caret.
-    let shown = shown.map(|char| if char.is_control() { ' ' } else { char });
-    let shown: String = shown.collect();
-    let before = if from > 0 { "..." } else { "" };
-    let is_truncated = text.chars().nth(from + 2 * CONTEXT_CHARS).is_some();
+    let shown: String = text
+        .chars()
+        .skip(start)
+        .take(width)
+        .map(|char| if char.is_control() { ' ' } else { char })
+        .collect();
+
+    let before = if start > 0 { "..." } else { "" };
+    let is_truncated = text.chars().nth(start + width).is_some();
     let after = if is_truncated { "..." } else { "" };
-    let indent = " ".repeat(before.len() + at - from);
+    let indent = " ".repeat(before.len() + caret - start);
     format!("  {before}{shown}{after}\n  {indent}^")
 }
 

@@ -19,10 +19,13 @@ pub(crate) struct Family<N: Display> {
 impl<N: Ord + Clone + Display> Family<N> {
     /// Enumerates up to `limit` minimal quorums.
     pub(crate) fn new(rule: &Quorums<N>, universe: &Universe<N>, limit: usize) -> Self {
-        let positions = (**rule.universe() != **universe).then(|| {
-            let nodes = universe.iter();
-            nodes.map(|node| rule.universe().position(node)).collect()
-        });
+        let own = rule.universe();
+        let positions = if **own == **universe {
+            None
+        } else {
+            Some(universe.iter().map(|node| own.position(node)).collect())
+        };
+
         Self {
             rule: rule.clone(),
             positions,
@@ -35,8 +38,8 @@ impl<N: Ord + Clone + Display> Family<N> {
         match &self.positions {
             None => self.rule.is_quorum(nodes),
             Some(positions) => {
-                let positions = nodes.iter().filter_map(|at| *positions.get(at)?);
-                self.rule.is_quorum(&positions.collect())
+                let in_rule = nodes.iter().filter_map(|node| *positions.get(node)?);
+                self.rule.is_quorum(&in_rule.collect())
             }
         }
     }

@@ -52,6 +52,7 @@ impl Node {
                 });
             }
         }
+
         Ok(Self {
             read_capacity: reads,
             write_capacity: writes,
@@ -71,6 +72,7 @@ impl Node {
                 most: MAX_LATENCY_SECS,
             });
         }
+
         Ok(Self {
             latency: seconds,
             ..self
@@ -120,6 +122,7 @@ mod tests {
             assert!(Node::with_capacity(value).is_err(), "{value}");
             assert!(Node::with_capacities(1.0, value).is_err(), "{value}");
         }
+
         let error = Node::with_capacities(1.0, -2.0).map_err(|error| error.to_string());
         let expected = "invalid write capacity -2: expected 1e-9 to 1e15 commands per second";
         assert_eq!(error, Err(expected.to_string()));

@@ -47,22 +47,24 @@ impl FromStr for NodeSpec {
             Some((names, capacities)) => (names, Some(capacities.parse()?)),
             None => (rest, None),
         };
+
         let names: Vec<String> = names.split(',').map(str::to_string).collect();
-        let is_delimiter = |char: char| char.is_whitespace() || DELIMITERS.contains(char);
-        match names
-            .iter()
-            .find(|name| name.is_empty() || name.contains(is_delimiter))
-        {
-            Some(name) => Err(format!(
+        if let Some(name) = names.iter().find(|name| !is_valid_name(name)) {
+            return Err(format!(
                 "`{name}` is not a valid node name; write NAME,NAME:CAPACITY@LATENCY"
-            )),
-            None => Ok(Self {
-                names,
-                capacities,
-                latency,
-            }),
+            ));
         }
+
+        Ok(Self {
+            names,
+            capacities,
+            latency,
+        })
     }
+}
+
+fn is_valid_name(name: &str) -> bool {
+    !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || DELIMITERS.contains(c))
 }
 
 fn number(text: &str) -> Result<f64, String> {
@@ -82,9 +84,13 @@ mod tests {
     fn node_specs_are_parsed() -> Result<(), String> {
         let spec: NodeSpec = "a,b:10000/1e3@0.003".parse()?;
         assert_eq!(spec.names, ["a", "b"]);
-        let (reads, writes) = (10_000.0, 1_000.0);
-        assert_eq!(spec.capacities, Some(Capacities { reads, writes }));
+        let capacities = Capacities {
+            reads: 10_000.0,
+            writes: 1_000.0,
+        };
+        assert_eq!(spec.capacities, Some(capacities));
         assert_eq!(spec.latency, Some(0.003));
+
         let spec: NodeSpec = "a".parse()?;
         assert_eq!((spec.capacities, spec.latency), (None, None));
         Ok(())

@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use gorums_quorum::NodeSet;
+
 use crate::candidates::{Candidate, candidates};
 use crate::program::{Optimum, Program};
 use crate::{Bounds, Error, Kind, Metric, ReadFractions, Strategy, System};
@@ -36,6 +38,15 @@ pub struct Question {
     pub reads: ReadFractions,
 }
 
+/// The choice among strategies that are equally good in the metric to minimize.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ties {
+    /// Minimize the other metrics too.
+    Break,
+    /// Take the solver's first solution.
+    Ignore,
+}
+
 impl Question {
     /// Creates a problem that minimizes load, with no bounds and no failures.
     pub fn new(reads: ReadFractions) -> Self {
@@ -56,39 +67,37 @@ impl Question {
     /// * [`Error::TooLarge`] if there are too many sets to enumerate the `f`-resilient ones.
     /// * [`Error::Solver`] if the inputs differ too much in magnitude for the solver.
     pub fn best<N: Ord + Clone + Display>(&self, system: &System<N>) -> Result<Strategy<N>, Error> {
-        self.strategy(system, true)
+        self.strategy(system, Ties::Break)
     }
 
-    /// Computes an optimal strategy. Without `break_ties`, the choice among optima is arbitrary.
+    /// Computes an optimal strategy.
     pub(crate) fn strategy<N: Ord + Clone + Display>(
         &self,
         system: &System<N>,
-        break_ties: bool,
+        ties: Ties,
     ) -> Result<Strategy<N>, Error> {
         let latencies_matter =
             self.optimize == Metric::Latency || self.bounds.most(Metric::Latency).is_some();
-        let of = |kind| candidates(system, kind, self.f, latencies_matter);
-        let (reads, writes) = (of(Kind::Read)?, of(Kind::Write)?);
+        let reads = candidates(system, Kind::Read, self.f, latencies_matter)?;
+        let writes = candidates(system, Kind::Write, self.f, latencies_matter)?;
+
         let program = Program {
-            reads: &reads.of,
-            writes: &writes.of,
+            reads: &reads.list,
+            writes: &writes.list,
             nodes: system.nodes(),
             fractions: &self.reads,
         };
         let Some(mut optimum) = program.minimize(self.optimize, &self.bounds)? else {
             return Err(self.explain(&program)?);
         };
-        if break_ties {
+        if ties == Ties::Break {
             optimum = self.break_ties(&program, optimum);
         }
-        let sets = |of: &[Candidate], probabilities: Vec<f64>| {
-            let sets = of.iter().map(|candidate| candidate.set.clone());
-            sets.zip(probabilities).collect::<Vec<_>>()
-        };
+
         let strategy = Strategy::new(
             system,
-            sets(&reads.of, optimum.reads),
-            sets(&writes.of, optimum.writes),
+            weighted_sets(&reads.list, optimum.reads),
+            weighted_sets(&writes.list, optimum.writes),
         )?;
         Ok(strategy.with_optimality(reads.is_complete && writes.is_complete))
     }
@@ -96,49 +105,80 @@ impl Question {
     /// Minimizes the remaining metrics in order, without making the earlier ones worse.
     fn break_ties(&self, program: &Program<'_>, mut best: Optimum) -> Optimum {
         let mut bounds = self.bounds;
-        let mut last = self.optimize;
+        let mut previous = self.optimize;
         for metric in Metric::ALL {
             if metric == self.optimize {
                 continue;
             }
-            bounds.set(last, best.value);
+
+            bounds.set(previous, best.value);
             match program.minimize(metric, &bounds) {
                 Ok(Some(better)) => best = better,
                 // The bound is tight, so the solver may miss the feasible region. The previous
                 // solution is equally good in the primary metric.
                 Ok(None) | Err(_) => return best,
             }
-            last = metric;
+            previous = metric;
         }
         best
     }
 
     /// Finds the bound that makes the problem infeasible.
     fn explain(&self, program: &Program<'_>) -> Result<Error, Error> {
-        let bounded = Metric::ALL.into_iter();
-        let bounded = bounded.filter_map(|metric| Some((metric, self.bounds.most(metric)?)));
-        let bounded: Vec<(Metric, f64)> = bounded.collect();
-        let mut given = Bounds::default();
-        // Test each bound on its own first, then together with the preceding ones.
-        for is_alone in [true, false] {
-            for &(metric, most) in &bounded {
-                if let Some(least) = program.minimize(metric, &given)?
-                    && least.value > most + most.abs().max(least.value) * RELATIVE_TOLERANCE
-                {
-                    return Ok(Error::Unattainable {
-                        metric,
-                        most,
-                        least: least.value,
-                        given,
-                    });
-                }
-                if !is_alone {
-                    given.set(metric, most);
-                }
+        let bounded: Vec<(Metric, f64)> = Metric::ALL
+            .into_iter()
+            .filter_map(|metric| Some((metric, self.bounds.most(metric)?)))
+            .collect();
+
+        // Prefer a bound that cannot be satisfied even on its own.
+        for &(metric, most) in &bounded {
+            if let Some(error) = unattainable(program, metric, most, Bounds::default())? {
+                return Ok(error);
             }
         }
+
+        let mut preceding = Bounds::default();
+        for &(metric, most) in &bounded {
+            if let Some(error) = unattainable(program, metric, most, preceding)? {
+                return Ok(error);
+            }
+            preceding.set(metric, most);
+        }
+
         Ok(Error::Solver {
             message: "the bounds are at the limit of what can be computed".into(),
         })
     }
+}
+
+/// Returns [`Error::Unattainable`] if the minimum of `metric` within the `given` bounds exceeds
+/// `most`.
+fn unattainable(
+    program: &Program<'_>,
+    metric: Metric,
+    most: f64,
+    given: Bounds,
+) -> Result<Option<Error>, Error> {
+    let Some(optimum) = program.minimize(metric, &given)? else {
+        return Ok(None);
+    };
+
+    let least = optimum.value;
+    let tolerance = most.abs().max(least) * RELATIVE_TOLERANCE;
+    if least > most + tolerance {
+        Ok(Some(Error::Unattainable {
+            metric,
+            most,
+            least,
+            given,
+        }))
+    } else {
+        Ok(None)
+    }
+}
+
+/// Pairs each candidate's set with its probability.
+fn weighted_sets(candidates: &[Candidate], probabilities: Vec<f64>) -> Vec<(NodeSet, f64)> {
+    let sets = candidates.iter().map(|candidate| candidate.set.clone());
+    sets.zip(probabilities).collect()
 }

@@ -15,6 +15,20 @@ const MIN_PROBABILITY: f64 = 1e-7;
 /// The maximum number of times that the problem is rescaled and solved again.
 const MAX_RESCALES: usize = 8;
 
+/// The fraction of the load unit up to which an optimum is solved again with a smaller unit,
+/// because the solver's absolute tolerance matters.
+const SMALL_LOAD_FRACTION: f64 = 0.05;
+
+/// The smallest initial load unit, as a fraction of the uniform strategy's load. Loads are divided
+/// by the unit, so it must be positive even if the load is bounded by 0.
+const MIN_UNIT_FRACTION: f64 = 1e-6;
+
+/// The factors for the load unit in successive retries. Each makes the solver take different steps.
+const RETRY_FACTORS: [f64; 4] = [0.731, 1.37, 0.29, 2.9];
+
+/// A variable and its coefficient.
+type Term = (Variable, f64);
+
 /// The inputs of the linear program.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Program<'a> {
@@ -32,6 +46,12 @@ pub(crate) struct Optimum {
     pub(crate) value: f64,
 }
 
+/// The variables for the probabilities of the candidates, in the same order.
+struct Variables {
+    reads: Vec<Variable>,
+    writes: Vec<Variable>,
+}
+
 impl Program<'_> {
     /// Minimizes `metric` subject to `bounds`. Returns `None` if that is infeasible.
     pub(crate) fn minimize(
@@ -43,9 +63,10 @@ impl Program<'_> {
         // The scale is found iteratively.
         let uniform = self.uniform_load();
         let mut unit = match bounds.most(Metric::Load) {
-            Some(max) => max.max(uniform * 1e-6).min(uniform),
+            Some(max) => max.max(uniform * MIN_UNIT_FRACTION).min(uniform),
             None => uniform,
         };
+
         let mut optimum = self.solve_with_retries(metric, bounds, unit)?;
         for _ in 0..MAX_RESCALES {
             match &optimum {
@@ -61,18 +82,22 @@ impl Program<'_> {
 
     /// Returns the load of the uniform strategy, which is an upper bound on the optimum.
     fn uniform_load(&self) -> f64 {
-        let contacted = |candidates: &[Candidate], node: usize| {
-            let with = candidates.iter().filter(|of| of.set.contains(node));
-            with.count() as f64 / candidates.len() as f64
-        };
-        let nodes = self.nodes.iter().enumerate();
-        let contacted =
-            nodes.map(|(at, node)| (node, contacted(self.reads, at), contacted(self.writes, at)));
-        let contacted: Vec<_> = contacted.collect();
+        let contacted: Vec<_> = self
+            .nodes
+            .iter()
+            .enumerate()
+            .map(|(position, node)| {
+                let reads = fraction_containing(self.reads, position);
+                let writes = fraction_containing(self.writes, position);
+                (node, reads, writes)
+            })
+            .collect();
+
         self.fractions.expected(|fraction| {
-            let loads = contacted.iter();
-            let loads = loads.map(|(node, reads, writes)| node.load(fraction, *reads, *writes));
-            loads.fold(0.0, f64::max)
+            contacted
+                .iter()
+                .map(|(node, reads, writes)| node.load(fraction, *reads, *writes))
+                .fold(0.0, f64::max)
         })
     }
 
@@ -84,62 +109,57 @@ impl Program<'_> {
         bounds: &Bounds,
         unit: f64,
     ) -> Result<Option<Optimum>, Error> {
-        let solved = self.solve(metric, bounds, unit);
-        let others = [0.731, 1.37, 0.29, 2.9].into_iter();
-        others.fold(solved, |solved, factor| match solved {
-            Err(Error::Solver { .. }) => self.solve(metric, bounds, unit * factor),
-            solved => solved,
-        })
+        let mut result = self.solve(metric, bounds, unit);
+        for factor in RETRY_FACTORS {
+            if !matches!(result, Err(Error::Solver { .. })) {
+                break;
+            }
+            result = self.solve(metric, bounds, unit * factor);
+        }
+        result
     }
 
+    /// Solves the program once, with loads measured in multiples of `unit`.
     fn solve(&self, metric: Metric, bounds: &Bounds, unit: f64) -> Result<Option<Optimum>, Error> {
         let mut problem = Problem::new(OptimizationDirection::Minimize);
         problem.set_time_limit(SOLVER_TIMEOUT);
+
         let max_latency = self.max_latency();
-        let weight = |candidate: &Candidate, of: Metric| match of {
-            Metric::Load => 0.0,
-            Metric::Latency => candidate.latency / max_latency,
-            Metric::Network => candidate.set.len() as f64,
-        };
-        let mean = self.fractions.mean();
-        let mut add = |candidates: &[Candidate], fraction: f64| -> Vec<Variable> {
-            let cost = candidates.iter().map(|of| fraction * weight(of, metric));
-            let variables = cost.map(|cost| problem.add_var(cost, (0.0, 1.0)));
-            variables.collect()
-        };
-        let reads = add(self.reads, mean);
-        let writes = add(self.writes, 1.0 - mean);
-        for variables in [&reads, &writes] {
-            let all = variables.iter().map(|&variable| (variable, 1.0));
-            problem.add_constraint(all.collect::<Vec<_>>(), ComparisonOp::Eq, 1.0);
-        }
+        let variables = self.add_probabilities(&mut problem, |candidate| {
+            weight(candidate, metric, max_latency)
+        });
+
         let max_load = bounds.most(Metric::Load);
         if metric == Metric::Load || max_load.is_some() {
             let cost = if metric == Metric::Load { 1.0 } else { 0.0 };
-            let loads = self.add_loads(&mut problem, [&reads, &writes], unit, cost);
+            let loads = self.add_loads(&mut problem, &variables, unit, cost);
             if let Some(max) = max_load {
                 problem.add_constraint(loads, ComparisonOp::Le, max / unit);
             }
         }
-        for (bounded, unit) in [(Metric::Latency, max_latency), (Metric::Network, 1.0)] {
+
+        for (bounded, scale) in [(Metric::Latency, max_latency), (Metric::Network, 1.0)] {
             if let Some(max) = bounds.most(bounded) {
-                let terms = self.terms([&reads, &writes], mean, |of| weight(of, bounded));
-                problem.add_constraint(terms, ComparisonOp::Le, max / unit);
+                let terms = self.terms(&variables, |candidate| {
+                    weight(candidate, bounded, max_latency)
+                });
+                problem.add_constraint(terms, ComparisonOp::Le, max / scale);
             }
         }
-        let Some(solution) = solved(&problem)? else {
+
+        let Some(solution) = run_solver(&problem)? else {
             return Ok(None);
         };
-        let value = solution.objective();
+
+        let scale = match metric {
+            Metric::Load => unit,
+            Metric::Latency => max_latency,
+            Metric::Network => 1.0,
+        };
         Ok(Some(Optimum {
-            reads: values(&solution, &reads),
-            writes: values(&solution, &writes),
-            value: value
-                * match metric {
-                    Metric::Load => unit,
-                    Metric::Latency => max_latency,
-                    Metric::Network => 1.0,
-                },
+            reads: probabilities(&solution, &variables.reads),
+            writes: probabilities(&solution, &variables.writes),
+            value: solution.objective() * scale,
         }))
     }
 
@@ -150,67 +170,132 @@ impl Program<'_> {
         if max_latency > 0.0 { max_latency } else { 1.0 }
     }
 
+    /// Adds a variable for the probability of each candidate, and the expected value of `weight` to
+    /// the objective. The probabilities of each kind sum to 1.
+    fn add_probabilities(
+        &self,
+        problem: &mut Problem,
+        weight: impl Fn(&Candidate) -> f64,
+    ) -> Variables {
+        let mean = self.fractions.mean();
+        let reads: Vec<Variable> = self
+            .reads
+            .iter()
+            .map(|candidate| problem.add_var(mean * weight(candidate), (0.0, 1.0)))
+            .collect();
+        let writes: Vec<Variable> = self
+            .writes
+            .iter()
+            .map(|candidate| problem.add_var((1.0 - mean) * weight(candidate), (0.0, 1.0)))
+            .collect();
+
+        for variables in [&reads, &writes] {
+            let total: Vec<Term> = variables.iter().map(|&variable| (variable, 1.0)).collect();
+            problem.add_constraint(total, ComparisonOp::Eq, 1.0);
+        }
+
+        Variables { reads, writes }
+    }
+
     /// Adds one load variable per read fraction, constrained to be at least each node's load.
     /// Returns the terms of the expected load.
     fn add_loads(
         &self,
         problem: &mut Problem,
-        [reads, writes]: [&[Variable]; 2],
+        variables: &Variables,
         unit: f64,
         cost: f64,
-    ) -> Vec<(Variable, f64)> {
-        let fractions = self.fractions.iter();
-        let loads: Vec<(f64, Variable, f64)> = fractions
-            .map(|(fraction, p)| {
-                let load = problem.add_var(cost * p, (0.0, f64::INFINITY));
-                (fraction, load, p)
+    ) -> Vec<Term> {
+        let expected_load: Vec<Term> = self
+            .fractions
+            .iter()
+            .map(|(_, probability)| {
+                let load = problem.add_var(cost * probability, (0.0, f64::INFINITY));
+                (load, probability)
             })
             .collect();
-        let is_shared = loads.len() > 1;
-        for (at, node) in self.nodes.iter().enumerate() {
-            let mut contacted = |candidates: &[Candidate], variables: &[Variable]| {
-                let pairs = candidates.iter().zip(variables);
-                let with = pairs.filter(|(candidate, _)| candidate.set.contains(at));
-                let with = with.map(|(_, variable)| (*variable, 1.0)).collect();
-                if is_shared { sum(problem, with) } else { with }
-            };
-            let (reads, writes) = (contacted(self.reads, reads), contacted(self.writes, writes));
-            for (fraction, load, _) in &loads {
-                let read = node.load(*fraction, 1.0, 0.0) / unit;
-                let write = node.load(*fraction, 0.0, 1.0) / unit;
-                let reads = reads.iter().map(|(variable, _)| (*variable, read));
-                let writes = writes.iter().map(|(variable, _)| (*variable, write));
-                let terms = reads.chain(writes).chain([(*load, -1.0)]);
-                let terms: Vec<_> = terms.filter(|(_, factor)| *factor != 0.0).collect();
+
+        for (position, node) in self.nodes.iter().enumerate() {
+            let mut reads = terms_containing(self.reads, &variables.reads, position);
+            let mut writes = terms_containing(self.writes, &variables.writes, position);
+            if expected_load.len() > 1 {
+                // The constraint of each read fraction needs the same two sums.
+                reads = sum(problem, reads);
+                writes = sum(problem, writes);
+            }
+
+            for ((fraction, _), &(load, _)) in self.fractions.iter().zip(&expected_load) {
+                let read_load = node.load(fraction, 1.0, 0.0) / unit;
+                let write_load = node.load(fraction, 0.0, 1.0) / unit;
+
+                // The node's load, minus `load`, is at most 0.
+                let read_terms = reads.iter().map(|&(variable, _)| (variable, read_load));
+                let write_terms = writes.iter().map(|&(variable, _)| (variable, write_load));
+                let terms = nonzero(read_terms.chain(write_terms).chain([(load, -1.0)]));
                 problem.add_constraint(terms, ComparisonOp::Le, 0.0);
             }
         }
-        loads.into_iter().map(|(_, load, p)| (load, p)).collect()
+
+        expected_load
     }
 
     /// Returns the terms of the expected value of `weight`.
-    fn terms(
-        &self,
-        [reads, writes]: [&[Variable]; 2],
-        mean: f64,
-        weight: impl Fn(&Candidate) -> f64,
-    ) -> Vec<(Variable, f64)> {
-        let read = self.reads.iter().zip(reads);
-        let read = read.map(|(of, variable)| (*variable, mean * weight(of)));
-        let write = self.writes.iter().zip(writes);
-        let write = write.map(|(of, variable)| (*variable, (1.0 - mean) * weight(of)));
-        let terms = read.chain(write);
-        terms.filter(|(_, factor)| *factor != 0.0).collect()
+    fn terms(&self, variables: &Variables, weight: impl Fn(&Candidate) -> f64) -> Vec<Term> {
+        let mean = self.fractions.mean();
+        let reads = self
+            .reads
+            .iter()
+            .zip(&variables.reads)
+            .map(|(candidate, &variable)| (variable, mean * weight(candidate)));
+        let writes = self
+            .writes
+            .iter()
+            .zip(&variables.writes)
+            .map(|(candidate, &variable)| (variable, (1.0 - mean) * weight(candidate)));
+        nonzero(reads.chain(writes))
     }
+}
+
+/// Returns the value of `metric` for a command that contacts `candidate`.
+fn weight(candidate: &Candidate, metric: Metric, max_latency: f64) -> f64 {
+    match metric {
+        // The load is a maximum over the nodes, so `add_loads` gives it its own variables.
+        Metric::Load => 0.0,
+        Metric::Latency => candidate.latency / max_latency,
+        Metric::Network => candidate.set.len() as f64,
+    }
+}
+
+/// Returns the fraction of the candidates that contain `node`.
+fn fraction_containing(candidates: &[Candidate], node: usize) -> f64 {
+    let count = candidates
+        .iter()
+        .filter(|candidate| candidate.set.contains(node))
+        .count();
+    count as f64 / candidates.len() as f64
+}
+
+/// Returns the terms of the probability that the chosen candidate contains `node`.
+fn terms_containing(candidates: &[Candidate], variables: &[Variable], node: usize) -> Vec<Term> {
+    candidates
+        .iter()
+        .zip(variables)
+        .filter(|(candidate, _)| candidate.set.contains(node))
+        .map(|(_, &variable)| (variable, 1.0))
+        .collect()
+}
+
+fn nonzero(terms: impl Iterator<Item = Term>) -> Vec<Term> {
+    terms.filter(|(_, factor)| *factor != 0.0).collect()
 }
 
 /// Returns whether `load` is so small relative to `unit` that the solver's tolerance matters.
 fn is_small(load: f64, unit: f64) -> bool {
-    0.0 < load && load <= 0.05 * unit
+    0.0 < load && load <= SMALL_LOAD_FRACTION * unit
 }
 
 /// Introduces a variable for a frequently used sum, to keep the problem small.
-fn sum(problem: &mut Problem, mut terms: Vec<(Variable, f64)>) -> Vec<(Variable, f64)> {
+fn sum(problem: &mut Problem, mut terms: Vec<Term>) -> Vec<Term> {
     let sum = problem.add_var(0.0, (0.0, f64::INFINITY));
     terms.push((sum, -1.0));
     problem.add_constraint(terms, ComparisonOp::Eq, 0.0);
@@ -218,7 +303,7 @@ fn sum(problem: &mut Problem, mut terms: Vec<(Variable, f64)>) -> Vec<(Variable,
 }
 
 /// Runs the solver. Returns `None` if the problem is infeasible.
-fn solved(problem: &Problem) -> Result<Option<Solution>, Error> {
+fn run_solver(problem: &Problem) -> Result<Option<Solution>, Error> {
     match problem.solve() {
         Ok(SolveOutcome::Solution(solution)) => Ok(Some(solution)),
         Err(microlp::Error::Infeasible) => Ok(None),
@@ -231,11 +316,10 @@ fn solved(problem: &Problem) -> Result<Option<Solution>, Error> {
     }
 }
 
-fn values(solution: &Solution, variables: &[Variable]) -> Vec<f64> {
-    let values = variables
+fn probabilities(solution: &Solution, variables: &[Variable]) -> Vec<f64> {
+    variables
         .iter()
-        .map(|&variable| solution.var_value(variable));
-    values
+        .map(|&variable| solution.var_value(variable))
         .map(|value| if value > MIN_PROBABILITY { value } else { 0.0 })
         .collect()
 }

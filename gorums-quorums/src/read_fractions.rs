@@ -56,6 +56,7 @@ impl ReadFractions {
                 });
             }
         }
+
         Ok(Self(normalized(weighted, "read fraction")?))
     }
 
@@ -73,7 +74,9 @@ impl ReadFractions {
 
     /// Returns the expected value of `of(fraction)`.
     pub(crate) fn expected(&self, mut of: impl FnMut(f64) -> f64) -> f64 {
-        self.iter().map(|(fraction, p)| p * of(fraction)).sum()
+        self.iter()
+            .map(|(fraction, probability)| probability * of(fraction))
+            .sum()
     }
 }
 
@@ -87,17 +90,22 @@ pub(crate) fn normalized<T>(
             return Err(Error::Weight { value: *value });
         }
     }
+
     // Divide by the maximum first so that the sum cannot overflow.
-    let max = weighted.iter().map(|(_, weight)| *weight);
-    let max = max.fold(0.0, f64::max);
+    let max = weighted
+        .iter()
+        .map(|(_, weight)| *weight)
+        .fold(0.0, f64::max);
     if max == 0.0 {
         return Err(Error::NoWeight { of });
     }
+
     let total: f64 = weighted.iter().map(|(_, weight)| weight / max).sum();
     let probabilities = weighted
         .into_iter()
-        .map(|(value, weight)| (value, weight / max / total));
-    Ok(probabilities.filter(|(_, p)| *p > 0.0).collect())
+        .map(|(value, weight)| (value, weight / max / total))
+        .filter(|(_, probability)| *probability > 0.0);
+    Ok(probabilities.collect())
 }
 
 /// Parses `0.75`, or weighted fractions such as `0.1=1,0.75=1`.
@@ -105,28 +113,32 @@ impl FromStr for ReadFractions {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        let number = |text: &str| {
-            let number = text.trim().parse::<f64>();
-            number.map_err(|_| Error::Fractions { text: text.into() })
-        };
-        let pair = |part: &str| match part.split_once('=') {
-            Some((fraction, weight)) => Ok((number(fraction)?, number(weight)?)),
-            None => Err(Error::Fractions { text: part.into() }),
-        };
-        if text.contains(['=', ',']) {
-            Self::weighted(text.split(',').map(pair).collect::<Result<Vec<_>, _>>()?)
-        } else {
-            Self::always(number(text)?)
+        if !text.contains(['=', ',']) {
+            return Self::always(number(text)?);
         }
+
+        let mut weighted = Vec::new();
+        for part in text.split(',') {
+            let Some((fraction, weight)) = part.split_once('=') else {
+                return Err(Error::Fractions { text: part.into() });
+            };
+            weighted.push((number(fraction)?, number(weight)?));
+        }
+        Self::weighted(weighted)
     }
+}
+
+fn number(text: &str) -> Result<f64, Error> {
+    text.trim()
+        .parse()
+        .map_err(|_| Error::Fractions { text: text.into() })
 }
 
 /// Formats a constant as in `75% reads`, and a distribution as a list with probabilities.
 impl fmt::Display for ReadFractions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let percent = |part: f64| (part * 1e4).round() / 1e2;
-        for (at, (fraction, probability)) in self.iter().enumerate() {
-            let comma = if at == 0 { "" } else { ", " };
+        for (index, (fraction, probability)) in self.iter().enumerate() {
+            let comma = if index == 0 { "" } else { ", " };
             write!(f, "{comma}{}% reads", percent(fraction))?;
             if self.0.len() > 1 {
                 write!(f, " ({}% of the time)", percent(probability))?;
@@ -134,6 +146,11 @@ impl fmt::Display for ReadFractions {
         }
         Ok(())
     }
+}
+
+/// Converts a fraction to a percentage, rounded to two decimal places.
+fn percent(fraction: f64) -> f64 {
+    (fraction * 1e4).round() / 1e2
 }
 
 #[cfg(test)]

@@ -27,6 +27,7 @@ pub(crate) fn resilient(
         found: Vec::new(),
     };
     let end = search.extend(&NodeSet::new(), &NodeSet::first(nodes));
+
     let mut found = search.found;
     found.sort_by_cached_key(|set| set.iter().collect::<Vec<_>>());
     (found, end.is_continue())
@@ -49,27 +50,37 @@ impl Search<'_> {
             Some(steps_left) => steps_left,
             None => return ControlFlow::Break(()),
         };
-        let missing = |blocking: &&NodeSet| set.common(blocking) < self.min_overlap;
-        let Some(missing) = self.blocking.iter().find(missing) else {
-            if self.is_minimal(set) {
-                if self.found.len() == self.limit {
-                    return ControlFlow::Break(());
-                }
-                self.found.push(set.clone());
-            }
-            return ControlFlow::Continue(());
+
+        let unmet = self
+            .blocking
+            .iter()
+            .find(|blocking| set.common(blocking) < self.min_overlap);
+        let Some(unmet) = unmet else {
+            return self.record(set);
         };
+
         // Remove each tried node from `free`, so that no set is found twice.
         let mut free = free.clone();
-        for node in missing.iter().filter(|&node| !set.contains(node)) {
-            if set.common(missing) + free.common(missing) < self.min_overlap {
+        for node in unmet.iter().filter(|&node| !set.contains(node)) {
+            if set.common(unmet) + free.common(unmet) < self.min_overlap {
                 break;
             }
             if free.remove(node) {
-                let mut set = set.clone();
-                set.insert(node);
-                self.extend(&set, &free)?;
+                let mut larger = set.clone();
+                larger.insert(node);
+                self.extend(&larger, &free)?;
             }
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Records a resilient set if it is minimal. Ends the search if that would exceed the limit.
+    fn record(&mut self, set: &NodeSet) -> ControlFlow<()> {
+        if self.is_minimal(set) {
+            if self.found.len() == self.limit {
+                return ControlFlow::Break(());
+            }
+            self.found.push(set.clone());
         }
         ControlFlow::Continue(())
     }
@@ -94,16 +105,15 @@ mod tests {
     use super::*;
 
     /// Generates a random system over up to `nodes` nodes.
-    fn random(random: &mut Rng, nodes: u32, depth: usize) -> Quorums<u32> {
-        if depth == 0 || random.f32() < 0.2 {
-            return Quorums::node(random.u32(0..nodes));
+    fn random(rng: &mut Rng, nodes: u32, depth: usize) -> Quorums<u32> {
+        if depth == 0 || rng.f32() < 0.2 {
+            return Quorums::node(rng.u32(0..nodes));
         }
-        let count = random.usize(2..=4);
-        let of: Vec<_> = (0..count)
-            .map(|_| self::random(random, nodes, depth - 1))
-            .collect();
-        let both = of.clone().into_iter().reduce(Quorums::or);
-        let chosen = Quorums::choose(random.usize(1..=count), of).ok().or(both);
+
+        let count = rng.usize(2..=4);
+        let parts: Vec<_> = (0..count).map(|_| random(rng, nodes, depth - 1)).collect();
+        let any = parts.clone().into_iter().reduce(Quorums::or);
+        let chosen = Quorums::choose(rng.usize(1..=count), parts).ok().or(any);
         chosen.unwrap_or_else(|| Quorums::node(0))
     }
 
@@ -124,12 +134,14 @@ mod tests {
         let mut rng = Rng::with_seed(7);
         for round in 0..150 {
             let system = random(&mut rng, 6, 3);
-            let (nodes, f) = (system.nodes().len(), round % 3);
+            let nodes = system.nodes().len();
+            let f = round % 3;
             let blocking = system.dual().minimal(10_000);
             let (found, is_complete) = resilient(&blocking.quorums, nodes, f, 10_000);
             assert!(is_complete);
+
             let surviving: Vec<NodeSet> = (0..1_usize << nodes)
-                .map(|bits| (0..nodes).filter(|at| bits >> at & 1 == 1).collect())
+                .map(|bits| (0..nodes).filter(|node| bits >> node & 1 == 1).collect())
                 .filter(|set| survives(&system, set, f))
                 .collect();
             let is_minimal = |set: &&NodeSet| {

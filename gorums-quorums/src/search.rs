@@ -6,8 +6,13 @@ use std::time::{Duration, Instant};
 
 use gorums_quorum::{Quorums, ReadWrite};
 
+use crate::optimize::Ties;
 use crate::trees::{Tree, Trees};
 use crate::{Error, Node, Question, Strategy, System};
+
+/// The fraction by which a system must beat the best so far. A smaller difference counts as a tie,
+/// and the earlier system stays.
+const MIN_IMPROVEMENT_FRACTION: f64 = 1e-9;
 
 /// A search for the best quorum system over a set of nodes.
 ///
@@ -70,6 +75,7 @@ impl Search {
         if nodes.known.is_empty() {
             return Err(Error::NoNodes);
         }
+
         let start = Instant::now();
         let should_stop = || {
             self.time_limit
@@ -84,31 +90,33 @@ impl Search {
             best: None,
             closest: None,
         };
+
         let class_sizes: Vec<usize> = nodes.classes.iter().map(Vec::len).collect();
-        let end = Trees {
+        let trees = Trees {
             should_stop: &should_stop,
-        }
-        .for_each(&class_sizes, &mut |tree| {
+        };
+        let end = trees.for_each(&class_sizes, &mut |tree| {
             if should_stop() {
                 return ControlFlow::Break(());
             }
             run.visit(tree);
             ControlFlow::Continue(())
         });
-        let (systems, is_complete) = (run.systems, end.is_continue() && !run.is_truncated);
-        let Some((system, mut strategy, _)) = run.best else {
+
+        let systems = run.systems;
+        let is_complete = end.is_continue() && !run.is_truncated;
+        let Some(best) = run.best else {
             return Err(Error::NoSystem {
                 systems,
                 is_complete,
                 closest: run.closest.map(Box::new),
             });
         };
+
         // Tie-breaking does not affect the comparison of systems, so only do it for the winner.
-        if let Ok(better) = self.question.best(&system) {
-            strategy = better;
-        }
+        let strategy = self.question.best(&best.system).unwrap_or(best.strategy);
         Ok(Found {
-            system,
+            system: best.system,
             strategy,
             systems,
             is_complete,
@@ -127,6 +135,7 @@ impl<N: Ord + Clone + Display> Nodes<N> {
         let mut known: Vec<(N, Node)> = nodes.into_iter().collect();
         known.sort_by(|(one, _), (other, _)| one.cmp(other));
         known.dedup_by(|(one, _), (other, _)| one == other);
+
         let mut classes: Vec<(Node, Vec<N>)> = Vec::new();
         for (name, node) in &known {
             match classes.iter_mut().find(|(class, _)| class == node) {
@@ -134,13 +143,16 @@ impl<N: Ord + Clone + Display> Nodes<N> {
                 None => classes.push((*node, vec![name.clone()])),
             }
         }
+
         let classes = classes.into_iter().map(|(_, names)| names).collect();
         Self { known, classes }
     }
 
     fn node(&self, name: &N) -> Node {
-        let at = self.known.binary_search_by(|(known, _)| known.cmp(name));
-        at.map_or_else(|_| Node::default(), |at| self.known[at].1)
+        match self.known.binary_search_by(|(known, _)| known.cmp(name)) {
+            Ok(index) => self.known[index].1,
+            Err(_) => Node::default(),
+        }
     }
 
     /// Converts a tree to read quorums. `used` counts the nodes already assigned from each class.
@@ -152,8 +164,8 @@ impl<N: Ord + Clone + Display> Nodes<N> {
                 Some(Quorums::node(node.clone()))
             }
             Tree::Choose { min, of } => {
-                let of = of.iter().map(|tree| self.quorums(tree, used));
-                Quorums::choose(*min, of.collect::<Option<Vec<_>>>()?).ok()
+                let parts = of.iter().map(|subtree| self.quorums(subtree, used));
+                Quorums::choose(*min, parts.collect::<Option<Vec<_>>>()?).ok()
             }
         }
     }
@@ -167,21 +179,32 @@ struct Run<'a, N: Display, P> {
     systems: u64,
     /// Whether some system could not be analysed completely.
     is_truncated: bool,
-    best: Option<(System<N>, Strategy<N>, f64)>,
+    best: Option<Best<N>>,
     /// The error for the first system that was resilient enough.
     closest: Option<Error>,
+}
+
+/// The best system so far.
+struct Best<N: Display> {
+    system: System<N>,
+    strategy: Strategy<N>,
+    /// The value of the metric to minimize.
+    value: f64,
 }
 
 impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
     fn visit(&mut self, tree: &Tree) {
         self.systems += 1;
-        let survived = tree.smallest().min(tree.smallest_of_dual()) - 1;
-        if survived >= self.search.resilience.max(self.search.question.f) {
+
+        // The failure of a whole read quorum blocks all writes, and vice versa.
+        let resilience = tree.smallest().min(tree.smallest_of_dual()) - 1;
+        if resilience >= self.search.resilience.max(self.search.question.f) {
             self.evaluate(tree);
         }
+
         (self.progress)(Progress {
             systems: self.systems,
-            best: self.best.as_ref().map(|(_, _, value)| *value),
+            best: self.best.as_ref().map(|best| best.value),
         });
     }
 
@@ -191,16 +214,28 @@ impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
         let Some(reads) = self.nodes.quorums(tree, &mut used) else {
             return;
         };
-        let node = |name: &N| self.nodes.node(name);
-        let system = System::new(ReadWrite::of_reads(reads), node, self.search.limit);
+        let system = System::new(
+            ReadWrite::of_reads(reads),
+            |name| self.nodes.node(name),
+            self.search.limit,
+        );
+
         let question = &self.search.question;
-        match question.strategy(&system, false) {
+        match question.strategy(&system, Ties::Ignore) {
             Ok(strategy) => {
                 self.is_truncated |= !strategy.is_optimal();
+
                 let value = strategy.metric(question.optimize, &question.reads);
-                let best = self.best.as_ref().map(|(_, _, value)| *value);
-                if best.is_none_or(|best| value < best * (1.0 - 1e-9)) {
-                    self.best = Some((system, strategy, value));
+                let is_better = self
+                    .best
+                    .as_ref()
+                    .is_none_or(|best| value < best.value * (1.0 - MIN_IMPROVEMENT_FRACTION));
+                if is_better {
+                    self.best = Some(Best {
+                        system,
+                        strategy,
+                        value,
+                    });
                 }
             }
             Err(error) => {

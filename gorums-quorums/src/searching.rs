@@ -1,5 +1,7 @@
 //! The `search` subcommand.
 
+use std::time::Duration;
+
 use gorums_quorums::{Progress, Rounded, Search};
 use indicatif::{ProgressBar, ProgressStyle};
 
@@ -20,6 +22,7 @@ pub(crate) fn run(args: &args::Search) -> Result<String, CliError> {
     names.sort_unstable();
     names.dedup();
     capabilities.check(&names)?;
+
     let search = Search {
         question: question(&args.common)?,
         resilience: args.resilience,
@@ -30,15 +33,12 @@ pub(crate) fn run(args: &args::Search) -> Result<String, CliError> {
         let node = capabilities.of(&name);
         (name, node)
     });
-    // The spinner draws to stderr, and only if that is a terminal.
-    let bar = ProgressBar::new_spinner();
-    if let Ok(style) = ProgressStyle::with_template("{spinner} {elapsed} of {prefix}: {msg}") {
-        bar.set_style(style);
-    }
-    bar.set_prefix(format!("{} s", args.time_limit.as_secs_f64()));
+
+    let bar = spinner(args.time_limit);
     let found = search.run(nodes, |progress| show(&bar, &search, progress));
     bar.finish_and_clear();
     let found = found.map_err(CliError::Analysis)?;
+
     let searched = SearchReport {
         systems: found.systems,
         is_complete: found.is_complete,
@@ -52,10 +52,21 @@ pub(crate) fn run(args: &args::Search) -> Result<String, CliError> {
     )
 }
 
+/// Creates a spinner. It draws to stderr, and only if that is a terminal.
+fn spinner(time_limit: Duration) -> ProgressBar {
+    let bar = ProgressBar::new_spinner();
+    if let Ok(style) = ProgressStyle::with_template("{spinner} {elapsed} of {prefix}: {msg}") {
+        bar.set_style(style);
+    }
+    bar.set_prefix(format!("{} s", time_limit.as_secs_f64()));
+    bar
+}
+
 fn show(bar: &ProgressBar, search: &Search, progress: Progress) {
     if bar.is_hidden() {
         return;
     }
+
     let metric = search.question.optimize;
     let best = match progress.best {
         Some(best) => format!("best {metric} so far: {} {}", Rounded(best), metric.unit()),

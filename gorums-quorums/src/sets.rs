@@ -28,12 +28,14 @@ pub(crate) fn enumerate<N: Ord + Clone + Display>(
     limit: usize,
 ) -> Sets {
     let nodes = rule.universe().len().max(1);
-    // The minimality check evaluates the rule once per node.
+    // The minimality check evaluates the rule once per node. The length of the rule's text
+    // estimates the cost of one evaluation.
     let work = nodes.saturating_mul(rule.to_string().len().max(1));
     let limit = limit
         .min(MAX_EVALUATIONS / work)
         .min(MAX_TOTAL_NODES / nodes)
         .max(1);
+
     let mut minimal = rule.minimal(limit);
     if !minimal.is_complete
         && let Some(quorums) = subsets(rule, limit)
@@ -44,9 +46,14 @@ pub(crate) fn enumerate<N: Ord + Clone + Display>(
     if !minimal.is_complete {
         add_balanced(rule, &mut minimal.quorums, limit);
     }
-    let remap = |set: &NodeSet| universe.set(rule.universe().nodes(set));
+
+    let sets = minimal
+        .quorums
+        .iter()
+        .map(|quorum| universe.set(rule.universe().nodes(quorum)))
+        .collect();
     Sets {
-        sets: minimal.quorums.iter().map(remap).collect(),
+        sets,
         is_complete: minimal.is_complete,
     }
 }
@@ -63,6 +70,7 @@ fn subsets<N: Ord + Display>(rule: &Quorums<N>, limit: usize) -> Option<Vec<Node
     if work > MAX_EVALUATIONS {
         return None;
     }
+
     let mut found = Vec::new();
     let all = rule.universe().all();
     let end = extend(rule, &mut NodeSet::new(), &all, 0, &mut |quorum| {
@@ -93,9 +101,12 @@ fn extend<N: Ord>(
     if !open.contains(next) || !rule.is_quorum(open) {
         return ControlFlow::Continue(());
     }
+
+    // Try the sets with the next node, and then those without it.
     set.insert(next);
     extend(rule, set, open, next + 1, visit)?;
     set.remove(next);
+
     let mut open = open.clone();
     open.remove(next);
     extend(rule, set, &open, next + 1, visit)
@@ -116,23 +127,29 @@ const PICKS_PER_NODE: usize = 20;
 /// first enumerated quorums mostly contain the same nodes.
 fn add_balanced<N: Ord + Clone>(rule: &Quorums<N>, quorums: &mut Vec<NodeSet>, limit: usize) {
     let universe = rule.universe();
+    // At most half of the quorums are replaced.
+    let picks = universe
+        .len()
+        .saturating_mul(PICKS_PER_NODE)
+        .min(limit.div_ceil(2));
+
     let mut uses = vec![0; universe.len()];
     let mut added = Vec::new();
     let mut seen = HashSet::new();
-    for _ in 0..universe
-        .len()
-        .saturating_mul(PICKS_PER_NODE)
-        .min(limit.div_ceil(2))
-    {
-        let use_of = |node: &N| universe.position(node).map(|at| uses[at]);
-        let Some(quorum) = rule.pick(use_of) else {
+    for _ in 0..picks {
+        let least_used = rule.pick(|node| universe.position(node).map(|position| uses[position]));
+        let Some(quorum) = least_used else {
             return;
         };
-        quorum.iter().for_each(|at| uses[at] += 1);
+
+        for position in quorum.iter() {
+            uses[position] += 1;
+        }
         if seen.insert(quorum.clone()) {
             added.push(quorum);
         }
     }
+
     quorums.retain(|quorum| !seen.contains(quorum));
     quorums.truncate(limit - added.len());
     quorums.extend(added);
@@ -149,6 +166,7 @@ mod tests {
         let rule: Quorums<String> = often.join(" & ").parse()?;
         let few = rule.minimal(1_000);
         assert!(!few.is_complete);
+
         let found = enumerate(&rule, rule.universe(), 1_000);
         assert!(found.is_complete);
         let once: HashSet<&NodeSet> = found.sets.iter().collect();
@@ -164,6 +182,7 @@ mod tests {
         let sets = enumerate(&majority, majority.universe(), 200);
         assert_eq!((sets.sets.len(), sets.is_complete), (200, false));
         assert!(sets.sets.iter().all(|set| majority.is_quorum(set)));
+
         let with = |node| sets.sets.iter().filter(|set| set.contains(node)).count();
         // Without balancing, every enumerated quorum would contain node 0.
         assert!(with(0) < 200 && (0..40).all(|node| with(node) > 0));

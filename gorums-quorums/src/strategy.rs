@@ -131,31 +131,24 @@ impl<N> Strategy<N> {
 
     /// Returns the mean time in seconds that each node spends per command.
     pub fn node_loads(&self, reads: &ReadFractions) -> Vec<f64> {
-        let nodes = 0..self.nodes.len();
-        let load = |node| reads.expected(|fraction| self.node_load(node, fraction));
-        nodes.map(load).collect()
+        self.expected_per_node(reads, |node, fraction| self.node_load(node, fraction))
     }
 
     /// Returns the mean fraction of time that each node is busy when the system runs at capacity.
     pub fn utilizations(&self, reads: &ReadFractions) -> Vec<f64> {
-        let nodes = 0..self.nodes.len();
-        let busy = |node, fraction| self.node_load(node, fraction) / self.load_at(fraction);
-        nodes
-            .map(|node| reads.expected(|fraction| busy(node, fraction)))
-            .collect()
+        self.expected_per_node(reads, |node, fraction| {
+            self.node_load(node, fraction) / self.load_at(fraction)
+        })
     }
 
     /// Returns the mean commands per second that each node receives when the system runs at
     /// capacity.
     pub fn throughputs(&self, reads: &ReadFractions) -> Vec<f64> {
-        let asked = self.reads.asked.iter().zip(&self.writes.asked);
-        let throughput = |(reads_asked, writes_asked): (&f64, &f64)| {
-            reads.expected(|fraction| {
-                let commands = fraction * reads_asked + (1.0 - fraction) * writes_asked;
-                commands / self.load_at(fraction)
-            })
-        };
-        asked.map(throughput).collect()
+        self.expected_per_node(reads, |node, fraction| {
+            let commands =
+                fraction * self.reads.asked[node] + (1.0 - fraction) * self.writes.asked[node];
+            commands / self.load_at(fraction)
+        })
     }
 
     /// Returns the probability that each node is contacted for a command of the given kind.
@@ -170,6 +163,17 @@ impl<N> Strategy<N> {
         }
     }
 
+    /// Returns `value(node, fraction)` for each node, averaged over the read fractions.
+    fn expected_per_node(
+        &self,
+        reads: &ReadFractions,
+        value: impl Fn(usize, f64) -> f64,
+    ) -> Vec<f64> {
+        (0..self.nodes.len())
+            .map(|node| reads.expected(|fraction| value(node, fraction)))
+            .collect()
+    }
+
     fn load_at(&self, fraction: f64) -> f64 {
         let nodes = 0..self.nodes.len();
         let loads = nodes.map(|node| self.node_load(node, fraction));
@@ -177,18 +181,14 @@ impl<N> Strategy<N> {
     }
 
     fn node_load(&self, node: usize, fraction: f64) -> f64 {
-        let (reads, writes) = (self.reads.asked[node], self.writes.asked[node]);
+        let reads = self.reads.asked[node];
+        let writes = self.writes.asked[node];
         self.nodes[node].load(fraction, reads, writes)
     }
 
-    fn average(&self, reads: &ReadFractions, of: impl Fn(&Choice) -> f64) -> f64 {
-        let average = |distribution: &Distribution| {
-            let choices = distribution.choices.iter();
-            let parts = choices.map(|choice| choice.probability * of(choice));
-            parts.sum::<f64>()
-        };
+    fn average(&self, reads: &ReadFractions, value: impl Fn(&Choice) -> f64) -> f64 {
         let fraction = reads.mean();
-        fraction * average(&self.reads) + (1.0 - fraction) * average(&self.writes)
+        fraction * self.reads.average(&value) + (1.0 - fraction) * self.writes.average(&value)
     }
 }
 
@@ -200,26 +200,41 @@ impl Distribution {
     ) -> Result<Self, Error> {
         let mut asked = vec![0.0; system.nodes().len()];
         let mut choices = Vec::new();
-        let of = match kind {
+        let item_name = match kind {
             Kind::Read => "read quorum",
             Kind::Write => "write quorum",
         };
-        for (mut quorum, probability) in normalized(weighted, of)? {
+
+        for (mut quorum, probability) in normalized(weighted, item_name)? {
+            // Ignore positions outside the universe.
             let mut unknown = quorum.clone();
             unknown.subtract(&system.universe().all());
             quorum.subtract(&unknown);
+
             let Some(latency) = system.latency(kind, &quorum) else {
                 let nodes = system.universe().nodes(&quorum);
                 let nodes = nodes.map(N::to_string).collect();
                 return Err(Error::NoQuorum { kind, nodes });
             };
-            quorum.iter().for_each(|node| asked[node] += probability);
+
+            for node in quorum.iter() {
+                asked[node] += probability;
+            }
             choices.push(Choice {
                 quorum,
                 probability,
                 latency,
             });
         }
+
         Ok(Self { choices, asked })
+    }
+
+    /// Returns the expected `value` of the chosen quorum.
+    fn average(&self, value: impl Fn(&Choice) -> f64) -> f64 {
+        self.choices
+            .iter()
+            .map(|choice| choice.probability * value(choice))
+            .sum()
     }
 }

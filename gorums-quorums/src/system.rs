@@ -45,12 +45,16 @@ impl<N: Ord + Clone + Display> System<N> {
     /// the limit is lowered to keep the time within a few seconds. Use
     /// [`is_complete`](Self::is_complete) to check whether all quorums were found.
     pub fn new(quorums: ReadWrite<N>, mut node: impl FnMut(&N) -> Node, limit: usize) -> Self {
-        let both = quorums.reads().nodes().iter();
-        let both = both.chain(quorums.writes().nodes());
-        let universe: Universe<N> = both.cloned().collect();
+        let read_nodes = quorums.reads().nodes();
+        let write_nodes = quorums.writes().nodes();
+        let universe: Universe<N> = read_nodes.iter().chain(write_nodes).cloned().collect();
         let reads = Family::new(quorums.reads(), &universe, limit);
         let writes = Family::new(quorums.writes(), &universe, limit);
-        let (read_dual, write_dual) = (quorums.reads().dual(), quorums.writes().dual());
+
+        // The blocking sets are the quorums of the dual. If reads and writes are each other's dual,
+        // those have just been enumerated.
+        let read_dual = quorums.reads().dual();
+        let write_dual = quorums.writes().dual();
         let (blocking_reads, blocking_writes) = if read_dual == *quorums.writes() {
             (writes.minimal.clone(), reads.minimal.clone())
         } else {
@@ -59,11 +63,13 @@ impl<N: Ord + Clone + Display> System<N> {
                 enumerate(&write_dual, &universe, limit),
             )
         };
+
         let resilience = Resilience {
             reads: smallest(&read_dual, &blocking_reads).saturating_sub(1),
             writes: smallest(&write_dual, &blocking_writes).saturating_sub(1),
             is_exact: blocking_reads.is_complete && blocking_writes.is_complete,
         };
+
         Self {
             nodes: universe.iter().map(&mut node).collect(),
             quorums,
@@ -85,18 +91,20 @@ impl<N: Ord + Clone + Display> System<N> {
     /// Returns the seconds until a quorum has replied if all of `nodes` are contacted, or `None` if
     /// they contain no quorum.
     pub fn latency(&self, kind: Kind, nodes: &NodeSet) -> Option<f64> {
-        let mut order: Vec<(f64, usize)> = nodes
+        let mut replies: Vec<(f64, usize)> = nodes
             .iter()
-            .filter_map(|at| Some((self.nodes.get(at)?.latency(), at)))
+            .filter_map(|node| Some((self.nodes.get(node)?.latency(), node)))
             .collect();
-        order.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+        replies.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+
         let mut answered = NodeSet::new();
-        let mut answers = order.into_iter();
-        let (latency, _) = answers.find(|&(_, at)| {
-            answered.insert(at);
-            self.is_quorum(kind, &answered)
-        })?;
-        Some(latency)
+        for (latency, node) in replies {
+            answered.insert(node);
+            if self.is_quorum(kind, &answered) {
+                return Some(latency);
+            }
+        }
+        None
     }
 
     /// Returns the size of the smallest quorum.

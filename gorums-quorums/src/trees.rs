@@ -27,9 +27,11 @@ impl Tree {
 
     /// Returns the size of the dual's smallest quorum.
     pub(crate) fn smallest_of_dual(&self) -> usize {
-        self.sum_of_smallest(|min, of| of + 1 - min)
+        self.sum_of_smallest(|min, subtrees| subtrees + 1 - min)
     }
 
+    /// Returns the size of the smallest quorum if each threshold needs `needed(min, subtrees)` of
+    /// its subtrees.
     fn sum_of_smallest(&self, needed: fn(usize, usize) -> usize) -> usize {
         match self {
             Self::Node(_) => 1,
@@ -86,6 +88,7 @@ impl Trees<'_> {
         if (self.should_stop)() {
             return ControlFlow::Break(());
         }
+
         let nodes: usize = class_sizes.iter().sum();
         match (nodes, height) {
             (0, _) => ControlFlow::Continue(()),
@@ -97,8 +100,8 @@ impl Trees<'_> {
             // At height 1, all children are leaves.
             (_, 1) => {
                 let classes = class_sizes.iter().enumerate().rev();
-                let of = classes.flat_map(|(class, &count)| vec![Tree::Node(class); count]);
-                visit_thresholds(&of.collect::<Vec<_>>(), visit)
+                let leaves = classes.flat_map(|(class, &count)| vec![Tree::Node(class); count]);
+                visit_thresholds(&leaves.collect::<Vec<_>>(), visit)
             }
             _ => self.partitions(
                 &mut class_sizes.to_vec(),
@@ -120,6 +123,7 @@ impl Trees<'_> {
         let Some(first) = rest.iter().position(|&count| count > 0) else {
             return visit(parts);
         };
+
         // The part must contain a node of the first remaining class, or a later part would be
         // greater.
         let mut part = vec![0; rest.len()];
@@ -133,6 +137,7 @@ impl Trees<'_> {
                 parts.pop();
                 put_back(rest, &part);
             }
+
             if !advance(&mut part, rest, first) {
                 return ControlFlow::Continue(());
             }
@@ -148,19 +153,22 @@ impl Trees<'_> {
         trees: &mut Vec<Tree>,
         visit: &mut Visit<'_>,
     ) -> ControlFlow<()> {
-        let at = trees.len();
-        let Some(part) = parts.get(at) else {
+        let index = trees.len();
+        let Some(part) = parts.get(index) else {
             return visit_thresholds(trees, visit);
         };
-        let is_same = at > 0 && parts[at - 1] == *part;
+
+        let repeats_part = index > 0 && parts[index - 1] == *part;
         self.up_to(part, height, &mut |tree| {
-            if is_same && trees.last().is_some_and(|last| tree < last) {
+            if repeats_part && trees.last().is_some_and(|last| tree < last) {
+                // A duplicate never reaches `visit`, so check here whether to stop.
                 return if (self.should_stop)() {
                     ControlFlow::Break(())
                 } else {
                     ControlFlow::Continue(())
                 };
             }
+
             trees.push(tree.clone());
             let end = self.products(parts, height, trees, visit);
             trees.pop();
@@ -203,7 +211,7 @@ fn advance(part: &mut [usize], max: &[usize], first: usize) -> bool {
             part[class] += 1;
             return true;
         }
-        part[class] = usize::from(class == first);
+        part[class] = if class == first { 1 } else { 0 };
     }
     false
 }
@@ -216,11 +224,10 @@ mod tests {
 
     fn all(class_sizes: &[usize]) -> Vec<Tree> {
         let mut trees = Vec::new();
-        let never = || false;
-        let end = Trees {
-            should_stop: &never,
-        }
-        .for_each(class_sizes, &mut |tree| {
+        let enumerator = Trees {
+            should_stop: &|| false,
+        };
+        let end = enumerator.for_each(class_sizes, &mut |tree| {
             trees.push(tree.clone());
             ControlFlow::Continue(())
         });
@@ -267,11 +274,10 @@ mod tests {
 
     #[test]
     fn enumeration_stops_on_request() {
-        let always = || true;
-        let end = Trees {
-            should_stop: &always,
-        }
-        .for_each(&[1; 40], &mut |_| ControlFlow::Continue(()));
+        let trees = Trees {
+            should_stop: &|| true,
+        };
+        let end = trees.for_each(&[1; 40], &mut |_| ControlFlow::Continue(()));
         assert!(end.is_break());
     }
 }

@@ -13,21 +13,28 @@ pub(super) enum Align {
 /// Formats the rows as a table. Columns beyond `columns` are right-aligned.
 pub(super) fn aligned(rows: &Rows, columns: &[Align]) -> String {
     let count = rows.iter().map(Vec::len).max().unwrap_or_default();
-    let width = |column: usize| {
-        let cells = rows.iter().filter_map(|row: &Vec<String>| row.get(column));
-        cells.map(|cell: &String| cell.chars().count()).max()
-    };
-    let widths: Vec<usize> = (0..count).filter_map(width).collect();
-    let line = |row: &Vec<String>| {
-        let cells = row.iter().zip(&widths).enumerate();
-        let cells = cells.map(|(column, (cell, &width))| match columns.get(column) {
+    let mut widths = vec![0; count];
+    for row in rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = cell.chars().count().max(*width);
+        }
+    }
+
+    rows.iter().map(|row| line(row, &widths, columns)).collect()
+}
+
+/// Formats one row, without trailing spaces.
+fn line(row: &[String], widths: &[usize], columns: &[Align]) -> String {
+    let cells: Vec<String> = row
+        .iter()
+        .zip(widths)
+        .enumerate()
+        .map(|(column, (cell, &width))| match columns.get(column) {
             Some(Align::Left) => format!("{cell:<width$}"),
             _ => format!("{cell:>width$}"),
-        });
-        let line = cells.collect::<Vec<_>>().join("  ");
-        line.trim_end().to_string() + "\n"
-    };
-    rows.iter().map(line).collect()
+        })
+        .collect();
+    cells.join("  ").trim_end().to_string() + "\n"
 }
 
 #[cfg(test)]

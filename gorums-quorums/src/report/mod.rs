@@ -88,6 +88,7 @@ pub(crate) fn render(
     if let Some(path) = &common.svg {
         svg::write(path, system, question, strategy)?;
     }
+
     let report = Report::new(system, question, strategy, searched);
     if common.json {
         let json = serde_json::to_string_pretty(&report).map_err(CliError::Json)?;
@@ -127,12 +128,15 @@ impl Report {
 
 impl QuestionReport {
     fn new(question: &Question) -> Self {
-        let fractions = question.reads.iter();
-        let fractions = fractions.map(|(fraction, probability)| ReadFraction {
-            fraction,
-            probability,
-        });
+        let fractions = question
+            .reads
+            .iter()
+            .map(|(fraction, probability)| ReadFraction {
+                fraction,
+                probability,
+            });
         let bounds = &question.bounds;
+
         Self {
             text: describe(question),
             read_fractions: fractions.collect(),
@@ -163,10 +167,12 @@ impl StrategyReport {
 /// Describes the optimization problem in one line.
 fn describe(question: &Question) -> String {
     let mut text = format!("least {} at {}", question.optimize, question.reads);
+
     let bounds = question.bounds.to_string();
     if !bounds.is_empty() {
         text += &format!(", with {bounds}");
     }
+
     match question.f {
         0 => {}
         1 => text += ", surviving the failure of any contacted node",
@@ -190,6 +196,7 @@ fn notes(
             ));
         }
     }
+
     if !strategy.is_optimal() {
         notes.push("the strategy may not be optimal, as not all quorums were looked at".into());
     }

@@ -29,20 +29,22 @@ impl NodeReport {
         let total: f64 = loads.iter().sum();
         let utilizations = strategy.utilizations(&question.reads);
         let throughputs = strategy.throughputs(&question.reads);
-        let used = loads.iter().zip(utilizations).zip(throughputs);
-        let nodes = system.universe().iter().zip(system.nodes());
-        let nodes = nodes
-            .zip(used)
-            .map(|((name, node), ((load, utilization), throughput))| Self {
+
+        let mut reports = Vec::with_capacity(loads.len());
+        for (position, name) in system.universe().iter().enumerate() {
+            let node = system.nodes()[position];
+            let load = loads[position];
+            reports.push(Self {
                 name: name.clone(),
                 read_capacity: node.read_capacity(),
                 write_capacity: node.write_capacity(),
                 latency: node.latency(),
-                load: *load,
+                load,
                 share: if total > 0.0 { load / total } else { 0.0 },
-                utilization,
-                throughput,
+                utilization: utilizations[position],
+                throughput: throughputs[position],
             });
-        nodes.collect()
+        }
+        reports
     }
 }

@@ -24,6 +24,7 @@ impl QuorumsReport {
         };
         let quorums = system.minimal(kind);
         let sizes = quorums.iter().map(NodeSet::len);
+
         Self {
             expression,
             quorums: quorums.len(),

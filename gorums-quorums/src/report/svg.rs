@@ -13,6 +13,13 @@ const SIZE_PIXELS: (u32, u32) = (640, 420);
 /// The number of intervals between the read fractions 0 and 1.
 const STEPS: u32 = 20;
 
+/// The top of the load axis as a multiple of the highest load, which leaves room above the lines.
+const HEADROOM_FACTOR: f64 = 1.15;
+
+// These colours are distinguishable with red-green colour blindness.
+const ORANGE: RGBColor = RGBColor(230, 159, 0);
+const DARK_BLUE: RGBColor = RGBColor(0, 114, 178);
+
 type DrawResult = Result<(), Box<dyn std::error::Error>>;
 
 /// A read fraction and the load at that fraction.
@@ -26,11 +33,13 @@ pub(super) fn write(
     question: &Question,
     strategy: &Strategy<String>,
 ) -> Result<(), CliError> {
-    let (mut optimal, mut actual) = (Vec::new(), Vec::new());
+    let mut optimal = Vec::new();
+    let mut actual = Vec::new();
     for step in 0..=STEPS {
         let fraction = f64::from(step) / f64::from(STEPS);
         let reads = ReadFractions::always(fraction).map_err(CliError::Analysis)?;
         actual.push((fraction, strategy.load(&reads)));
+
         let at_fraction = Question {
             optimize: Metric::Load,
             bounds: Bounds::default(),
@@ -40,6 +49,7 @@ pub(super) fn write(
         let best = at_fraction.best(system).map_err(CliError::Analysis)?;
         optimal.push((fraction, best.load(&reads)));
     }
+
     let area = SVGBackend::new(path, SIZE_PIXELS).into_drawing_area();
     draw(&area, &optimal, &actual).map_err(|error| CliError::Plot(error.to_string()))
 }
@@ -50,6 +60,7 @@ fn draw(
     actual: &[Point],
 ) -> DrawResult {
     area.fill(&WHITE)?;
+
     let all = optimal.iter().chain(actual);
     let max_load = all.map(|(_, load)| *load).fold(0.0, f64::max);
     let mut chart = ChartBuilder::on(area)
@@ -57,7 +68,7 @@ fn draw(
         .margin(12)
         .x_label_area_size(40)
         .y_label_area_size(72)
-        .build_cartesian_2d(0.0..1.0, 0.0..max_load * 1.15)?;
+        .build_cartesian_2d(0.0..1.0, 0.0..max_load * HEADROOM_FACTOR)?;
     chart
         .configure_mesh()
         .x_desc("fraction of the commands that are reads")
@@ -65,26 +76,24 @@ fn draw(
         .y_desc("load, seconds per command")
         .y_label_formatter(&|load| Rounded(*load).to_string())
         .draw()?;
-    // These colours are distinguishable with red-green colour blindness.
+
     for (line, name, color) in [
-        (actual, "this strategy", RGBColor(230, 159, 0)),
-        (
-            optimal,
-            "best strategy for each fraction",
-            RGBColor(0, 114, 178),
-        ),
+        (actual, "this strategy", ORANGE),
+        (optimal, "best strategy for each fraction", DARK_BLUE),
     ] {
         chart
             .draw_series(LineSeries::new(line.to_vec(), color.stroke_width(2)))?
             .label(name)
             .legend(move |(x, y)| PathElement::new([(x, y), (x + 14, y)], color.stroke_width(2)));
     }
+
     chart
         .configure_series_labels()
         .position(SeriesLabelPosition::LowerRight)
         .border_style(BLACK)
         .background_style(WHITE)
         .draw()?;
+
     area.present()?;
     Ok(())
 }

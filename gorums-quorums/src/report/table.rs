@@ -22,29 +22,33 @@ pub(super) fn render(report: &Report) -> String {
         };
         parts.push(format!("{systems} in which each node appears once\n"));
     }
+
     parts.push(format!(
         "reads   {}\nwrites  {}\n",
         report.reads.expression, report.writes.expression
     ));
     parts.push(aligned(&quorums(report), &[Left, Right, Right, Right]));
+
     parts.push(format!(
         "{}\n{}",
         report.question.text,
         aligned(&totals(report), &[Left, Right, Left])
     ));
     parts.push(aligned(
-        &used("read quorum", &report.strategy.reads),
+        &choices("read quorum", &report.strategy.reads),
         CHOICE_COLUMNS,
     ));
     parts.push(aligned(
-        &used("write quorum", &report.strategy.writes),
+        &choices("write quorum", &report.strategy.writes),
         CHOICE_COLUMNS,
     ));
     parts.push(aligned(&nodes(report), &[Left]));
+
     if !report.notes.is_empty() {
         let notes = report.notes.iter().map(|note| format!("note: {note}\n"));
         parts.push(notes.collect());
     }
+
     parts.join("\n")
 }
 
@@ -54,23 +58,11 @@ fn quorums(report: &Report) -> Rows {
     } else {
         "<= "
     };
-    let row = |name: &str, of: &QuorumsReport| {
-        let at_least = if of.is_complete { "" } else { ">= " };
-        let nodes = match (of.smallest, of.largest) {
-            (smallest, largest) if smallest < largest => format!("{smallest} to {largest}"),
-            (smallest, _) => smallest.to_string(),
-        };
-        vec![
-            name.into(),
-            format!("{at_least}{}", of.quorums),
-            nodes,
-            format!("{at_most}{}", of.resilience),
-        ]
-    };
+
     vec![
         texts(["", "quorums", "nodes each", "failures survived"]),
-        row("reads", &report.reads),
-        row("writes", &report.writes),
+        quorums_row("reads", &report.reads, at_most),
+        quorums_row("writes", &report.writes, at_most),
         vec![
             "both".into(),
             String::new(),
@@ -80,34 +72,51 @@ fn quorums(report: &Report) -> Rows {
     ]
 }
 
+/// Summarizes the read or write quorums. `at_most` is the prefix of their resilience.
+fn quorums_row(name: &str, report: &QuorumsReport, at_most: &str) -> Vec<String> {
+    let at_least = if report.is_complete { "" } else { ">= " };
+    let nodes = if report.smallest < report.largest {
+        format!("{} to {}", report.smallest, report.largest)
+    } else {
+        report.smallest.to_string()
+    };
+
+    vec![
+        name.into(),
+        format!("{at_least}{}", report.quorums),
+        nodes,
+        format!("{at_most}{}", report.resilience),
+    ]
+}
+
 fn totals(report: &Report) -> Rows {
-    let (strategy, units) = (&report.strategy, &report.units);
+    let strategy = &report.strategy;
+    let units = &report.units;
     let totals = [
         ("load", strategy.load, units.load),
         ("capacity", strategy.capacity, units.capacity),
         ("network", strategy.network, units.network),
         ("latency", strategy.latency, units.latency),
     ];
-    let row = |(name, value, unit)| texts([name, &Rounded(value).to_string(), unit]);
-    totals.map(row).into()
+
+    totals
+        .map(|(name, value, unit)| texts([name, &Rounded(value).to_string(), unit]))
+        .into()
 }
 
-fn used(kind: &str, used: &[ChoiceReport]) -> Rows {
-    let header = texts(["probability", "latency, s", kind]);
-    let row = |used: &ChoiceReport| {
+fn choices(kind: &str, choices: &[ChoiceReport]) -> Rows {
+    let mut rows = vec![texts(["probability", "latency, s", kind])];
+    rows.extend(choices.iter().map(|choice| {
         vec![
-            format!("{:.4}", used.probability),
-            Rounded(used.latency).to_string(),
-            used.quorum.join(" "),
+            format!("{:.4}", choice.probability),
+            Rounded(choice.latency).to_string(),
+            choice.quorum.join(" "),
         ]
-    };
-    std::iter::once(header)
-        .chain(used.iter().map(row))
-        .collect()
+    }));
+    rows
 }
 
 fn nodes(report: &Report) -> Rows {
-    let percent = |part: f64| format!("{:.1}%", part * 100.0);
     let mut rows = vec![texts([
         "node",
         "reads/s",
@@ -131,6 +140,10 @@ fn nodes(report: &Report) -> Rows {
         ]
     }));
     rows
+}
+
+fn percent(fraction: f64) -> String {
+    format!("{:.1}%", fraction * 100.0)
 }
 
 fn texts<const N: usize>(texts: [&str; N]) -> Vec<String> {

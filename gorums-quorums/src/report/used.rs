@@ -14,19 +14,26 @@ pub(super) struct ChoiceReport {
 impl ChoiceReport {
     /// Returns the read or write quorums, sorted by descending probability.
     pub(super) fn all(strategy: &Strategy<String>, kind: Kind) -> Vec<Self> {
-        let choices = strategy.choices(kind).iter();
-        let used = choices.map(|choice| Self {
-            probability: choice.probability,
-            quorum: strategy.universe().nodes(&choice.quorum).cloned().collect(),
-            latency: choice.latency,
-        });
-        let mut used: Vec<Self> = used.collect();
-        // Round so that the solver's numerical error does not affect the order.
-        let rounded = |used: &Self| (used.probability * 1e6).round();
-        used.sort_by(|one, other| {
-            let order = rounded(other).total_cmp(&rounded(one));
+        let mut choices: Vec<Self> = strategy
+            .choices(kind)
+            .iter()
+            .map(|choice| Self {
+                probability: choice.probability,
+                quorum: strategy.universe().nodes(&choice.quorum).cloned().collect(),
+                latency: choice.latency,
+            })
+            .collect();
+
+        choices.sort_by(|one, other| {
+            let order = other.millionths().total_cmp(&one.millionths());
             order.then_with(|| one.quorum.cmp(&other.quorum))
         });
-        used
+        choices
+    }
+
+    /// Returns the probability in whole millionths, so that the solver's numerical error does not
+    /// affect the order.
+    fn millionths(&self) -> f64 {
+        (self.probability * 1e6).round()
     }
 }
