@@ -37,6 +37,8 @@ impl Process {
     /// Starts the process, waits until it is ready, and returns its first line of output. Returns
     /// an empty string if the process is already running.
     ///
+    /// Standard output is closed after that line, so the process must log to standard error.
+    ///
     /// # Errors
     ///
     /// If the process cannot be spawned, or exits before it is ready.

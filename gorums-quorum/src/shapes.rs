@@ -54,7 +54,8 @@ impl<N: Ord + Clone> Quorums<N> {
 
     /// Creates a system that requires at least `min` nodes in at least `domains` failure domains.
     ///
-    /// `nodes` pairs each node with its domain, such as a zone or rack.
+    /// `nodes` pairs each node with its domain, such as a zone or rack. A node that is listed with
+    /// two domains counts for both.
     ///
     /// ```
     /// use gorums_quorum::Quorums;

@@ -286,9 +286,10 @@ impl Server {
     /// started keep its old connection open until they end.
     ///
     /// A request that the server has not read fails if its client does not move in time, as an
-    /// exception to guarantee 6. So does a reverse call on the old connection. Go clients never
-    /// move, nor do `legacy_protocol` clients and older releases behind an HTTP/2 proxy. Their new
-    /// calls fail after the grace period, and their reply streams end.
+    /// exception to the [guarantee](crate::guide::guarantees) of delivery. So does a reverse call
+    /// on the old connection. Go clients never move, nor do `legacy_protocol` clients and older
+    /// releases behind an HTTP/2 proxy. Their new calls fail after the grace period, and their
+    /// reply streams end.
     ///
     /// The server closes an aged connection one grace period after its last read or write, and any
     /// proxy may then discard buffered replies. Give the slowest client enough `grace`.

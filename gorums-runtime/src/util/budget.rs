@@ -151,7 +151,7 @@ impl MemoryBudget {
         self.free() == 0
     }
 
-    pub(crate) fn is_overdrawn(&self) -> bool {
+    pub(crate) fn is_far_over_limit(&self) -> bool {
         let excess = self.used.load(SeqCst).saturating_sub(self.limit);
         excess > self.limit / TOLERATED_EXCESS_DIVISOR
     }
@@ -189,7 +189,7 @@ impl MemoryBudget {
 
     /// Returns the size of an account at which unexpectedly large replies are dropped.
     fn drop_threshold(&self) -> usize {
-        let floor = if self.is_overdrawn() {
+        let floor = if self.is_far_over_limit() {
             self.limit / STRICT_DROP_FLOOR_DIVISOR
         } else {
             self.limit / DROP_FLOOR_DIVISOR
@@ -602,7 +602,7 @@ mod tests {
     fn drop_threshold_shrinks_as_the_budget_is_exhausted_and_exceeded() {
         let memory = Arc::<MemoryBudget>::default();
         let account = memory.account(Purpose::Replies);
-        for (used, is_exhausted, is_overdrawn, threshold) in [
+        for (used, is_exhausted, is_far_over_limit, threshold) in [
             (924, false, false, 200),
             (1024, true, false, 32),
             (1280, true, false, 32),
@@ -610,7 +610,7 @@ mod tests {
         ] {
             let _held = Reservation::new(&account, used * MIB);
             assert_eq!(memory.is_exhausted(), is_exhausted, "{used}");
-            assert_eq!(memory.is_overdrawn(), is_overdrawn, "{used}");
+            assert_eq!(memory.is_far_over_limit(), is_far_over_limit, "{used}");
             assert!(
                 account.is_below_drop_threshold(threshold * MIB - 1),
                 "{used}"

@@ -37,8 +37,9 @@ use crate::util::{Panicked, catch_panic, debug_fields};
 /// opens a new stream. The node's [`last_error`](Node::last_error) reports why the stream ended.
 ///
 /// An oversized message fails the messages behind it, and an open stream makes the server's
-/// shutdown last its whole grace period, as an exception to guarantee 6. The stream also waits for
-/// its failure reports, so unread reply streams on the connection can stall it.
+/// shutdown last its whole grace period, as an exception to the
+/// [guarantee](crate::guide::guarantees) of delivery. The stream also waits for its failure
+/// reports, so unread reply streams on the connection can stall it.
 ///
 /// # Cancel safety
 ///

@@ -233,7 +233,7 @@ impl Streams {
     #[inline]
     fn check_limits(&self, len: usize) -> io::Result<()> {
         // Until the peer has seen the throttle, it may use all of the connection's window.
-        let is_enforced = !self.is_throttling() || self.memory.budget.is_overdrawn();
+        let is_enforced = !self.is_throttling() || self.memory.budget.is_far_over_limit();
         if self.overrun > MAX_OVERRUN_BYTES && is_enforced {
             return Err(overrun());
         }

@@ -28,8 +28,8 @@ use crate::wire::{MAX_METADATA_BYTES, MAX_METADATA_ENTRIES};
 /// [limit](Self::peer_reply_bytes). A stream or connection without unread replies always has room
 /// for one.
 ///
-/// * Without room, handlers wait to start and [sinks](crate::ReplySink) wait to send, in a round
-///   robin. Over plain gRPC, a method with one reply does not wait if its recent replies had up to
+/// * Without room, handlers wait to start and [sinks](crate::ReplySink) wait to send, in one
+///   line. Over plain gRPC, a method with one reply does not wait if its recent replies had up to
 ///   16 KiB. Nor does a reply stream that has no unread replies, or its replies of up to 1 KiB.
 /// * If a client reads nothing for the [`stall_timeout`](Self::stall_timeout), the server closes
 ///   its stream and drops its replies.
@@ -125,7 +125,8 @@ impl StreamLimits {
     /// for each is 1.
     ///
     /// If the client is written in Go, uses the legacy protocol or is an older release, its
-    /// cancellations and replies wait too, as an exception to guarantee 7.
+    /// cancellations and replies wait too, as an exception to the
+    /// [guarantee](crate::guide::guarantees) of termination.
     ///
     /// `bytes` also limits the small requests that a client-streaming plain gRPC handler may leave
     /// unread. Beyond that, its request stream yields `ResourceExhausted`.

@@ -39,8 +39,9 @@ use crate::wire::StreamMessage;
 /// ```
 ///
 /// A client with two connections counts twice, and its calls end with their connection, as an
-/// exception to guarantees 3 and 6. A shutdown at either end can therefore fail them. A client that
-/// removes the server's node cancels their one-way handlers.
+/// exception to the [guarantees](crate::guide::guarantees) of single counting and delivery. A
+/// shutdown at either end can therefore fail them. A client that removes the server's node cancels
+/// their one-way handlers.
 ///
 /// Each client connection becomes a node with a new id, which is never reused. Ids start at 2²⁰, or
 /// above the ids of a system's members. [`ManagerBuilder::queue_limit`] applies as for any node:

@@ -17,13 +17,13 @@ use crate::util::debug_fields;
 ///
 /// A sink buffers about 1 MiB, and less near the client's
 /// [limits](crate::server::StreamLimits#memory). It buffers more while less than a quarter of the
-/// server's memory and of its peer's share is in use:
+/// server's memory and of its peer's limit is in use:
 ///
 /// * The sinks of a node stream together buffer a quarter of the stream's
 ///   [limit](crate::server::StreamLimits::replies), which is 16 MiB by default. A lone sink
 ///   uses that room only if its client takes over 5 ms per MiB.
 /// * A plain gRPC call buffers 1 MiB, plus [`CAPACITY`](Self::CAPACITY) replies of any size, up to
-///   a 32nd of the peer's share.
+///   a 32nd of the peer's limit.
 ///
 /// This suits a watch, whose writer must not wait. A handler that sends as fast as its sink accepts
 /// should [lower the buffer](Self::with_buffer_limit).
