@@ -42,97 +42,78 @@ pub(crate) struct Dependencies {
 impl Dependencies {
     pub(crate) fn new(sources: &Sources, parameters: &Parameters, run: &Declarations) -> Self {
         let aliases = Aliases::new(sources);
-        let files: Vec<_> = sources
-            .iter()
-            .map(|source| lower(source, &aliases, &mut Problems::default()))
-            .collect();
-        let field_traits = messages::field_traits(&files, parameters);
+        let lower = |source| lower(source, &aliases, &mut Problems::default());
+        let files: Vec<_> = sources.iter().map(lower).collect();
+        let fields = messages::field_traits(&files, parameters);
+        // The derives of a message, or of the enum for one of its oneofs.
+        let derives_of = |message: &Element<'_, DescriptorProto>, oneof: Option<i32>| {
+            let name = &message.full_name;
+            let all = message.proto.field.iter();
+            let members = all.filter(|it| oneof.is_none_or(|_| it.oneof_index == oneof));
+            let traits = members.map(|it| fields[&qualified(name, it.name())]);
+            // A map entry has no code.
+            let most = if is_map_entry(message.proto) {
+                Traits::NONE
+            } else {
+                Traits::ALL
+            };
+            let Traits { copy, eq } = traits.fold(most, Traits::intersection);
+            let built_in = [("Copy", copy), ("Eq", eq), ("Hash", eq)];
+            let built_in = built_in.into_iter().filter_map(|it| it.1.then_some(it.0));
+            let mut derives = custom_derives(parameters, name);
+            derives.extend(built_in.chain(OF_EVERY_MESSAGE).map(str::to_owned));
+            derives
+        };
 
-        // Each use consists of the user, the target, and the derives that the user asks of it.
-        let mut uses = Vec::new();
-        let mut derives = HashMap::new();
+        let (mut derives, mut uses) = (HashMap::new(), Vec::new());
         for root in files.iter().map(Element::file) {
             for message in root.all_messages() {
-                for field in &message.proto.field {
-                    let Some(target) = &field.type_name else {
-                        continue;
-                    };
-                    let mut wanted = derives_of(&message, oneof(field), &field_traits, parameters);
+                for field in message
+                    .proto
+                    .field
+                    .iter()
+                    .filter(|it| it.type_name.is_some())
+                {
+                    let mut wanted = derives_of(&message, oneof(field));
                     wanted.insert("Enumeration".to_owned());
-                    uses.push((message.full_name.clone(), target.clone(), wanted));
+                    uses.push((
+                        message.full_name.clone(),
+                        field.type_name().to_owned(),
+                        wanted,
+                    ));
                 }
-
-                let message_derives = derives_of(&message, None, &field_traits, parameters);
-                derives.insert(message.full_name, message_derives);
+                derives.insert(message.full_name.clone(), derives_of(&message, None));
             }
-
-            for enumeration in root.all_enums() {
-                derives.insert(enumeration.full_name, ["Enumeration".to_owned()].into());
-            }
+            let enums = root.all_enums().into_iter();
+            derives.extend(enums.map(|it| (it.full_name, ["Enumeration".to_owned()].into())));
         }
+        let nested = derives.keys().filter_map(|name| {
+            let (parent, _) = name.rsplit_once('.')?;
+            Some((name.clone(), parent.to_owned(), Derives::new()))
+        });
+        uses.extend(nested);
+        let of_services = service_types(sources, parameters).into_iter();
+        uses.extend(of_services.map(|(user, it)| (user, it, ["Message".to_owned()].into())));
 
-        // A nested type needs its parent, but none of the parent's derives.
-        for name in derives.keys() {
-            if let Some((parent, _)) = name.rsplit_once('.') {
-                uses.push((name.clone(), parent.to_owned(), Derives::new()));
-            }
-        }
-
-        for (service, target) in service_types(sources, parameters) {
-            uses.push((service, target, ["Message".to_owned()].into()));
-        }
-
-        let all = uses
-            .into_iter()
-            .filter_map(|(user, target, wanted)| {
-                let target = run.item(target.trim_start_matches('.'))?;
-                Some(Dependency {
-                    user: run.item(&user)?,
-                    derives: &wanted & derives.get(&target.name)?,
-                    target,
-                })
+        let all = uses.into_iter().filter_map(|(user, target, wanted)| {
+            let target = run.item(target.trim_start_matches('.'))?;
+            Some(Dependency {
+                user: run.item(&user)?,
+                derives: &wanted & derives.get(&target.name)?,
+                target,
             })
-            .collect();
-        Self { all, derives }
+        });
+        Self {
+            all: all.collect(),
+            derives,
+        }
     }
 
     /// Returns whether this run's version of a type has the derives that `dependency` needs.
     pub(crate) fn has_derives(&self, dependency: &Dependency) -> bool {
-        self.derives
-            .get(&dependency.target.name)
-            .is_some_and(|derives| derives.is_superset(&dependency.derives))
+        let derives = self.derives.get(&dependency.target.name);
+        derives.is_some_and(|it| it.is_superset(&dependency.derives))
     }
-}
-
-/// Returns the derives of a message or, if `oneof` is given, of the enum for that oneof.
-fn derives_of(
-    message: &Element<'_, DescriptorProto>,
-    oneof: Option<i32>,
-    field_traits: &HashMap<String, Traits>,
-    parameters: &Parameters,
-) -> Derives {
-    // A map entry has no code.
-    let mut traits = if is_map_entry(message.proto) {
-        Traits::NONE
-    } else {
-        Traits::ALL
-    };
-    for field in &message.proto.field {
-        if oneof.is_none() || field.oneof_index == oneof {
-            let name = qualified(&message.full_name, field.name());
-            traits = traits.intersection(field_traits[&name]);
-        }
-    }
-
-    let mut derives = custom_derives(parameters, &message.full_name);
-    derives.extend(OF_EVERY_MESSAGE.map(str::to_owned));
-    if traits.copy {
-        derives.insert("Copy".to_owned());
-    }
-    if traits.eq {
-        derives.extend(["Eq", "Hash"].map(str::to_owned));
-    }
-    derives
 }
 
 fn oneof(field: &FieldDescriptorProto) -> Option<i32> {
@@ -142,33 +123,22 @@ fn oneof(field: &FieldDescriptorProto) -> Option<i32> {
 /// Returns each service with each type that its code names.
 fn service_types(sources: &Sources, parameters: &Parameters) -> Vec<(String, String)> {
     let mut types = Vec::new();
-    for service in sources
-        .iter()
-        .flat_map(|source| source.element().services())
-    {
-        for method in &service.proto.method {
-            types.push((service.full_name.clone(), method.input_type().to_owned()));
-            types.push((service.full_name.clone(), method.output_type().to_owned()));
-        }
+    for service in sources.iter().flat_map(|it| it.element().services()) {
+        let methods = service.proto.method.iter();
+        let names = methods.flat_map(|it| [it.input_type(), it.output_type()]);
+        types.extend(names.map(|it| (service.full_name.clone(), it.to_owned())));
     }
-
     let packages = model::read(sources, parameters, &mut Problems::default());
-    for service in packages.into_iter().flat_map(|package| package.services) {
-        for method in service.methods {
-            if let Some(custom_type) = method.custom_return_type {
-                types.push((service.full_name.clone(), custom_type));
-            }
-        }
+    for service in packages.into_iter().flat_map(|it| it.services) {
+        let names = (service.methods.into_iter()).filter_map(|it| it.custom_return_type);
+        types.extend(names.map(|it| (service.full_name.clone(), it)));
     }
-
     types
 }
 
 /// Returns the derives that the attribute parameters add to a message.
 fn custom_derives(parameters: &Parameters, message: &str) -> Derives {
-    parameters
-        .type_attribute
-        .iter()
+    (parameters.type_attribute.iter())
         .chain(&parameters.message_attribute)
         .filter(|(path, _)| matches(path, message))
         .flat_map(|(_, text)| Attribute::parse_outer.parse_str(text).unwrap_or_default())

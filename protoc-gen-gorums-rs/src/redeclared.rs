@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use prost_types::field_descriptor_proto::{Label, Type};
-use prost_types::{EnumValueDescriptorProto, FieldDescriptorProto, MethodDescriptorProto};
+use prost_types::{FieldDescriptorProto, MethodDescriptorProto};
 
 use crate::descriptor::{Element, Sources, WELL_KNOWN, decodable_types};
 use crate::graph::reachable;
@@ -86,9 +86,6 @@ struct Member {
     details: String,
 }
 
-/// The full name of a type in the earlier run, and that of the type in its place in the later run.
-type NamePair<'a> = (&'a str, &'a str);
-
 /// The differences between two versions of a declaration.
 struct Comparison<'a> {
     /// Whether the new version cannot decode a member of the old one.
@@ -102,56 +99,48 @@ struct Comparison<'a> {
 impl Declarations {
     pub(crate) fn new(sources: &Sources, parameters: &Parameters) -> Self {
         let aliases = Aliases::new(sources);
-        let imports = sources.iter().flat_map(|source| &source.proto.dependency);
+        let imports = sources.iter().flat_map(|it| &it.proto.dependency);
         let imported: HashSet<_> = imports.map(String::as_str).collect();
         let packages = model::read(sources, parameters, &mut Problems::default());
-
         let mut all = BTreeMap::new();
         for source in sources.iter() {
-            let lowered = lower(source, &aliases, &mut Problems::default());
-            let root = Element::file(&lowered);
             // Changes to well-known types do not count, because compilers differ in their copies.
             let has_messages = parameters.messages && source.package() != WELL_KNOWN;
             let file = source_file_name(source, parameters);
-
-            let mut types = Vec::new();
-            for message in root.all_messages() {
-                let fields = message.proto.field.iter().map(Member::field);
-                types.push((message.full_name, fields.collect()));
-            }
-
-            for enumeration in root.all_enums() {
-                let values = enumeration.proto.value.iter().map(Member::enum_value);
-                types.push((enumeration.full_name, values.collect()));
-            }
-
-            for (name, members) in types {
-                let is_generated = has_messages && !parameters.is_extern(&name);
+            let mut add = |name: String, is_service: bool, members| {
+                let is_generated = is_service || (has_messages && !parameters.is_extern(&name));
                 let declaration = Declaration {
                     package: source.package().to_owned(),
                     file: is_generated.then(|| file.clone()),
-                    is_used: !imported.contains(source.name()),
+                    is_used: is_service || !imported.contains(source.name()),
                     members,
                 };
                 all.insert(name, declaration);
+            };
+            let lowered = lower(source, &aliases, &mut Problems::default());
+            let root = Element::file(&lowered);
+            for message in root.all_messages() {
+                let fields = message.proto.field.iter().map(Member::field);
+                add(message.full_name, false, fields.collect());
             }
-
-            for service in root.services() {
-                let methods = service.proto.method.iter().map(|method| {
-                    let is_one_way =
-                        model::is_one_way(&packages, &service.full_name, method.name());
-                    Member::method(method, is_one_way)
+            for parent in root.all_enums() {
+                let values = parent.proto.value.iter().map(|value| Member {
+                    name: value.name().to_owned(),
+                    number: value.number,
+                    ..Member::default()
                 });
-                let declaration = Declaration {
-                    package: source.package().to_owned(),
-                    file: Some(file.clone()),
-                    is_used: true,
-                    members: methods.collect(),
-                };
-                all.insert(service.full_name, declaration);
+                add(parent.full_name, false, values.collect());
+            }
+            for service in root.services() {
+                let methods = service.proto.method.iter().map(|it| {
+                    Member::method(
+                        it,
+                        model::is_one_way(&packages, &service.full_name, it.name()),
+                    )
+                });
+                add(service.full_name.clone(), true, methods.collect());
             }
         }
-
         Self(all)
     }
 
@@ -162,49 +151,31 @@ impl Declarations {
         output: &'a Self,
         writer: impl Fn(&str) -> Option<&'a Self>,
     ) -> Vec<Redeclared> {
-        let mut users = HashMap::<&str, Vec<&str>>::new();
-        let mut conflicts = HashSet::new();
+        let (mut users, mut conflicts) = (HashMap::<&str, Vec<&str>>::new(), HashSet::new());
         let mut tentative = HashSet::new();
         for (name, declaration) in &self.0 {
             // The fields of an extern message have extern types.
             let Some(file) = &declaration.file else {
                 continue;
             };
-
             let comparison = self.compare(name, writer(file).unwrap_or(output));
-            if comparison.has_conflict {
-                conflicts.insert(name.as_str());
-            }
-            if comparison.is_tentative {
-                tentative.insert(name.as_str());
-            }
+            conflicts.extend(comparison.has_conflict.then_some(&**name));
+            tentative.extend(comparison.is_tentative.then_some(&**name));
             for used in comparison.references {
                 users.entry(used).or_default().push(name);
             }
         }
-
         let redeclared = self.0.iter().filter_map(|(name, old)| {
             let file = old.file.clone()?;
             let new = writer(&file).unwrap_or(output).generated(name, &file)?;
-            if old
-                .members
-                .iter()
-                .all(|member| new.members.contains(member))
-            {
+            if old.members.iter().all(|it| new.members.contains(it)) {
                 return None;
             }
-
-            // Without a conflict, the search has no start, and no item is affected.
-            let conflict = conflicts.get(name.as_str()).copied();
-            let reached = reachable(conflict, |target| {
-                users.get(target).into_iter().flatten().copied()
-            });
-            let affected: Vec<_> = BTreeSet::from_iter(reached)
-                .into_iter()
-                .filter_map(|user| self.item(user))
-                .collect();
-            let broken = affected.iter().filter(|item| self.0[&item.name].is_used);
-
+            let conflict = conflicts.get(&**name).copied();
+            let affected = reachable(conflict, |it| users.get(it).into_iter().flatten().copied());
+            let affected = BTreeSet::from_iter(affected).into_iter();
+            let affected: Vec<_> = affected.filter_map(|it| self.item(it)).collect();
+            let broken = affected.iter().filter(|it| self.0[&it.name].is_used);
             Some(Redeclared {
                 name: name.clone(),
                 file,
@@ -225,45 +196,30 @@ impl Declarations {
         users: &HashMap<&str, Vec<&str>>,
         tentative: &HashSet<&str>,
     ) -> BTreeMap<String, Reference> {
-        let mut references = BTreeMap::new();
-        let Some(conflict) = conflict.filter(|name| !tentative.contains(name)) else {
-            return references;
-        };
-
-        let mut seen = tentative.clone();
-        seen.insert(conflict);
-        let mut open = VecDeque::from([conflict]);
+        let (mut references, mut seen) = (BTreeMap::new(), tentative.clone());
+        let mut open = VecDeque::from_iter(conflict.filter(|it| seen.insert(it)));
         while let Some(target) = open.pop_front() {
-            for &user in users.get(target).into_iter().flatten() {
-                if !seen.insert(user) {
-                    continue;
-                }
-
-                // A user in the target's file leaves that file the same way as the target.
-                let reference = self
-                    .reference(user, target)
-                    .or_else(|| references.get(target).cloned());
-                if let Some(reference) = reference {
-                    references.insert(user.to_owned(), reference);
-                }
+            for &user in users
+                .get(target)
+                .into_iter()
+                .flatten()
+                .filter(|it| seen.insert(it))
+            {
+                let reference =
+                    (self.reference(user, target)).or_else(|| references.get(target).cloned());
+                references.extend(reference.map(|it| (user.to_owned(), it)));
                 open.push_back(user);
             }
         }
-
         references
     }
 
     /// Describes the use of `target` by `user`, if their code is in different files.
     fn reference(&self, user: &str, target: &str) -> Option<Reference> {
-        let from = self.0.get(user)?;
-        let to = self.0.get(target)?;
-        if from.file == to.file {
-            return None;
-        }
-
+        let (from, to) = (self.0.get(user)?, self.0.get(target)?);
         Some(Reference {
             name: target.to_owned(),
-            file: to.file.clone()?,
+            file: to.file.clone().filter(|_| from.file != to.file)?,
             path: type_path(&from.package, target),
             own_path: type_path(&to.package, target),
         })
@@ -272,92 +228,49 @@ impl Declarations {
     /// Compares the declaration `name` with the one that the program has once `output` is written.
     /// Type names are not on the wire, so a renamed type counts as a part of the declaration.
     fn compare<'b>(&'b self, name: &'b str, output: &'b Self) -> Comparison<'b> {
-        let parts = reachable([(name, name)], |names| {
-            self.reference_pairs(names, output)
-                .filter(|(old, new)| old != new)
-        });
-
-        let has_conflict = parts
-            .iter()
-            .flat_map(|&names| self.member_pairs(names, output))
-            .any(|(old, new)| !new.decodes(old));
-        let references = parts
-            .iter()
-            .flat_map(|&names| self.reference_pairs(names, output))
-            .filter_map(|(old, new)| (old == new).then_some(old))
-            .collect();
-        let is_tentative = parts
-            .iter()
-            .flat_map(|&(old, new)| [self.file_of(old), output.file_of(new)])
-            .any(|file| file.is_some() && file != self.file_of(name));
-
-        Comparison {
-            has_conflict,
-            references,
-            is_tentative,
-        }
-    }
-
-    /// Returns this run's version of a declaration, and the version that the program has once
-    /// `output` is written.
-    fn versions<'b>(
-        &'b self,
-        (old_name, new_name): NamePair<'b>,
-        output: &'b Self,
-    ) -> Option<(&'b Declaration, &'b Declaration)> {
-        let old = self.0.get(old_name)?;
-        let new = if old_name == new_name {
-            old.file
-                .as_deref()
-                .and_then(|file| output.generated(old_name, file))
-                .unwrap_or(old)
-        } else {
-            output.0.get(new_name)?
+        let members = |(old_name, new_name): (&str, &str)| {
+            let old = self.0.get(old_name)?;
+            let new = if old_name == new_name {
+                let file = old.file.as_deref();
+                file.and_then(|it| output.generated(old_name, it))
+                    .unwrap_or(old)
+            } else {
+                output.0.get(new_name)?
+            };
+            Some((old.members.iter()).filter_map(|it| Some((it, it.successor(&new.members)?))))
         };
-        Some((old, new))
-    }
-
-    /// Pairs each member of the old version with its successor, if it has one.
-    fn member_pairs<'b>(
-        &'b self,
-        names: NamePair<'b>,
-        output: &'b Self,
-    ) -> impl Iterator<Item = (&'b Member, &'b Member)> {
-        self.versions(names, output)
-            .into_iter()
-            .flat_map(|(old, new)| {
-                old.members
-                    .iter()
-                    .filter_map(|member| Some((member, member.successor(&new.members)?)))
-            })
-    }
-
-    /// Pairs the types of each old member with the types of its successor.
-    fn reference_pairs<'b>(
-        &'b self,
-        names: NamePair<'b>,
-        output: &'b Self,
-    ) -> impl Iterator<Item = NamePair<'b>> {
-        self.member_pairs(names, output)
-            .flat_map(|(old, new)| old.references.iter().zip(&new.references))
-            .map(|(old, new)| (old.as_str(), new.as_str()))
-    }
-
-    /// Returns the output file of the declaration `name`, if the run generates code for it.
-    fn file_of(&self, name: &str) -> Option<&str> {
-        self.0.get(name)?.file.as_deref()
+        let members = |pair| members(pair).into_iter().flatten();
+        let references = |pair| {
+            let names =
+                members(pair).flat_map(|(old, new)| old.references.iter().zip(&new.references));
+            names.map(|(old, new)| (&**old, &**new))
+        };
+        let parts = reachable([(name, name)], |pair| {
+            references(pair).filter(|(old, new)| old != new)
+        });
+        let all_references = parts.iter().copied().flat_map(references);
+        let file = |run: &'b Self, name| run.0.get(name)?.file.as_ref();
+        let mut files = (parts.iter()).flat_map(|&(old, new)| [file(self, old), file(output, new)]);
+        Comparison {
+            is_tentative: files.any(|it| it.is_some() && it != file(self, name)),
+            has_conflict: (parts.iter().copied().flat_map(members))
+                .any(|(old, new)| !new.decodes(old)),
+            references: all_references
+                .filter_map(|(old, new)| (old == new).then_some(old))
+                .collect(),
+        }
     }
 
     /// Returns the declarations that the run generates code for.
     pub(crate) fn items(&self) -> impl Iterator<Item = Item> {
-        self.0.keys().filter_map(|name| self.item(name))
+        self.0.keys().filter_map(|it| self.item(it))
     }
 
     /// Returns the declaration `name`, if the run generates code for it.
     pub(crate) fn item(&self, name: &str) -> Option<Item> {
         Some(Item {
             name: name.to_owned(),
-            file: self.file_of(name)?.to_owned(),
+            file: self.0.get(name)?.file.clone()?,
         })
     }
 
@@ -369,7 +282,7 @@ impl Declarations {
     fn generated(&self, name: &str, file: &str) -> Option<&Declaration> {
         self.0
             .get(name)
-            .filter(|declaration| declaration.file.as_deref() == Some(file))
+            .filter(|it| it.file.as_deref() == Some(file))
     }
 }
 
@@ -390,14 +303,6 @@ impl Member {
         }
     }
 
-    fn enum_value(value: &EnumValueDescriptorProto) -> Self {
-        Self {
-            name: value.name().to_owned(),
-            number: value.number,
-            ..Self::default()
-        }
-    }
-
     fn method(method: &MethodDescriptorProto, is_one_way: bool) -> Self {
         let reply = method.output_type.iter().filter(|_| !is_one_way);
         Self {
@@ -411,38 +316,26 @@ impl Member {
     /// Returns the one of `others` with this member's name, or else with its number. A missing
     /// member is no conflict, because code that uses it fails to compile.
     fn successor<'a>(&self, others: &'a [Self]) -> Option<&'a Self> {
-        if let Some(namesake) = others.iter().find(|other| other.name == self.name) {
-            return Some(namesake);
-        }
-
-        let number = self.number?;
-        others.iter().find(|other| other.number == Some(number))
+        let has_number = |it: &&Self| self.number.is_some() && it.number == self.number;
+        let namesake = others.iter().find(|it| it.name == self.name);
+        namesake.or_else(|| others.iter().find(has_number))
     }
 
     /// Returns whether this member decodes what `old` encodes, apart from their references.
     fn decodes(&self, old: &Self) -> bool {
+        let types = old.field_type.zip(self.field_type);
         // A repeated field that cannot be packed encodes one value like a singular field.
         let is_unpacked = matches!(
             self.field_type,
             Some(Type::String | Type::Bytes | Type::Message | Type::Group)
         );
-        let [is_repeated_field, _] = self.is_repeated;
-        let decodes_count =
-            self.is_repeated == old.is_repeated || (is_unpacked && is_repeated_field);
-        if self.number != old.number || !decodes_count {
-            return false;
-        }
-
-        match (old.field_type, self.field_type) {
-            (Some(old_type), Some(new_type)) => decodable_types(new_type).contains(&old_type),
-            _ => true,
-        }
+        self.number == old.number
+            && (self.is_repeated == old.is_repeated || (is_unpacked && self.is_repeated[0]))
+            && types.is_none_or(|(old, new)| decodable_types(new).contains(&old))
     }
 }
 
 fn full_names<'a>(type_names: impl IntoIterator<Item = &'a String>) -> Vec<String> {
-    type_names
-        .into_iter()
-        .map(|name| name.trim_start_matches('.').to_owned())
-        .collect()
+    let names = type_names.into_iter().map(|it| it.trim_start_matches('.'));
+    names.map(str::to_owned).collect()
 }

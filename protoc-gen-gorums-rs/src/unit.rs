@@ -37,7 +37,6 @@ impl Unit {
         let errors = parameters.check();
         let problems = errors.iter().map(|error| Problem::new(error.to_string()));
         problems.collect::<Problems>().into_result()?;
-
         Ok(Self {
             sources: Sources::decode(files, files_to_generate)?,
             parameters: parameters.clone(),
@@ -65,25 +64,18 @@ impl Unit {
         output: &'a Self,
         writer: impl Fn(&str) -> Option<&'a Self>,
     ) -> Vec<Redeclared> {
-        let is_unchanged = self.sources.iter().all(|ours| {
-            let unit = writer(&source_file_name(ours, &self.parameters)).unwrap_or(output);
-            let namesake = unit
-                .sources
-                .iter()
-                .find(|theirs| theirs.name() == ours.name());
-            self.parameters == unit.parameters
-                && namesake.is_some_and(|theirs| {
-                    theirs.proto == ours.proto && theirs.mirror == ours.mirror
-                })
-        });
-        if is_unchanged {
+        let is_unchanged = |ours: &Source| {
+            let writer = writer(&source_file_name(ours, &self.parameters)).unwrap_or(output);
+            let namesake = writer.sources.iter().find(|it| it.name() == ours.name());
+            self.parameters == writer.parameters
+                && namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
+        };
+        if self.sources.iter().all(is_unchanged) {
             return Vec::new();
         }
-
+        let writer = |file: &str| writer(file).map(Self::declarations);
         self.declarations()
-            .redeclared_by(output.declarations(), |file| {
-                writer(file).map(Self::declarations)
-            })
+            .redeclared_by(output.declarations(), writer)
     }
 
     /// Returns whether this unit writes the message, enum or service `name` to `file`.
@@ -98,11 +90,13 @@ impl Unit {
 
     /// Returns the file names of the unit's packages, including those without code.
     pub fn package_files(&self) -> BTreeSet<String> {
-        self.sources
+        let sources = self
+            .sources
             .packages(&self.parameters)
             .into_values()
-            .flatten()
-            .map(|source| source_file_name(source, &self.parameters))
+            .flatten();
+        sources
+            .map(|it| source_file_name(it, &self.parameters))
             .collect()
     }
 
@@ -118,13 +112,12 @@ impl Unit {
     }
 
     fn graph(&self) -> &Dependencies {
-        self.dependencies
-            .get_or_init(|| Dependencies::new(&self.sources, &self.parameters, self.declarations()))
+        let new = || Dependencies::new(&self.sources, &self.parameters, self.declarations());
+        self.dependencies.get_or_init(new)
     }
 
     fn declarations(&self) -> &Declarations {
-        self.declarations
-            .get_or_init(|| Declarations::new(&self.sources, &self.parameters))
+        (self.declarations).get_or_init(|| Declarations::new(&self.sources, &self.parameters))
     }
 
     /// Generates the unit's files, sorted by name.
@@ -147,18 +140,14 @@ impl Unit {
         omitted: &[&Item],
     ) -> Result<BTreeMap<String, String>, Problems> {
         // A package without any code has no file.
-        let mut files: BTreeMap<_, _> = omitted
+        let empty = omitted
             .iter()
-            .map(|item| (item.file.clone(), HEADER.to_owned()))
-            .collect();
-
-        let names = omitted.iter().map(|item| item.name.clone()).collect();
-        for file in self.generate_files(&names)? {
-            if let Some(content) = files.get_mut(&file.name) {
-                *content = file.content;
-            }
+            .map(|it| (it.file.clone(), HEADER.to_owned()));
+        let mut files: BTreeMap<_, _> = empty.collect();
+        let names = omitted.iter().map(|it| it.name.clone());
+        for file in self.generate_files(&names.collect())? {
+            files.entry(file.name).and_modify(|it| *it = file.content);
         }
-
         Ok(files)
     }
 
@@ -168,18 +157,15 @@ impl Unit {
     ///
     /// Returns every problem found in the input.
     pub fn include_without(&self, is_omitted: impl Fn(&str) -> bool) -> Result<String, Problems> {
-        let omitted = self
+        let items = self
             .declarations()
             .items()
-            .filter(|item| is_omitted(&item.file))
-            .map(|item| item.name)
-            .collect();
-
-        let root = self
-            .generate_files(&omitted)?
-            .into_iter()
-            .find(|file| Some(file.name.as_str()) == self.include_file());
-        Ok(root.map(|file| file.content).unwrap_or_default())
+            .filter(|it| is_omitted(&it.file));
+        let mut files = self
+            .generate_files(&items.map(|it| it.name).collect())?
+            .into_iter();
+        let root = files.find(|it| Some(&*it.name) == self.include_file());
+        Ok(root.map(|it| it.content).unwrap_or_default())
     }
 
     fn generate_files(&self, omitted: &BTreeSet<String>) -> Result<Vec<GeneratedFile>, Problems> {
@@ -193,48 +179,28 @@ impl Unit {
     /// Returns the likely mistakes in `units`. A path is one only if it matches in none of the
     /// units that have it.
     pub fn warnings(units: &[&Self], coverage: Coverage) -> Vec<Problem> {
-        let mut warnings = Self::path_warnings(units, coverage);
-
-        for unit in units {
-            warnings.extend(empty_input(&unit.sources, &unit.parameters));
-        }
-
+        let paths = units
+            .iter()
+            .flat_map(|it| check_paths(&it.sources, &it.parameters, coverage));
+        let (unmatched, matched): (Vec<_>, Vec<_>) = paths.partition(|(_, it)| it.is_some());
+        let mut settled: HashSet<_> = matched.into_iter().map(|(path, _)| path).collect();
+        let unmatched = unmatched.into_iter();
+        let warnings = unmatched.filter_map(|(path, it)| it.filter(|_| settled.insert(path)));
+        let empty = units
+            .iter()
+            .filter_map(|it| empty_input(&it.sources, &it.parameters));
         let mut seen = HashSet::new();
-        for unit in units {
-            for warning in unit.parameters.overridden_traits() {
-                if seen.insert(warning.to_string()) {
-                    warnings.push(warning);
-                }
-            }
-        }
-
-        for unit in units {
-            warnings.extend(missing_packages(&unit.sources, &unit.parameters).warnings);
-        }
-
+        let overridden = units
+            .iter()
+            .flat_map(|it| it.parameters.overridden_traits());
+        let overridden = overridden.filter(|it| seen.insert(it.to_string()));
+        let missing = units
+            .iter()
+            .flat_map(|it| missing_packages(&it.sources, &it.parameters).warnings);
         warnings
-    }
-
-    /// Returns one warning for each parameter path that matches in none of `units`.
-    fn path_warnings(units: &[&Self], coverage: Coverage) -> Vec<Problem> {
-        let mut settled = HashSet::new();
-        let mut unmatched = Vec::new();
-        for unit in units {
-            for (path, warning) in check_paths(&unit.sources, &unit.parameters, coverage) {
-                if let Some(warning) = warning {
-                    unmatched.push((path, warning));
-                } else {
-                    settled.insert(path);
-                }
-            }
-        }
-
-        let mut warnings = Vec::new();
-        for (path, warning) in unmatched {
-            if settled.insert(path) {
-                warnings.push(warning);
-            }
-        }
-        warnings
+            .chain(empty)
+            .chain(overridden)
+            .chain(missing)
+            .collect()
     }
 }
