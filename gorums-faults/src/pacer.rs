@@ -68,11 +68,7 @@ impl Pacer {
             return;
         }
 
-        let is_skipped = if now.is_zero() {
-            true
-        } else {
-            rng.u8(..PAUSES_PER_SKIP) == 0
-        };
+        let is_skipped = now.is_zero() || rng.u8(..PAUSES_PER_SKIP) == 0;
         if !is_skipped {
             let max = self.time_scale.get().mul_f64(self.pace.max_pause);
             let fraction = if self.pace.in_bursts {

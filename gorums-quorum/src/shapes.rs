@@ -147,6 +147,9 @@ impl<N: Ord + Clone> Quorums<N> {
 
     /// Creates a system in which any two quorums share `(factor - 2) * f + 1` nodes. It needs more
     /// than `factor * f` nodes.
+    ///
+    /// With a factor of 3, the shared nodes include a correct one. With 4, the correct ones among
+    /// them outvote the liars.
     fn byzantine(
         f: usize,
         factor: usize,
@@ -160,14 +163,14 @@ impl<N: Ord + Clone> Quorums<N> {
         });
 
         let node_count = quorums.nodes().len();
-        let too_few = f.saturating_mul(factor);
-        if node_count > too_few {
+        let max_insufficient = f.saturating_mul(factor);
+        if node_count > max_insufficient {
             Ok(quorums)
         } else {
             Err(QuorumError::TooFew {
                 nodes: node_count,
                 byzantine: f,
-                needed: too_few.saturating_add(1),
+                needed: max_insufficient.saturating_add(1),
             })
         }
     }

@@ -15,8 +15,8 @@ const MIN_PROBABILITY: f64 = 1e-7;
 /// The maximum number of times that the problem is rescaled and solved again.
 const MAX_RESCALES: usize = 8;
 
-/// The fraction of the load unit up to which an optimum is solved again with a smaller unit,
-/// because the solver's absolute tolerance matters.
+/// The smallest trusted optimum, as a fraction of the load unit. The solver's tolerance is
+/// absolute, so a smaller optimum is solved again with a smaller unit.
 const SMALL_LOAD_FRACTION: f64 = 0.05;
 
 /// The smallest initial load unit, as a fraction of the uniform strategy's load. Loads are divided
@@ -256,7 +256,7 @@ impl Program<'_> {
     }
 }
 
-/// Returns the value of `metric` for a command that contacts `candidate`.
+/// Returns the coefficient of `candidate` in `metric`. Latencies are fractions of `max_latency`.
 fn weight(candidate: &Candidate, metric: Metric, max_latency: f64) -> f64 {
     match metric {
         // The load is a maximum over the nodes, so `add_loads` gives it its own variables.

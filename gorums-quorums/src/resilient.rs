@@ -65,7 +65,9 @@ impl Search<'_> {
             if set.common(unmet) + free.common(unmet) < self.min_overlap {
                 break;
             }
-            if free.remove(node) {
+
+            let was_free = free.remove(node);
+            if was_free {
                 let mut larger = set.clone();
                 larger.insert(node);
                 self.extend(&larger, &free)?;

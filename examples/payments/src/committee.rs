@@ -54,7 +54,10 @@ impl Committee {
 
     /// Returns credentials that identify the validators by their keys.
     pub fn credentials(&self) -> CredentialsBuilder {
-        let keys = self.members.iter().map(|it| (it.id, &it.network_key));
+        let keys = self
+            .members
+            .iter()
+            .map(|member| (member.id, &member.network_key));
         Credentials::builder().node_keys(keys)
     }
 

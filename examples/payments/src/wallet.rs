@@ -53,7 +53,10 @@ impl Wallet {
     ///
     /// If the manager is closed.
     pub fn enter(&mut self, next: Arc<Committee>, manager: &Manager) -> Result<(), ManagerError> {
-        let nodes = next.members.iter().map(|it| (it.id, &it.address));
+        let nodes = next
+            .members
+            .iter()
+            .map(|member| (member.id, &member.address));
         manager.set_untrusted_nodes(nodes)?;
         self.committee = next;
         Ok(())

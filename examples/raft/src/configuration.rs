@@ -90,7 +90,7 @@ impl Members {
         self.quorums_with(None)
     }
 
-    /// Returns quorums with a flaw, for tests.
+    /// Implements [`quorums`](Self::quorums). Only tests pass a flaw.
     pub(crate) fn quorums_with(&self, flaw: Option<Flaw>) -> Quorums<NodeId> {
         let majority = |members: &Addresses| {
             let ids = members.keys().copied();

@@ -382,6 +382,8 @@ fn partition(
 
     let outbound = routes(&near, &far);
     let inbound = routes(&far, &near);
+
+    // A complete partition is never one-way, so it skips the first two shapes.
     let shapes = if is_complete { 2..6 } else { 0..8 };
     let (verb, arrow, effect, routes) = match rng.u8(shapes) {
         0 => ("cut", "->", hold, outbound.collect()),

@@ -44,7 +44,9 @@ pub(super) fn shrink(plan: &mut Plan, removes_clients: bool, run: &mut Run<'_>) 
         if shrinker.plan.episodes.len() <= FEW_FAULTS {
             break;
         }
-        if !shrinker.adopt_variation(rng) {
+
+        let has_varied = shrinker.adopt_variation(rng);
+        if !has_varied {
             break;
         }
     }

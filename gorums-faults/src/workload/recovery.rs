@@ -167,8 +167,12 @@ impl<C: Client> Workload<'_, C> {
     ) -> Result<(), Failure> {
         let Check { first, limit, .. } = *check;
         let progress = RefCell::new(self.progress_since(first));
-        // This allows for a client that fails over in every operation.
-        let patience = limit / 10 + 2 * self.slowest_since(first);
+
+        // An operation gets a small part of the limit, so that a hung one leaves time for others.
+        // Twice the slowest time allows for a client that fails over in every operation.
+        const LIMIT_DIVISOR: u32 = 10;
+        let patience = limit / LIMIT_DIVISOR + 2 * self.slowest_since(first);
+
         let trying = sessions
             .iter_mut()
             .map(|session| self.try_all_kinds(session, &progress, patience));

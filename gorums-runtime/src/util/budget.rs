@@ -62,7 +62,7 @@ const MIN_BASE_WINDOW_BYTES: usize = 128 * 1024;
 const MAX_BASE_WINDOW_BYTES: usize = 1024 * 1024;
 
 /// Charges always succeed, so usage may exceed the limit. Beyond this fraction of the limit, the
-/// excess is no longer tolerated.
+/// server drops large replies sooner, and closes connections that overrun their windows sooner.
 const TOLERATED_EXCESS_DIVISOR: usize = 4;
 
 /// Unexpectedly large replies are dropped once their client holds this multiple of the free memory.
@@ -312,7 +312,7 @@ impl ByteBudget {
         }
     }
 
-    /// Returns whether most of this account and of the shared budget is free.
+    /// Returns whether less than a quarter of this account and of the shared budget is in use.
     pub(crate) fn has_plenty(&self) -> bool {
         let Some((memory, _)) = &self.memory else {
             return false;

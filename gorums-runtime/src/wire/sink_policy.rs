@@ -1,18 +1,22 @@
 //! Decides whether a sink on a node stream may buffer its next reply.
 //!
+//! A *waiting* reply is one that `ReplyStreams` has buffered, and not yet moved to the send queue.
+//! While there are none, this policy is not used: sinks wait only for the `ReplyBudget`.
+//!
 //! A watch needs a deep buffer, because its writer must not wait. A download fills any buffer, and
 //! must leave room to the other calls. The runtime cannot tell the two apart, so [`decide`] offers
 //! every reply these places, in order:
 //!
-//! | Place | Size with default limits | The sink waits for |
+//! | Place | With default limits, it is full at | The sink waits for |
 //! |---|---|---|
-//! | the call's *own buffer* | 1 MiB, and less as the free room shrinks | nothing |
-//! | the *common buffer* | 16 MiB for all calls, while memory is plentiful | nothing, unless its call is alone on a fast link |
-//! | the call's *allowance* | 256 KiB, even if single replies hold all the room | the `ReplyBudget` |
-//! | the *overdraft* | one reply of a call that has none waiting | the stream's only permit |
+//! | the call's *own buffer* | 1 MiB of this call, and sooner as the free room shrinks | nothing |
+//! | the *common buffer*, while memory is plentiful | 16 MiB of all calls | nothing, unless its call is alone on a fast link |
+//! | the call's *allowance* | 256 KiB of this call, even if single replies hold all the room | the budget |
+//! | the *overdraft* | one reply of this call | the stream's only permit, and then the budget |
 //!
-//! A reply that fits none of them waits for the next round. A *waiting* reply is one that
-//! `ReplyStreams` has buffered, and not yet moved to the send queue.
+//! The sizes do not add up: each counts the replies in the other places too. A call's last reply
+//! may exceed its own buffer or allowance. The first three places also limit the number of replies.
+//! A reply that fits nowhere waits for the next round.
 
 use tokio::time::Instant;
 
@@ -68,10 +72,10 @@ pub(super) struct Occupancy {
     /// The waiting replies and the send queue together, and their limits.
     pub(super) unsent: Amount,
     pub(super) capacity: Capacity,
-    /// The current limit of the client's IP address, and its unused part.
+    /// The share of the client's IP address, as lowered by free memory, and its unused part.
     pub(super) address_max_bytes: usize,
     pub(super) address_free_bytes: usize,
-    /// Whether most of that limit and of the server's memory is free.
+    /// Whether less than a quarter of that share and of the server's memory is in use.
     pub(super) has_plenty: bool,
     /// The time from which the current round counts as slow.
     pub(super) slow_from: Instant,
@@ -152,11 +156,14 @@ fn for_sinks(max_bytes: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::SinkWait::{Budget, None, Overdraft, Round, RoundOr};
     use super::*;
 
     const KIB: usize = 1 << 10;
     const MIB: usize = 1 << 20;
+    const UNTIL_SLOW: Duration = Duration::from_millis(1);
 
     /// Returns a stream for 64 MiB and 1,024 messages, without plenty of memory. It holds replies
     /// of the sink's `own` call, of one `other` call, and in its `queue`.
@@ -173,7 +180,7 @@ mod tests {
             address_max_bytes: usize::MAX,
             address_free_bytes: usize::MAX,
             has_plenty: false,
-            slow_from: Instant::now(),
+            slow_from: Instant::now() + UNTIL_SLOW,
         }
     }
 
@@ -209,6 +216,7 @@ mod tests {
             // It takes an eighth of the free room. Sinks may fill 56 MiB, so 8 MiB are free here.
             (0, 8 * MIB, 40 * MIB, false, MIB, None),
             (0, 8 * MIB, 40 * MIB, false, MIB + 1, Budget),
+            (MIB / 2, MIB / 2, 47 * MIB, false, MIB / 2 + 1, Round),
             // The common buffer has 16 MiB, or the size of the free room.
             (8 * MIB, 7 * MIB, 0, true, MIB, None),
             (8 * MIB, 7 * MIB, 0, true, MIB + 1, Round),
@@ -216,13 +224,14 @@ mod tests {
             (MIB, MIB, 51 * MIB, true, MIB + 1, Round),
             // A lone call gets the common buffer only once a round is slow.
             (MIB - 1, 0, 0, true, KIB, None),
-            (MIB, 0, 0, true, KIB, RoundOr(Instant::now())),
+            (MIB, 0, 0, true, KIB, RoundOr(Instant::now() + UNTIL_SLOW)),
             // Beside a full queue, the allowance is 256 KiB.
             (256 * KIB - 1, 0, 64 * MIB, false, KIB, Budget),
             (256 * KIB, 0, 64 * MIB, false, KIB, Round),
             // It takes an eighth of the room that other calls leave.
             (0, 48 * MIB, 16 * MIB, false, MIB, Budget),
             (0, 48 * MIB, 16 * MIB, false, MIB + 1, Overdraft),
+            (KIB, 48 * MIB - KIB, 16 * MIB, false, MIB, Round),
             // A call with a waiting reply gets no overdraft.
             (1, 48 * MIB, 16 * MIB, false, MIB + 1, Round),
         ];
@@ -244,11 +253,12 @@ mod tests {
             (767, 0, 0, None),
             (768, 0, 0, Round),
             // Beyond that, a call gets an eighth of the free messages: here, 16 of 128.
-            (15, 0, 881, None),
+            (15, 500, 381, None),
             (16, 0, 880, Budget),
             // Allowances end before the calls hold half of the limit.
             (0, 504, 520, Budget),
             (0, 505, 519, Overdraft),
+            (1, 503, 520, Round),
         ];
 
         for (own, other, queue, expected) in table {

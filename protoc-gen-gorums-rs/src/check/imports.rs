@@ -52,7 +52,8 @@ pub(crate) fn missing_packages(sources: &Sources, parameters: &Parameters) -> Mi
         let is_error = absent
             .iter()
             .any(|other| import_index(file, other).is_some());
-        if !reported.insert((import.package(), is_error)) {
+        let is_new = reported.insert((import.package(), is_error));
+        if !is_new {
             continue;
         }
 

@@ -76,7 +76,7 @@ struct Analyzer<'a> {
     without_groups: Components<'a>,
     /// The traits of each visited message.
     traits: HashMap<&'a str, Traits>,
-    /// The disputed messages that each visited message is or contains.
+    /// The disputed messages that each visited message is or contains. No set is empty.
     disputed: HashMap<&'a str, BTreeSet<Disputed>>,
     analysis: Analysis,
 }

@@ -228,8 +228,11 @@ where
                 // A panic during the grace period leaves out the reply, and does not undo the
                 // decision.
                 let _ = catch_panic(|| state.add(node, reply));
-            } else if state.add(node, reply) {
-                state.winner = self.system.universe().position(&node);
+            } else {
+                let has_quorum = state.add(node, reply);
+                if has_quorum {
+                    state.winner = self.system.universe().position(&node);
+                }
             }
         }
         state.counted = replies.len();

@@ -360,10 +360,13 @@ impl Selection {
 
             let is_free = !is_outage
                 || (view.standings[index].awaits_first_probe && preferred.contains(&index));
-            let is_paid = if is_free { true } else { budget.take(1) == 1 };
-            if is_paid {
-                probes.push(index);
+            if !is_free {
+                let tokens = budget.take(1);
+                if tokens == 0 {
+                    continue;
+                }
             }
+            probes.push(index);
         }
         probes
     }
@@ -411,7 +414,7 @@ impl Selection {
 
         let mut rest = view.uncontacted();
         let max_silence = last_chance.timeout / SILENCE_DIVISOR;
-        if view.has_hung_node(max_silence) && view.has_live_node(max_silence) {
+        if view.has_silent_pending_node(max_silence) && view.has_live_node(max_silence) {
             return rest;
         }
 
@@ -428,7 +431,8 @@ impl Selection {
             !has_failed
         });
 
-        if !self.thrifty.budget().borrow(rest.len(), term) {
+        let has_borrowed = self.thrifty.budget().borrow(rest.len(), term);
+        if !has_borrowed {
             rest.clear();
         }
         rest
@@ -554,7 +558,7 @@ impl View<'_> {
     }
 
     /// Returns whether a pending node has not replied for `max_silence`.
-    fn has_hung_node(&self, max_silence: Duration) -> bool {
+    fn has_silent_pending_node(&self, max_silence: Duration) -> bool {
         (0..self.nodes.len())
             .any(|index| self.states[index].is_pending() && self.is_silent(index, max_silence))
     }

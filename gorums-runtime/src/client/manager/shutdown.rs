@@ -81,6 +81,8 @@ impl Manager {
         if is_drained {
             return Ok(());
         }
+
+        // Report only unfinished requests, without lost messages or removed nodes.
         ShutdownError::check(&nodes, |_| 0, 0)
     }
 }

@@ -43,7 +43,7 @@ impl<T> CallMap<T> {
 
         let index = self.index(call_id);
         match self.slots.get_mut(index) {
-            Some(slot @ None) => _ = slot.get_or_insert((call_id, value)),
+            Some(slot @ None) => *slot = Some((call_id, value)),
             _ => self.insert_overflow(call_id, value),
         }
     }

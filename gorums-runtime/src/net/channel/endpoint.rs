@@ -100,7 +100,7 @@ impl Endpoint {
     }
 
     /// Returns a copy whose h2 client has a connection of its own.
-    pub(super) fn fork(&self) -> Self {
+    pub(super) fn with_new_h2_client(&self) -> Self {
         Self {
             h2_client: self.h2_client.as_ref().map(H2Client::fork),
             ..self.clone()

@@ -137,7 +137,8 @@ impl H2Client {
                 Err(status) => status,
             };
 
-            if !retry.should_retry(&status) {
+            let may_retry = retry.record_failure(&status);
+            if !may_retry {
                 return Err(with_delivery(status));
             }
         }

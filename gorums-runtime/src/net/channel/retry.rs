@@ -56,7 +56,9 @@ pub(crate) async fn send(
             Ok(response) => return Ok(response),
             Err(error) => error,
         };
-        if !retry.should_retry(&error) {
+
+        let may_retry = retry.record_failure(&error);
+        if !may_retry {
             return Err(with_delivery(Status::from_error(error.into())));
         }
 
@@ -89,7 +91,7 @@ pub(super) struct TransparentRetry {
 
 impl TransparentRetry {
     /// Records a failure, and returns whether a retry is safe and within the limits.
-    pub(super) fn should_retry(&mut self, error: &(dyn Error + 'static)) -> bool {
+    pub(super) fn record_failure(&mut self, error: &(dyn Error + 'static)) -> bool {
         match status::delivery(error) {
             Delivery::Unsent => self.unsent += 1,
             Delivery::Refused => self.refused += 1,

@@ -23,8 +23,8 @@ const MIN_WINDOW_BYTES: usize = 32 * 1024;
 /// read of the clock or of the shared budget.
 const MIN_SAMPLE_BYTES: usize = MIN_WINDOW_BYTES / 2;
 
-/// With less data than that, the window is left alone until it is this fraction (1/n) below its
-/// base size.
+/// With less data than [`MIN_SAMPLE_BYTES`], the window is left alone until it is this fraction
+/// (1/n) below its base size.
 const SLACK_DIVISOR: i64 = 4;
 
 /// A server refills the window once this fraction (1/n) of it is used. Its client gives each
@@ -129,7 +129,7 @@ impl Pacer {
         window.saturating_sub(self.sizer.min_bytes() + charged)
     }
 
-    /// Returns the sizing period, which is at least one round trip.
+    /// Returns the sizing period, which follows the round trip.
     pub(super) fn period(&self) -> Duration {
         self.sizer.period
     }

@@ -14,7 +14,7 @@ const DECAY_DIVISOR: usize = 8;
 /// An estimate of the window that keeps a link busy.
 #[derive(Debug)]
 pub(crate) struct WindowSizer {
-    /// At least one round trip. A longer period gives a larger window, and a longer queue on a slow
+    /// Follows the round trip. A longer period gives a larger window, and a longer queue on a slow
     /// link.
     pub(crate) period: Duration,
     min_bytes: usize,

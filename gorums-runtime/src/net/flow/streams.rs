@@ -41,7 +41,7 @@ const REFILL_DIVISOR: i64 = 16;
 
 /// A throttled stream gets at most this fraction (1/n) of the room for grants, because its reader
 /// may stop at any time and leave the window full.
-const GRANT_DIVISOR: i64 = 2;
+const STREAM_GRANT_DIVISOR: i64 = 2;
 
 /// A throttle ends only once the connection is below this fraction (1/n) of each of its limits.
 const LOW_WATER_DIVISOR: usize = 2;
@@ -355,7 +355,7 @@ impl Streams {
         if !self.throttle.is_on && is_full {
             self.throttle.is_on = true;
             self.overrun = 0;
-            // Too many frames throttle a connection even if memory is plentiful.
+            // Warn only if memory is the cause: too many frames also throttle a connection.
             if self.memory.unread_frames <= MAX_UNREAD_FRAMES {
                 telemetry::memory_budget_reached(&self.memory.messages);
             }
@@ -491,7 +491,7 @@ impl Streams {
         // that the reader expects.
         let (limit, step) = if is_shrunk {
             let room = self.memory.grants.budget().max_bytes() as i64 + stream.promised;
-            let affordable = room / GRANT_DIVISOR;
+            let affordable = room / STREAM_GRANT_DIVISOR;
             let max_step = affordable
                 .min(self.throttle.connection_window)
                 .min(self.window);

@@ -180,7 +180,9 @@ impl CredentialsBuilder {
         if let Some(identity) = &identity {
             let trust = trust.as_ref();
             server = Some(server_config(trust, identity, self.allow_anonymous)?);
-            strict_server = Some(server_config(trust, identity, false)?);
+
+            let allow_anonymous = false;
+            strict_server = Some(server_config(trust, identity, allow_anonymous)?);
         }
 
         Ok(Credentials::new(CredentialsParts {
@@ -257,7 +259,8 @@ fn client(
             (to_hosts, to_members)
         }
         Trust::Keys(keys) => {
-            let config = client_config(key_verifier(keys, false), identity)?;
+            let allow_anonymous = false;
+            let config = client_config(key_verifier(keys, allow_anonymous), identity)?;
             (Arc::clone(&config), config)
         }
     };

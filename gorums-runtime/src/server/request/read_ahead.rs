@@ -91,7 +91,9 @@ impl ReadAhead {
             if self.end.is_some() || !may_read {
                 return Ok(has_read);
             }
-            if !self.may_read_large(cx) {
+
+            let has_room = self.poll_room_for_large(cx);
+            if !has_room {
                 return Ok(has_read);
             }
 
@@ -133,7 +135,7 @@ impl ReadAhead {
 
     /// Returns whether another large frame may be read. At the limit, it raises the limit by one
     /// step once the handler has been idle for [`READ_AHEAD_INTERVAL`].
-    fn may_read_large(&mut self, cx: &mut Context<'_>) -> bool {
+    fn poll_room_for_large(&mut self, cx: &mut Context<'_>) -> bool {
         if self.large < self.max_large {
             return true;
         }

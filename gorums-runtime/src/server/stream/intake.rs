@@ -81,13 +81,13 @@ impl Intake {
             return false;
         }
 
-        self.has_memory(backlog, cx)
+        self.poll_memory(backlog, cx)
     }
 
     /// Returns whether the stream's account has room, after purging cancelled requests if
     /// necessary. If it has none, the task is woken when that changes.
     #[inline]
-    fn has_memory(&mut self, backlog: &mut Backlog, cx: &mut Context<'_>) -> bool {
+    fn poll_memory(&mut self, backlog: &mut Backlog, cx: &mut Context<'_>) -> bool {
         if !self.memory.is_full() {
             return true;
         }
@@ -126,7 +126,7 @@ impl Intake {
         cx: &mut Context<'_>,
     ) -> Option<Grant> {
         let may_raise = if self.credit.as_ref()?.is_due() {
-            self.has_memory(backlog, cx)
+            self.poll_memory(backlog, cx)
         } else {
             false
         };

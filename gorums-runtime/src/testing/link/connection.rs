@@ -168,9 +168,10 @@ impl End {
     /// Delivers the segments that have arrived at `peer`.
     fn deliver(&mut self, peer: &mut Self, path: &Path, now: Instant) {
         while self.next_arrival(path).is_some_and(|time| time <= now) {
-            if let Some((_, segment)) = self.in_flight.pop_front() {
-                peer.receive(segment);
-            }
+            let Some((_, segment)) = self.in_flight.pop_front() else {
+                break;
+            };
+            peer.receive(segment);
         }
     }
 

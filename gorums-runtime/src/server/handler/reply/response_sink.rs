@@ -224,6 +224,7 @@ impl Stream for ReplyStream {
 
 impl Drop for ReplyStream {
     fn drop(&mut self) {
-        self.context.disconnect(&self.shared.orphans, false);
+        let has_departed = false;
+        self.context.disconnect(&self.shared.orphans, has_departed);
     }
 }
