@@ -13,18 +13,29 @@ impl StorageReplica for Replica {
     }
 }
 
-/// Leaves a partial write on each set of five replicas, and reads it through each pair of them.
-/// Whichever pair a later read reaches, that read must not return an older version.
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn test() -> crate::Result {
+    assert_reads_never_go_back(2, 4).await?;
+    assert_reads_never_go_back(3, 3).await
+}
+
+/// Leaves a partial write on each subset of five replicas, and reads it through each read quorum.
+/// Whichever replicas a later read reaches, that read must not return an older version.
+async fn assert_reads_never_go_back(read_size: usize, write_size: usize) -> crate::Result {
     let ids = [1, 2, 3, 4, 5].map(NodeId::new);
-    let quorums = ReadWrite::new(Quorums::at_least(2, ids)?, Quorums::at_least(4, ids)?)?;
+    let reads = Quorums::at_least(read_size, ids)?;
+    let writes = Quorums::at_least(write_size, ids)?;
+    let quorums = ReadWrite::new(reads, writes)?;
 
     let links = ids.map(|_| testing::Link::new());
     let replicas = ids.map(|_| std::sync::Arc::new(Replica::default()));
     let services = replicas.clone().map(StorageReplicaServer::shared);
     let servers = testing::Servers::start(services.into_iter().zip(links.clone()));
-    let manager = servers.client().connect().await?;
+    let manager = servers
+        .client()
+        .default_timeout(Duration::from_secs(5))
+        .connect()
+        .await?;
     let nodes = manager.configuration();
     let storage = majority_of(&nodes);
 
@@ -32,7 +43,10 @@ async fn test() -> crate::Result {
     let sets = 0..1_u32 << ids.len();
     let mut version = 0;
     for written in sets.clone() {
-        for nearest in sets.clone().filter(|set| set.count_ones() == 2) {
+        for nearest in sets
+            .clone()
+            .filter(|set| set.count_ones() as usize == read_size)
+        {
             version += 1;
             for (index, replica) in replicas.iter().enumerate() {
                 if written & (1 << index) != 0 {
@@ -50,11 +64,13 @@ async fn test() -> crate::Result {
             }
 
             let returned = read(&nodes, &quorums, key()).await?;
+            assert_eq!(returned.version == version, written & nearest != 0);
+
             let outdated = replicas
                 .iter()
                 .filter(|replica| replica.entries.get(&key()).version < returned.version);
             assert!(
-                outdated.count() < 2,
+                outdated.count() < read_size,
                 "a read quorum is outdated: written to {written:05b}, read from {nearest:05b}"
             );
 
@@ -62,5 +78,11 @@ async fn test() -> crate::Result {
             storage.collect(key()).all().await?;
         }
     }
+
+    // A read also succeeds beside a hung replica, and beside a dead one.
+    links[0].set_paused(true);
+    assert_eq!(read(&nodes, &quorums, key()).await?.version, version);
+    servers.kill(ids[0]);
+    assert_eq!(read(&nodes, &quorums, key()).await?.version, version);
     Ok(())
 }
