@@ -177,7 +177,7 @@ fn is_monitored(world: &World, connection: &Connection) -> bool {
         run.connection == Some(connection.index) && !is_upload(&history.calls[run.call])
     });
     let is_plain = world.has(Feature::PlainGrpc) || (follows_upload && !carries_stream);
-    world.has(Feature::Pings) || !Exception::PlainGrpc.waives(Guarantee::Ends, is_plain)
+    world.has(Feature::Pings) || !Exception::PlainGrpc.waives(Guarantee::Termination, is_plain)
 }
 
 /// Records the failures of single connections. Each lasts until both ends have closed the

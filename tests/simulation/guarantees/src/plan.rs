@@ -204,14 +204,14 @@ impl Plan {
         let drop_after = duration(Feature::DroppedCalls, 2000);
         // The legacy protocol does not mark the end of a reply stream.
         let is_legacy = scenario.has(Feature::LegacyProtocol);
-        if Exception::Legacy.waives(Guarantee::Ends, is_legacy && kind.streams_replies()) {
+        if Exception::Legacy.waives(Guarantee::Termination, is_legacy && kind.streams_replies()) {
             timeout.get_or_insert_with(|| scenario.duration(2000, rng));
         }
         // Without credit, a cancellation cannot pass a full backlog, so only a deadline is sure to
         // end a handler there.
         let may_stop_reading = !scenario.has(Feature::Credit) && scenario.has_tight_limits();
-        let may_miss_cancellation = Exception::Legacy.waives(Guarantee::Ends, is_legacy)
-            || Exception::FullBacklog.waives(Guarantee::Ends, may_stop_reading);
+        let may_miss_cancellation = Exception::Legacy.waives(Guarantee::Termination, is_legacy)
+            || Exception::FullBacklog.waives(Guarantee::Termination, may_stop_reading);
         let is_cancelled = timeout.is_some() || (drop_after.is_some() && !may_miss_cancellation);
         let requests = if kind == Kind::Upload {
             rng.usize(1..6)
