@@ -47,6 +47,10 @@ use crate::util::{Mutex, debug_fields};
 ///   reconnects in the background. [`connectivity`](Self::connectivity) reports the state and its
 ///   changes. A member that stays unreachable or refuses messages causes a
 ///   [warning](crate::telemetry#events).
+/// * **Host names**: when a member restarts and connects from a new address, the others resolve its
+///   name each second for 40 s, because DNS can lag behind. They close their connections to the old
+///   address as soon as DNS has changed. If the member moves without a restart, or its previous
+///   process never connected to them, they first need to notice the vanished host.
 /// * **Identity**: members send their ids in requests and responses. A handler gets the caller's id
 ///   from [`Context::peer`](crate::Context::peer). A server that responds with an unexpected id is
 ///   rejected. Ids are authenticated only with `SystemBuilder::tls`. If two processes claim one id,

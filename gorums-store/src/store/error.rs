@@ -22,6 +22,12 @@ pub enum StoreError {
         source: BoxError,
     },
     /// The file's content is corrupt.
+    ///
+    /// This includes a file that is shorter than its header says. Under an earlier version, a power
+    /// cut while the file grew could cause that, and this version does not repair it.
+    ///
+    /// redb panics on some damage inside a file. `Store::open` then returns this error, but the
+    /// panic's message is printed too.
     #[error(
         "{} is damaged: {reason}; move it away and restart, and the other members will check whether this one may start empty",
         path.display()

@@ -22,6 +22,18 @@ macro_rules! parameters {
     ($($(#[$doc:meta])* $name:ident: $type:ty = $default:expr, $kind:ident $(($($more:tt)*))?, $help:literal;)*) => {
         /// The parameters of the plugin and of build scripts.
         ///
+        /// # Paths
+        ///
+        /// Two rules come from prost. For [`boxed`](Self::boxed) and
+        /// [`field_attribute`](Self::field_attribute), the path of a field in a oneof includes the
+        /// oneof: `.package.Message.oneof.field`. For [`bytes`](Self::bytes), the path of a map's
+        /// values is `.package.Message.value`, with the word `value` in place of the map's name.
+        ///
+        /// The generator warns about a path that matches nothing. Under buf, or outside a build
+        /// script's main thread, a run may see only some of your protos. It then checks only paths
+        /// inside a type or service that it sees: it reports the typo in `.storage.State.valeu`,
+        /// but not that in `.storage.Staet`.
+        ///
         /// # Examples
         ///
         /// ```
@@ -136,8 +148,8 @@ parameters! {
     /// Uses `bytes::Bytes` for the bytes fields that match.
     bytes: Vec<String> = vec![], Path,
         "use bytes::Bytes for the bytes fields that match";
-    /// Boxes the singular message fields that match. The path of a field in a oneof includes the
-    /// oneof's name: `.package.Message.oneof.field`.
+    /// Boxes the singular message fields that match. A field in a oneof has a
+    /// [special path](Self#paths).
     boxed: Vec<String> = vec![], Path,
         "box the message fields that match";
     /// Omits the `Debug` implementation of matching messages and enums, so that you can write your
@@ -175,6 +187,10 @@ parameters! {
     extern_traits: Vec<(String, String)> = vec![], Pair(traits, "TRAITS"),
         "declare the traits of extern_path messages: none, Copy, Eq+Hash or Copy+Eq+Hash [default: as prost derives]";
     /// Adds an attribute to the messages, enums and oneofs that match.
+    ///
+    /// In a package without an unconditional tonic client or server, each item without a comment
+    /// gets an empty `///`, because an `allow` would not compile in a crate that forbids
+    /// `missing_docs`. To omit these lines, set `type_attribute=.=#[allow(missing_docs)]`.
     type_attribute: Vec<(String, String)> = vec![], Pair(attribute, "ATTR"),
         "add an attribute to the messages, enums and oneofs that match";
     /// Adds an attribute to the messages that match.
@@ -187,12 +203,17 @@ parameters! {
     field_attribute: Vec<(String, String)> = vec![], Pair(attribute, "ATTR"),
         "add an attribute to the fields that match";
     /// Adds an attribute to tonic's client structs of the services that match.
+    ///
+    /// The generator copies a `#[cfg(..)]` to the struct's module. It also copies the `cfg`s of
+    /// both to a node's method `client()`, unless you set [`extern_client`](Self::extern_client).
     client_attribute: Vec<(String, String)> = vec![], Pair(attribute, "ATTR"),
         "add an attribute to tonic's client structs of the services that match";
     /// Adds an attribute to the modules of tonic's clients in the packages that match.
     client_mod_attribute: Vec<(String, String)> = vec![], Pair(attribute, "ATTR"),
         "add an attribute to tonic's client modules in the packages that match";
     /// Adds an attribute to tonic's server structs of the services that match.
+    ///
+    /// The generator copies a `#[cfg(..)]` to the struct's module.
     server_attribute: Vec<(String, String)> = vec![], Pair(attribute, "ATTR"),
         "add an attribute to tonic's server structs of the services that match";
     /// Adds an attribute to the modules of tonic's servers in the packages that match.

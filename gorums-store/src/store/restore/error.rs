@@ -67,8 +67,12 @@ pub enum RestoreError {
         /// The members with an outdated copy.
         members: Vec<u32>,
     },
-    /// Another member rejects a file that has never met that member. A rejected start leaves such a
-    /// file.
+    /// Another member rejects a file that has never met that member.
+    ///
+    /// If member 2 recorded a run that member 1's copy lacks, that copy is outdated. If member 1's
+    /// copy also has no record of member 2, it may come from a rejected start in an empty
+    /// directory. `restore` therefore refuses it even with `--accept-outdated`. Copies made while
+    /// all members are stopped are not outdated.
     #[error(
         "{} is not a backup of member {member}: it has never met member {witness}, which has seen a later state; use \
          another copy, or leave this file out and pass --without {member}",

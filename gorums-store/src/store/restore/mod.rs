@@ -31,6 +31,10 @@ const CHUNK_BYTES: u64 = 1 << 20;
 /// Files that already accept each other stay unchanged, and so do files in format 1, which have no
 /// records. After a crash or a failed write, repeat the call.
 ///
+/// Format 1 files do not name their member, so this function only counts them. For example, if no
+/// format 2 file has met founders 2 and 3, it takes any two format 1 files as theirs, even two
+/// copies of one file.
+///
 /// # Errors
 ///
 /// See [`RestoreError`]. All files are verified before the first is changed.

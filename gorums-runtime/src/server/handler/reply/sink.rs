@@ -64,9 +64,10 @@ impl<T> ReplySink<T> {
     /// Lowers the buffer, so that [`send`](Self::send) waits unless the unsent replies fit in
     /// `bytes`. A larger reply waits until the buffer is empty.
     ///
-    /// Use this for a feed of the latest state, whose replies would grow old in a deep buffer, and
-    /// for downloads, so that frozen clients hold little memory. Do not use it if `send` must not
-    /// wait, as when the handler of a write feeds a watch.
+    /// Use this for a feed of the latest state, whose replies would grow old in a deep buffer. For
+    /// a long download, a limit of 256 KiB keeps frozen clients from holding memory that other
+    /// clients need. Do not set a limit if `send` must not wait, as when the handler of a write
+    /// feeds a watch.
     ///
     /// The limit covers the encoded size of the replies that are sent from now on. It is at least
     /// 2 KiB, and never raises the [default](Self#backpressure). HTTP/2 holds about 100 KiB more,
