@@ -72,30 +72,31 @@ impl Front {
     }
 
     /// Advances to an installed configuration, which supersedes older ones.
-    pub(crate) fn advance(&mut self, cur: &Blueprint) {
-        if cur.rank() <= self.first().rank() {
+    pub(crate) fn advance(&mut self, current: &Blueprint) {
+        if current.rank() <= self.first().rank() {
             return;
         }
         let all = std::mem::take(&mut self.ahead).into_iter();
-        let (left, ahead): (Vec<_>, Vec<_>) = all.partition(|it| it.rank() < cur.rank());
+        let (left, ahead): (Vec<_>, Vec<_>) =
+            all.partition(|blueprint| blueprint.rank() < current.rank());
         self.behind.extend(left.iter().flat_map(Blueprint::members));
         self.ahead = ahead;
-        if !self.ahead.contains(cur) {
-            self.ahead.insert(0, cur.clone());
+        if !self.ahead.contains(current) {
+            self.ahead.insert(0, current.clone());
         }
     }
 
     /// Restarts from an installed configuration, and forgets all others.
-    pub(crate) fn restart(&mut self, cur: &Blueprint) {
+    pub(crate) fn restart(&mut self, current: &Blueprint) {
         self.behind
             .extend(self.ahead.iter().flat_map(Blueprint::members));
-        self.ahead = vec![cur.clone()];
+        self.ahead = vec![current.clone()];
     }
 
     /// Records the configurations that replicas reported.
     pub(crate) fn learn(&mut self, known: &Known) {
-        if let Some(cur) = &known.cur {
-            self.advance(cur);
+        if let Some(current) = &known.cur {
+            self.advance(current);
         }
         known
             .next

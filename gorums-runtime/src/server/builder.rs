@@ -180,7 +180,9 @@ impl Server {
     pub fn window_size(mut self, bytes: usize) -> Self {
         let window = Window::new(bytes);
         self.transport = with_window(self.transport, window);
-        self.window = self.window.and(Some(window));
+        if self.window.is_some() {
+            self.window = Some(window);
+        }
         self
     }
 

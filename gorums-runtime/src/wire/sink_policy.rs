@@ -14,9 +14,9 @@
 //! | the call's *allowance* | 256 KiB of this call, even if single replies hold all the room | the budget |
 //! | the *overdraft* | one reply of this call | the stream's only permit, and then the budget |
 //!
-//! The sizes do not add up: each counts the replies in the other places too. A call's last reply
-//! may exceed its own buffer or allowance. The first three places also limit the number of replies.
-//! A reply that fits nowhere waits for the next round.
+//! The sizes do not add up: each counts the replies in the other places too. The reply that fills
+//! an own buffer or an allowance may exceed it. The first three places also limit the number of
+//! replies. A reply that fits nowhere waits for the next round.
 
 use tokio::time::Instant;
 

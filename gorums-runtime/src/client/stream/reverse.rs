@@ -232,7 +232,8 @@ impl ReverseCalls {
             requests: Arc::clone(&queue),
             ended: session.ended,
         };
-        if let SessionState::Unopened(attach) = std::mem::replace(&mut *state, open) {
+        let previous = std::mem::replace(&mut *state, open);
+        if let SessionState::Unopened(attach) = previous {
             // This fails only if the stream has just ended.
             let _ = attach.send(session.replies);
         }
