@@ -25,8 +25,8 @@ pub(crate) const INITIAL_CREDIT_BYTES: u64 = 1024 * 1024;
 /// The cost after which a caller reports its usage.
 pub(crate) const REPORT_STEP_BYTES: u64 = 256 * 1024;
 
-/// The same step while no request is queued. It is larger, because the report then needs a write of
-/// its own.
+/// The cost after which a caller without queued requests reports its usage. This step is larger,
+/// because the report then needs a write of its own.
 const IDLE_REPORT_STEP_BYTES: u64 = 2 * REPORT_STEP_BYTES;
 
 /// The credit of one stream, at the caller.
