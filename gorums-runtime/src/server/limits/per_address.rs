@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use tonic::Status;
 
@@ -27,12 +27,18 @@ struct AddressEntry {
     /// The client of each open stream.
     streams: Vec<Client>,
     cancelled_handlers: usize,
+    unread: AddressReplies,
+    /// Keyed by source port. The address is removed with its last connection.
+    connections: HashMap<u16, ConnectionEntry>,
+    backlog: Arc<ByteBudget>,
+}
+
+#[derive(Debug)]
+struct ConnectionEntry {
+    /// The part of the address's `unread` for the connection's plain gRPC calls.
+    replies: Arc<ReplyBudget>,
     /// The number of live [`QuotaGuard`]s. The entry is removed when it reaches zero.
     guards: usize,
-    unread: AddressReplies,
-    /// The parts of `unread` for the plain gRPC calls of each connection, by source port.
-    connections: HashMap<u16, Weak<ReplyBudget>>,
-    backlog: Arc<ByteBudget>,
 }
 
 /// A guard that keeps an address's entry alive for the duration of a stream or call.
@@ -102,19 +108,20 @@ impl AddressQuotas {
 
     /// Creates a guard of `entry` for a call from `address`.
     fn guard(&self, entry: &mut AddressEntry, address: Option<SocketAddr>) -> QuotaGuard {
-        entry.guards += 1;
-
         let port = address.map_or(0, |address| address.port());
-        let connection = entry.connections.entry(port).or_default();
-        let replies = connection
-            .upgrade()
-            .unwrap_or_else(|| ReplyBudget::new(&entry.unread));
-        *connection = Arc::downgrade(&replies);
+        let connection = entry
+            .connections
+            .entry(port)
+            .or_insert_with(|| ConnectionEntry {
+                replies: ReplyBudget::new(&entry.unread),
+                guards: 0,
+            });
+        connection.guards += 1;
 
         QuotaGuard {
             quotas: self.clone(),
             peer: address,
-            replies,
+            replies: Arc::clone(&connection.replies),
             usage: Usage::Call,
             unread: entry.unread.clone(),
             backlog: Arc::clone(&entry.backlog),
@@ -168,7 +175,6 @@ impl AddressEntry {
         Self {
             streams: Vec::new(),
             cancelled_handlers: 0,
-            guards: 0,
             unread: AddressReplies::new(limits.peer_reply_bytes, memory),
             connections: HashMap::new(),
             backlog: Arc::new(ByteBudget::new(limits.peer_backlog_bytes)),
@@ -208,10 +214,6 @@ impl Drop for QuotaGuard {
             return;
         };
 
-        if Arc::strong_count(&self.replies) == 1 {
-            entry.connections.remove(&peer.port());
-        }
-
         match self.usage {
             Usage::Call => {}
             Usage::Stream(client) => {
@@ -222,8 +224,13 @@ impl Drop for QuotaGuard {
             Usage::CancelledHandler => entry.cancelled_handlers -= 1,
         }
 
-        entry.guards -= 1;
-        if entry.guards == 0 {
+        if let Some(connection) = entry.connections.get_mut(&peer.port()) {
+            connection.guards -= 1;
+            if connection.guards == 0 {
+                entry.connections.remove(&peer.port());
+            }
+        }
+        if entry.connections.is_empty() {
             entries.remove(&peer.ip());
         }
     }
@@ -263,6 +270,21 @@ mod tests {
             drop(second);
         }
         assert!(quotas.entries.lock().is_empty());
+    }
+
+    #[test]
+    fn connection_is_forgotten_although_a_sink_outlives_its_call() {
+        let limits = StreamLimits::new();
+        let quotas = AddressQuotas::default();
+        let _other_connection = quotas.quota(Some(SocketAddr::new(IP, 2000)), &limits);
+
+        let first = quotas.quota(Some(ADDRESS), &limits);
+        drop(quotas.quota(Some(ADDRESS), &limits));
+        let held_by_sink = Arc::clone(&quotas.quota(Some(ADDRESS), &limits).replies);
+        assert!(Arc::ptr_eq(&first.replies, &held_by_sink));
+
+        drop(first);
+        assert_eq!(quotas.entries.lock()[&IP].connections.len(), 1);
     }
 
     #[test]
