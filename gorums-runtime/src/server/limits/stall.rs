@@ -2,7 +2,7 @@
 
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
@@ -64,8 +64,8 @@ struct State<S> {
     unwritten: Arc<Unwritten>,
     trailers: Option<Frame<Bytes>>,
     has_ended: bool,
-    /// Whether HTTP/2 has polled the body, and not got a frame since.
-    is_polled: bool,
+    /// The waker of HTTP/2, while it waits for a frame.
+    waiter: Option<Waker>,
     checks_without_progress: u32,
 }
 
@@ -79,7 +79,7 @@ impl<S: ResponseSource> ChunkedBody<S> {
             unwritten: Arc::default(),
             trailers: None,
             has_ended: false,
-            is_polled: false,
+            waiter: None,
             checks_without_progress: 0,
         }));
         let watchdog = tokio::spawn(abort_on_stall(Arc::downgrade(&state), stall_timeout));
@@ -96,10 +96,12 @@ impl<S: ResponseSource> Body for ChunkedBody<S> {
 
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> PolledFrame {
         let mut state = self.state.lock();
-        state.is_polled = true;
-        let frame = ready!(state.poll_frame(cx));
+        let Poll::Ready(frame) = state.poll_frame(cx) else {
+            state.waiter = Some(cx.waker().clone());
+            return Poll::Pending;
+        };
 
-        state.is_polled = false;
+        state.waiter = None;
         state.checks_without_progress = 0;
         Poll::Ready(frame)
     }
@@ -165,7 +167,7 @@ async fn abort_on_stall<S: ResponseSource>(state: Weak<Mutex<State<S>>>, timeout
         if state.source.take_progress() {
             state.checks_without_progress = 0;
         }
-        if state.is_polled && state.unwritten.bytes() == 0 {
+        if state.waiter.is_some() && state.unwritten.bytes() == 0 {
             // HTTP/2 is waiting for the source.
             state.checks_without_progress = 0;
         } else if state.checks_without_progress < STALL_CHECKS {
@@ -176,6 +178,13 @@ async fn abort_on_stall<S: ResponseSource>(state: Weak<Mutex<State<S>>>, timeout
             state.free_unsent();
             state.trailers = Some(trailers(&status));
             state.source.abort(&status);
+
+            // HTTP/2 may be waiting for the source, which will not wake it any more.
+            let waiter = state.waiter.take();
+            drop(state);
+            if let Some(waiter) = waiter {
+                waiter.wake();
+            }
             return;
         }
     }
@@ -195,8 +204,6 @@ pub(crate) fn trailers(status: &Status) -> Frame<Bytes> {
 
 #[cfg(test)]
 mod tests {
-    use std::task::Waker;
-
     use tokio::time::sleep;
 
     use super::*;
