@@ -49,7 +49,7 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 /// neither its windows nor plain gRPC requests, so a connection can leave 480 MiB unread. Its
 /// certificates cannot be replaced, and tonic's `timeout` applies only to plain gRPC. A
 /// `ReplicaServer` in its `add_service` serves only plain gRPC, and its shutdown may not wait for
-/// handlers.
+/// handlers. At a caller's deadline, tonic answers `Cancelled` instead of `DeadlineExceeded`.
 ///
 /// ```no_run
 /// # async fn example(router: gorums_runtime::server::Router) -> Result<(), Box<dyn std::error::Error>> {

@@ -10,8 +10,9 @@ use tonic::body::Body;
 use tower::Service;
 
 use super::connection::ConnectionInfo;
+use super::deadline::UntilDeadline;
 use super::limit::ConnectionLimit;
-use crate::rpc::refusal;
+use crate::rpc::{Deadline, refusal};
 
 /// A service that passes a request to `routes` if [`ConnectionInfo::admit`] accepts it.
 #[derive(Clone)]
@@ -26,7 +27,7 @@ where
 {
     type Response = S::Response;
     type Error = S::Error;
-    type Future = Either<S::Future, Ready<Result<S::Response, S::Error>>>;
+    type Future = Either<UntilDeadline<S::Future>, Ready<Result<S::Response, S::Error>>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         self.routes.poll_ready(cx)
@@ -34,7 +35,10 @@ where
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         match ConnectionInfo::admit(request, &self.limit) {
-            Ok(request) => Either::Left(self.routes.call(request)),
+            Ok(request) => {
+                let deadline = Deadline::received(request.headers());
+                Either::Left(UntilDeadline::new(deadline, self.routes.call(request)))
+            }
             Err(status) => Either::Right(ready(Ok(refusal::response(status)))),
         }
     }
