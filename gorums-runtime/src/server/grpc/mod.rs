@@ -38,13 +38,14 @@ type WithReplies<I> =
     Arc<dyn Fn(Context, I, Option<&Interceptors>, ResponseSink) -> HandlerFuture + Send + Sync>;
 
 /// Handler of a stream of one-way messages. It reports failed messages to the sink, if there is
-/// one.
+/// one. The duration is the handler timeout of each message.
 type WithFailures = Arc<
     dyn Fn(
             Context,
             RequestStream,
             Option<&Interceptors>,
             Option<ReplySink<RpcStatus>>,
+            Option<Duration>,
         ) -> HandlerFuture
         + Send
         + Sync,
@@ -77,7 +78,7 @@ impl PlainHandler {
         method: &'static MethodDescriptor,
         reply_size: &Arc<ReplySize>,
         mut request: http::Request<Body>,
-        options: ServiceOptions,
+        mut options: ServiceOptions,
         shared: &Arc<ServerShared>,
     ) -> BoxFuture<'static, http::Response<Body>> {
         let call = PlainCall {
@@ -129,7 +130,8 @@ impl PlainHandler {
                 let service = service_fn(move |request| {
                     let (context, _) = call.context(request, Some(requests.clone()));
                     let handler = handle(context.clone(), requests.clone(), call.interceptors());
-                    call.reply(context, requests.clone().read_ahead_of(handler).boxed())
+                    let upload = run_upload(context.clone(), requests.clone(), handler);
+                    call.reply(context, upload.boxed())
                 });
                 async move { grpc.client_streaming(service, request).await }.boxed()
             }
@@ -145,7 +147,7 @@ impl PlainHandler {
                 async move { grpc.streaming(service, request).await }.boxed()
             }
             Self::OneWayStream(handle) if request.headers().contains_key(FAILURES) => {
-                let reporting = Self::reporting_failures(handle, options.timeout);
+                let reporting = Self::reporting_failures(handle, options.timeout.take());
                 let response = reporting.answer(method, reply_size, request, options, shared);
                 Box::pin(response.map(|mut response| {
                     response
@@ -155,7 +157,7 @@ impl PlainHandler {
                 }))
             }
             Self::OneWayStream(handle) => {
-                let standard = Self::ignoring_failures(handle, options.timeout);
+                let standard = Self::ignoring_failures(handle, options.timeout.take());
                 standard.answer(method, reply_size, request, options, shared)
             }
         }
@@ -164,17 +166,17 @@ impl PlainHandler {
     /// Serves a stream of one-way messages as a call whose replies are the failures.
     fn reporting_failures(handle: WithFailures, timeout: Option<Duration>) -> Self {
         Self::Bidirectional(Arc::new(move |context, requests, interceptors, sink| {
-            context.mark_one_way(timeout);
+            context.mark_one_way(None);
             let failures = AnySink::Response(sink.for_failures()).into();
-            handle(context, requests, interceptors, Some(failures))
+            handle(context, requests, interceptors, Some(failures), timeout)
         }))
     }
 
     /// Serves a stream of one-way messages as a call with one reply, as any gRPC client expects.
     fn ignoring_failures(handle: WithFailures, timeout: Option<Duration>) -> Self {
         Self::ClientStreaming(Arc::new(move |context, requests, interceptors| {
-            context.mark_one_way(timeout);
-            handle(context, requests, interceptors, None)
+            context.mark_one_way(None);
+            handle(context, requests, interceptors, None, timeout)
         }))
     }
 }
@@ -292,6 +294,22 @@ impl PlainCall {
         });
         ready(Ok(detach(replies)))
     }
+}
+
+/// Runs the `handler` of an upload. An interrupted one succeeds only if it was read to its end.
+async fn run_upload(
+    context: Context,
+    requests: RequestStream,
+    handler: HandlerFuture,
+) -> Result<AnyMessage, Status> {
+    let result = requests.clone().read_ahead_of(handler).await;
+    if requests.is_complete() || !context.is_interrupted() {
+        return result;
+    }
+
+    // A reader in another task must not complete an upload whose call has failed.
+    requests.abort();
+    context.fail_if_interrupted(result)
 }
 
 fn reply_len(reply: &Result<AnyMessage, Status>) -> usize {

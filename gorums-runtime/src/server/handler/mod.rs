@@ -21,7 +21,9 @@ pub(crate) use future::{HandlerFuture, erase, failed};
 pub(crate) use interceptor::{Interceptors, UNKNOWN};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
 pub use reply::ReplySink;
-pub(crate) use reply::{AnySink, ReplyEncoder, ReplyStream, ResponseSink, StreamSink, failure};
+pub(crate) use reply::{
+    AnySink, ReplyEncoder, ReplyStream, ResponseSink, StreamEnd, StreamSink, failure,
+};
 pub(crate) use run::{RunToCompletion, guarded, panicked};
 pub use semaphore::{Semaphore, SemaphorePermit};
 pub(crate) use shared::ServerShared;

@@ -38,9 +38,13 @@ impl HandlerTimeout {
         ready!(Pin::new(alarm).poll(cx));
 
         self.alarm = None;
-        Poll::Ready(Status::deadline_exceeded(format!(
-            "the handler exceeded the replica's timeout of {:?}",
-            self.time
-        )))
+        Poll::Ready(Self::exceeded(self.time))
+    }
+
+    /// Returns the status of a call that has exceeded a timeout of `time`.
+    pub(super) fn exceeded(time: Duration) -> Status {
+        Status::deadline_exceeded(format!(
+            "the handler exceeded the replica's timeout of {time:?}"
+        ))
     }
 }

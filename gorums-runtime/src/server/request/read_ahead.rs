@@ -45,6 +45,8 @@ pub(crate) struct ReadAhead {
     pause: Option<Pin<Box<Sleep>>>,
     /// The trailers, error or end that followed the buffered bytes.
     end: Option<Next>,
+    /// Whether the last read has left its waker with the body, in place of the reader's.
+    is_registered: bool,
     limits: StreamLimits,
     /// Charges the buffer to the address's backlog budget.
     reservation: Reservation,
@@ -68,6 +70,7 @@ impl ReadAhead {
             max_large: READ_AHEAD_STEP_BYTES,
             pause: None,
             end: None,
+            is_registered: false,
             limits,
             reservation: Reservation::new(&quota.backlog, 0),
             memory: account
@@ -77,8 +80,10 @@ impl ReadAhead {
         }
     }
 
-    /// Buffers the available frames of `body`, and returns whether there were any.
+    /// Buffers the available frames of `body`. Returns whether a waiting reader must poll again:
+    /// either there were frames, or this buffer has stopped watching for them.
     pub(crate) fn read(&mut self, body: &mut Body, cx: &mut Context<'_>) -> Result<bool, Overflow> {
+        let was_registered = std::mem::take(&mut self.is_registered);
         for frames_read in 0..MAX_FRAMES_PER_POLL {
             let has_read = frames_read > 0;
 
@@ -89,15 +94,16 @@ impl ReadAhead {
             let may_read =
                 (has_only_small || !self.reservation.is_full()) && !self.memory.is_full();
             if self.end.is_some() || !may_read {
-                return Ok(has_read);
+                return Ok(has_read || was_registered);
             }
 
             let has_room = self.poll_room_for_large(cx);
             if !has_room {
-                return Ok(has_read);
+                return Ok(has_read || was_registered);
             }
 
             let Poll::Ready(next) = Pin::new(&mut *body).poll_frame(cx) else {
+                self.is_registered = true;
                 return Ok(has_read);
             };
             match next.map(|next| next.map(Frame::into_data)) {

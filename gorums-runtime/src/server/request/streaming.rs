@@ -30,6 +30,7 @@ use crate::util::{Mutex, debug_fields};
 #[derive(Clone)]
 pub(crate) struct RequestStream {
     body: Arc<Mutex<RequestBody>>,
+    deadline: Deadline,
     encoding: Option<CompressionEncoding>,
     max_message_size: MessageSize,
 }
@@ -65,6 +66,7 @@ impl RequestStream {
             memory.map(|memory| Assembler::new(memory, request.headers(), max_message_size));
 
         Self {
+            deadline,
             encoding: encoding.and_then(encoding_of),
             max_message_size,
             body: Arc::new(Mutex::new(RequestBody::Open {
@@ -75,6 +77,21 @@ impl RequestStream {
                 timer: deadline.timer(),
             })),
         }
+    }
+
+    /// Returns the client's deadline.
+    pub(crate) fn deadline(&self) -> Deadline {
+        self.deadline
+    }
+
+    /// Returns whether the handler has read the stream to its normal end.
+    pub(crate) fn is_complete(&self) -> bool {
+        matches!(*self.body.lock(), RequestBody::Complete)
+    }
+
+    /// Returns whether a cancellation or the deadline has cut the stream short.
+    pub(crate) fn is_aborted(&self) -> bool {
+        matches!(*self.body.lock(), RequestBody::Aborted)
     }
 
     /// Returns the stream of decoded requests for the handler of `M`.
@@ -100,6 +117,7 @@ impl RequestStream {
     /// Runs `handler` while buffering the requests that it has not read yet. h2 0.4 closes a
     /// connection that has too many small unread frames.
     pub(crate) async fn read_ahead_of<F: Future>(self, handler: F) -> F::Output {
+        let _wake_reader = WakeReader(&self.body);
         let mut handler = pin!(handler);
         poll_fn(|cx| {
             let polled = handler.as_mut().poll(cx);
@@ -124,7 +142,7 @@ impl RequestStream {
         };
 
         let has_overflowed = match ahead.read(body, cx) {
-            Ok(has_read) if !has_read => return,
+            Ok(must_wake) if !must_wake => return,
             Ok(_) => false,
             Err(Overflow) => true,
         };
@@ -159,6 +177,22 @@ impl RequestStream {
         } = aborted
         {
             reader.wake_by_ref();
+        }
+    }
+}
+
+/// A guard that wakes a reader in another task when the handler ends, because reading ahead has
+/// replaced the reader's waker.
+struct WakeReader<'a>(&'a Mutex<RequestBody>);
+
+impl Drop for WakeReader<'_> {
+    fn drop(&mut self) {
+        let reader = match &mut *self.0.lock() {
+            RequestBody::Open { reader, .. } => reader.take(),
+            _ => None,
+        };
+        if let Some(reader) = reader {
+            reader.wake();
         }
     }
 }
@@ -243,5 +277,51 @@ impl Messages {
             Some(assembler) => assembler.poll_frame(cx, poll_input),
             None => poll_input(cx),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+    use std::time::Duration;
+
+    use tokio::sync::oneshot;
+    use tokio::task::yield_now;
+    use tokio::time::timeout;
+
+    use super::*;
+    use crate::server::limits::{AddressQuotas, StreamLimits};
+    use crate::util::{ByteBudget, Reservation};
+
+    /// A body that ends when its sender is dropped.
+    struct OpenBody(oneshot::Receiver<()>);
+
+    impl http_body::Body for OpenBody {
+        type Data = Bytes;
+        type Error = Status;
+
+        fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> PolledFrame {
+            Pin::new(&mut self.0).poll(cx).map(|_| None)
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn spawned_reader_is_woken_while_memory_stops_the_read_ahead() {
+        let limits = StreamLimits::new();
+        let account = Arc::new(ByteBudget::new(1));
+        let quota = AddressQuotas::default().quota(None, &limits);
+        let ahead = ReadAhead::new(limits, quota, Some(&account));
+        let (sender, receiver) = oneshot::channel();
+        let mut request = http::Request::new(Body::new(OpenBody(receiver)));
+        let requests = RequestStream::take(&mut request, ahead, None, MessageSize::default());
+
+        let mut messages = requests.messages();
+        let reader = tokio::spawn(poll_fn(move |cx| messages.poll_frame(cx)));
+        tokio::spawn(requests.read_ahead_of(pending::<()>()));
+        yield_now().await;
+
+        let _all_memory = Reservation::new(&account, 1);
+        drop(sender);
+        assert!(timeout(Duration::from_secs(1), reader).await.is_ok());
     }
 }

@@ -125,6 +125,12 @@ impl<S> ReplicaServer<S> {
     /// call fails with `DeadlineExceeded` and the handler's [`Context`] is cancelled. The handler
     /// still runs to completion, and on a node stream the client's next request still waits for it.
     ///
+    /// A handler that the cancellation wakes can still answer at once, as a long poll does. But a
+    /// reply stream, or an upload that was not read to its end, can no longer succeed.
+    ///
+    /// Each message of a streaming `multicast` has its own timeout. Over plain gRPC, a one-way
+    /// message that exceeds it counts as [lost](crate::Node::lost_messages).
+    ///
     /// ```
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
     /// # fn example(replica: impl register::register_gorums::RegisterReplica) {

@@ -1,16 +1,22 @@
 //! Registers a method's type-erased handler on both transports.
 
 use std::collections::HashMap;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
 
-use futures::future::{OptionFuture, pending};
+use futures::future::{Either, OptionFuture, join, pending, select};
 use futures::stream::BoxStream;
 use futures::{FutureExt, TryFutureExt, TryStreamExt};
 use tonic::Status;
 
 use crate::rpc::{AnyMessage, Deadline, DeadlineTimer, MethodDescriptor};
 use crate::server::grpc::PlainHandler;
-use crate::server::handler::{AnyHandler, AnySink, Context, Interceptors, ReplySink, guarded};
+use crate::server::handler::{
+    AnyHandler, AnySink, Context, HandlerTimeout, Interceptors, ReplySink, guarded,
+};
 use crate::server::request::RequestStream;
 use crate::server::stream::{StreamHandler, UnaryHandler};
 use crate::wire::{FAILURES, Payload, RECEIPT_DELAY, ReplySize, RpcStatus};
@@ -65,12 +71,21 @@ impl HandlerTable {
         reply: EmptyReply,
     ) {
         let any = Arc::clone(&handler.any);
-        let plain = PlainHandler::OneWayStream(Arc::new(move |context, input, chain, failures| {
-            let handler = Arc::clone(&any);
-            let requests = decode(input);
-            let handled = handle_all(handler, context, requests, chain.cloned(), failures);
-            handled.map_ok(move |()| reply()).boxed()
-        }));
+        let plain = PlainHandler::OneWayStream(Arc::new(
+            move |context, input, chain, failures, timeout| {
+                let handler = Arc::clone(&any);
+                let requests = decode(input);
+                let handled = handle_all(
+                    handler,
+                    context,
+                    requests,
+                    chain.cloned(),
+                    failures,
+                    timeout,
+                );
+                handled.map_ok(move |()| reply()).boxed()
+            },
+        ));
         self.add(method, plain, StreamHandler::OneWay(handler.into()));
     }
 
@@ -103,13 +118,14 @@ impl HandlerTable {
     }
 }
 
-/// Handles a stream of one-way messages in order, each as a separate call.
+/// Handles a stream of one-way messages in order, each as a separate call with its own `timeout`.
 async fn handle_all(
     handler: Arc<AnyHandler>,
     context: Context,
     mut requests: Requests,
     interceptors: Option<Interceptors>,
     failures: Option<ReplySink<RpcStatus>>,
+    timeout: Option<Duration>,
 ) -> Result<(), Status> {
     let method = context.method();
     let interceptors = interceptors.as_ref();
@@ -136,12 +152,24 @@ async fn handle_all(
             Err(status) => break Err(status),
         };
 
-        let handling = handler.run_decoded(interceptors, context.clone(), Ok(request));
-        // A panic or rejection must not lose the following requests.
-        match reports.during(guarded(method, handling)).await {
-            Ok(_) if wants_receipts => reports.record_handled(),
-            Ok(_) => {}
-            Err(status) => reports.send(&status).await,
+        let message_context = match timeout {
+            Some(timeout) => context.for_message(timeout),
+            None => context.clone(),
+        };
+        let mut timer = timeout.map(HandlerTimeout::new);
+        let expired = poll_fn(|cx| match &mut timer {
+            Some(timer) => timer.poll_expired(cx),
+            None => Poll::Pending,
+        });
+
+        // A panic, rejection or timeout must not lose the following requests.
+        let handling = handler.run_decoded(interceptors, message_context, Ok(request));
+        let handling = pin!(guarded(method, handling));
+        match reports.during(select(handling, expired)).await {
+            Either::Left((Ok(_), _)) if wants_receipts => reports.record_handled(),
+            Either::Left((Ok(_), _)) => {}
+            Either::Left((Err(status), _)) => reports.send(&status).await,
+            Either::Right((status, handling)) => _ = join(reports.send(&status), handling).await,
         }
     };
 

@@ -33,6 +33,15 @@ pub(super) struct Outgoing {
     pub(super) _open: TaskTrackerToken,
 }
 
+impl Outgoing {
+    /// Drops the unsent replies, and aborts the session.
+    fn abort(&self, status: &Status) {
+        self.queue.close();
+        self.queue.fail(status);
+        self.ended.cancel();
+    }
+}
+
 impl MessageSource for Outgoing {
     fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>> {
         self.messages.poll_messages(cx)
@@ -41,7 +50,8 @@ impl MessageSource for Outgoing {
 
 impl Drop for Outgoing {
     fn drop(&mut self) {
-        self.ended.cancel();
+        // A stored sink can keep the queue alive for any time.
+        self.abort(&Status::cancelled("the stream has ended"));
     }
 }
 
@@ -110,8 +120,6 @@ impl ResponseSource for StreamResponse {
     }
 
     fn abort(&mut self, status: &Status) {
-        self.outgoing.queue.close();
-        self.outgoing.queue.fail(status);
-        self.outgoing.ended.cancel();
+        self.outgoing.abort(status);
     }
 }

@@ -1,12 +1,13 @@
 //! Runs the handler of one call on a node stream, and encodes the call's final message.
 
 use std::marker::PhantomData;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{self, Poll, ready};
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::FusedFuture;
 use pin_project_lite::pin_project;
 use prost::{DecodeError, Message};
 use tonic::Status;
@@ -14,7 +15,7 @@ use tonic::Status;
 use crate::rpc::Encode;
 use crate::server::handler::{
     AnyHandler, AnySink, Context, HandlerFuture, HandlerTimeout, Interceptors, ReplyEncoder,
-    StreamSink, failed, failure, panicked,
+    StreamEnd, StreamSink, failed, failure, panicked,
 };
 use crate::server::request::undecodable;
 use crate::util::catch_panic;
@@ -147,15 +148,29 @@ impl HandlerSlot {
     fn start_streaming(&mut self, handler: &Arc<AnyHandler<AnySink>>, call: Call<'_>) {
         let context = call.context.clone();
         let queue = Arc::clone(call.queue);
-        let (sink, sink_finished) = StreamSink::new(context, *call.encoder, queue);
-        let sink = AnySink::Stream(sink);
+        let encoder = *call.encoder;
+        let (sink_end, call_end) = StreamEnd::pair(context.clone());
+        let sink = AnySink::Stream(StreamSink::new(sink_end, encoder, Arc::clone(&queue)));
         let future = handler.run(call.interceptors, call.context, call.request, sink);
 
         self.answer = Answer::EndOfStream;
         self.boxed = Some(Box::pin(async move {
-            let output = future.await?;
-            // A sink error fails the call even if the handler returned `Ok`.
-            sink_finished.await.map(|()| output)
+            let mut handler = pin!(future.fuse());
+            let outcome = call_end.outcome(handler.as_mut()).await;
+            if handler.is_terminated() {
+                return outcome;
+            }
+
+            // The sink has failed, and the caller need not wait for the handler. A cancelled call
+            // gets no second answer.
+            if let Err(status) = &outcome
+                && !context.is_interrupted()
+            {
+                context.cancel();
+                encoder.refuse(status, &queue);
+            }
+            let _ = handler.await;
+            outcome
         }));
     }
 

@@ -1,15 +1,16 @@
 //! The channel from a streaming handler to its plain gRPC response.
 
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
-use futures::Stream;
+use futures::future::FusedFuture;
+use futures::{FutureExt, Stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tonic::Status;
 
-use super::cancelled;
+use super::end::{StreamEnd, refuse_reply};
 use crate::rpc::status::sendable;
 use crate::rpc::{AnyMessage, MessageSize, PREFIX_BYTES};
 use crate::server::handler::buffer_limit::BufferLimit;
@@ -30,13 +31,14 @@ const MAX_UNCHARGED_BYTES: usize = 1024;
 
 /// The sender for the replies of a plain gRPC call.
 pub(crate) struct ResponseSink {
-    replies: mpsc::UnboundedSender<BufferedReply>,
+    replies: mpsc::UnboundedSender<Buffered>,
     /// The permits for [`SLOTS`] replies. Further ones need plenty of memory.
     slots: Arc<Semaphore>,
     budget: Arc<ReplyBudget>,
     /// The call's part of the budget.
     unread: Arc<ByteBudget>,
     max: MessageSize,
+    pub(super) end: StreamEnd,
 }
 
 impl ResponseSink {
@@ -58,30 +60,43 @@ impl ResponseSink {
         reply: AnyMessage,
         limit: Option<&BufferLimit>,
     ) -> Result<(), Status> {
-        // An oversized reply is replaced by its error, which needs no room.
-        let reply_bytes = reply.encoded_len();
-        let checked = self.max.check("reply", reply_bytes);
-        let bytes = if checked.is_ok() { reply_bytes } else { 0 };
+        if !self.end.accepts_replies() {
+            return refuse_reply().await;
+        }
 
+        let bytes = reply.encoded_len();
+        if let Err(status) = self.max.check("reply", bytes) {
+            self.end.fail(status.clone());
+            return Err(status);
+        }
+
+        let context = self.end.context();
         let permit = match limit {
             // If the call ends, its buffered replies are dropped with their permits.
-            Some(limit) => Some(limit.acquire(PREFIX_BYTES + bytes).await),
+            Some(limit) => tokio::select! {
+                biased;
+                permit = limit.acquire(PREFIX_BYTES + bytes) => Some(permit),
+                () = context.interrupted() => return refuse_reply().await,
+            },
             None => None,
         };
         let room = tokio::select! {
             biased;
             room = self.reserve(bytes) => room,
             room = self.reserve_spare(bytes) => room,
-            () = self.replies.closed() => return Err(cancelled()),
+            () = self.replies.closed() => return refuse_reply().await,
+            () = context.interrupted() => return refuse_reply().await,
         };
 
-        let buffered = BufferedReply {
-            reply: checked.clone().map(|()| reply),
+        let buffered = Buffered::Reply {
+            reply,
             _room: room,
             _limit_permit: permit,
         };
-        self.replies.send(buffered).map_err(|_| cancelled())?;
-        checked
+        if self.replies.send(buffered).is_err() {
+            return refuse_reply().await;
+        }
+        Ok(())
     }
 
     /// Waits for one of the call's slots, and then in line for the budget.
@@ -116,15 +131,18 @@ impl ResponseSink {
     }
 }
 
-/// A reply or status, with the resources that it holds until the response takes it.
-struct BufferedReply {
-    reply: Result<AnyMessage, Status>,
-    _room: Room,
-    _limit_permit: Option<OwnedSemaphorePermit>,
+/// An item that waits for the response to take it.
+enum Buffered {
+    /// A reply, with the resources that it holds meanwhile.
+    Reply {
+        reply: AnyMessage,
+        _room: Room,
+        _limit_permit: Option<OwnedSemaphorePermit>,
+    },
+    End(Result<(), Status>),
 }
 
 /// A reply's slot in its sink, and its charge to the client's budget.
-#[derive(Default)]
 struct Room {
     _slot: Option<OwnedSemaphorePermit>,
     _charge: Option<Reservation>,
@@ -132,7 +150,8 @@ struct Room {
 
 /// The replies and final status of a server-streaming plain gRPC call.
 pub(crate) struct ReplyStream {
-    replies: mpsc::UnboundedReceiver<BufferedReply>,
+    replies: mpsc::UnboundedReceiver<Buffered>,
+    has_ended: bool,
     unread: Arc<ByteBudget>,
     context: Context,
     timeout: Option<HandlerTimeout>,
@@ -154,22 +173,24 @@ impl ReplyStream {
         let budget = Arc::clone(&quota.replies);
         let unread = budget.for_call(SINK_BUFFER_BYTES);
 
+        let (sink_end, call_end) = StreamEnd::pair(context.clone());
         let handler = handle(ResponseSink {
             replies: sender.clone(),
             slots: Arc::new(Semaphore::new(SLOTS)),
             budget: Arc::clone(&budget),
             unread: Arc::clone(&unread),
             max: shared.max_message_size.for_replies(context.method()),
+            end: sink_end,
         });
         let handler = shared.count_if_cancelled(&context, handler);
         let handler = guarded(context.method(), handler);
 
-        let is_one_way = context.is_one_way();
+        let task_context = context.clone();
         let call = Arc::clone(&unread);
         // A separate task lets the handler run even while the client is not reading.
         shared.handlers.spawn(delayable(async move {
             // The handler may hold a large reply while it waits to send.
-            if !is_one_way {
+            if !task_context.is_one_way() {
                 tokio::select! {
                     biased;
                     () = budget.wait_for_call_room(&call) => {}
@@ -177,18 +198,20 @@ impl ReplyStream {
                 }
             }
 
-            if let Err(status) = handler.await {
-                // Fails only if the call was cancelled.
-                let _ = sender.send(BufferedReply {
-                    reply: Err(status),
-                    _room: Room::default(),
-                    _limit_permit: None,
-                });
+            let mut handler = pin!(handler.fuse());
+            let outcome = call_end.outcome(handler.as_mut()).await;
+            // Fails only if the call was cancelled.
+            let _ = sender.send(Buffered::End(outcome.map(drop)));
+
+            if !handler.is_terminated() {
+                task_context.cancel();
+                let _ = handler.await;
             }
         }));
 
         Self {
             replies,
+            has_ended: false,
             unread,
             context,
             timeout: timeout.map(HandlerTimeout::new),
@@ -210,6 +233,9 @@ impl Stream for ReplyStream {
         mut self: Pin<&mut Self>,
         cx: &mut std::task::Context<'_>,
     ) -> Poll<Option<Self::Item>> {
+        if self.has_ended {
+            return Poll::Ready(None);
+        }
         if let Some(timeout) = &mut self.timeout
             && let Poll::Ready(status) = timeout.poll_expired(cx)
         {
@@ -217,8 +243,17 @@ impl Stream for ReplyStream {
             return Poll::Ready(Some(Err(status)));
         }
 
-        let next = ready!(self.replies.poll_recv(cx));
-        Poll::Ready(next.map(|buffered| buffered.reply.map_err(sendable)))
+        let outcome = match ready!(self.replies.poll_recv(cx)) {
+            Some(Buffered::Reply { reply, .. }) => return Poll::Ready(Some(Ok(reply))),
+            Some(Buffered::End(outcome)) => outcome,
+            None => Err(Status::unavailable("the server's runtime has shut down")),
+        };
+
+        self.has_ended = true;
+        match outcome {
+            Ok(()) => Poll::Ready(None),
+            Err(status) => Poll::Ready(Some(Err(sendable(status)))),
+        }
     }
 }
 

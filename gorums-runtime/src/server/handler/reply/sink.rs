@@ -1,7 +1,7 @@
 //! The sink that a streaming handler sees, on either transport.
 
 use prost::Message;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::response_sink::{ResponseSink, SLOTS};
 use super::stream_sink::StreamSink;
@@ -11,7 +11,29 @@ use crate::util::debug_fields;
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
-/// The stream ends once the handler has returned and the sink is dropped.
+/// # The end of the stream
+///
+/// The stream succeeds once the handler has returned `Ok` and the sink is dropped, so the handler
+/// may store the sink or move it to a task. The stream fails if the handler returns an error, or if
+/// the sink's owner calls [`fail`](Self::fail) or panics. An aborted task, or a panic that drops
+/// only one of several `Arc`s of the sink, looks like a normal end.
+///
+/// **Call [`release`](crate::Context::release) before you store a sink**, or make the method
+/// `concurrent`. Otherwise, the client's next request on a node stream waits until the sink is
+/// dropped, even if the call is cancelled or the client reconnects.
+///
+/// An interrupted call fails even if its handler returns `Ok`, and so does the next `send`:
+///
+/// | Cause | The caller's error |
+/// |---|---|
+/// | a deadline, or the [replica's timeout](crate::server::ReplicaServer::timeout) | `DeadlineExceeded` |
+/// | the [stall timeout](crate::server::StreamLimits::stall_timeout) | `ResourceExhausted`; on a node stream, `Unavailable` |
+/// | a lost connection, or the end of a shutdown | `Unavailable`; on tonic's own channel, `Unknown` |
+/// | a panic | `Internal` |
+///
+/// A tonic client applies its timeout only until the response begins, and reports it as `Cancelled`
+/// on tonic's own channel. Its reply stream outlives the deadline, unless the handler learns of the
+/// expiry from its context or its request stream.
 ///
 /// # Backpressure
 ///
@@ -82,6 +104,26 @@ impl<T> ReplySink<T> {
         self.limit = Some(BufferLimit::new(bytes));
         self
     }
+
+    /// Ends the call with the error `status`, after the replies that the sink has accepted. A task
+    /// that merely drops the sink would make its partial stream look complete.
+    ///
+    /// Further sends fail. A handler that still runs has its context cancelled, and its result is
+    /// ignored. Server interceptors and metrics see only that result, and not `status`.
+    ///
+    /// Does nothing if the call has already failed. The code `Ok` becomes `Unknown`. The
+    /// [guide](crate::guide::replicas#sending-from-another-task) has an example.
+    pub fn fail(&self, status: Status) {
+        let status = match status.code() {
+            Code::Ok => Status::unknown(status.message()),
+            _ => status,
+        };
+
+        match &self.sink {
+            AnySink::Response(sink) => sink.end.fail(status),
+            AnySink::Stream(sink) => sink.end.fail(status),
+        }
+    }
 }
 
 impl<T: Message> ReplySink<T> {
@@ -89,7 +131,7 @@ impl<T: Message> ReplySink<T> {
     ///
     /// # Errors
     ///
-    /// `Cancelled` if the call was cancelled; the handler can return it with `?`.
+    /// `Cancelled` if the call was cancelled or has ended; the handler can return it with `?`.
     ///
     /// `OutOfRange` if the reply is larger than
     /// [`max_message_size`](crate::Server::max_message_size). The call ends with this error,

@@ -4,51 +4,33 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 
-use futures::{FutureExt, poll};
-use tokio::sync::oneshot;
+use futures::poll;
 use tonic::Status;
 
-use super::cancelled;
 use super::encoder::ReplyEncoder;
+use super::end::{StreamEnd, refuse_reply};
 use crate::rpc::Encode;
 use crate::server::handler::buffer_limit::BufferLimit;
-use crate::server::handler::context::Context;
 use crate::server::handler::run::panicked;
-use crate::util::{Mutex, catch_panic};
-use crate::wire::{GrpcFrame, PrepaidBytes, Queue};
+use crate::util::catch_panic;
+use crate::wire::{GrpcFrame, PrepaidBytes, Queue, QueueClosed};
 
 /// The sender for the replies of a call on a node stream.
 pub(crate) struct StreamSink {
     queue: Arc<Queue>,
     encoder: ReplyEncoder,
-    context: Context,
     prepaid_bytes: PrepaidBytes,
-    /// Dropping this ends the reply stream, and sending a status fails the call. The receiver is
-    /// dropped when the call ends.
-    done: Mutex<Option<oneshot::Sender<Status>>>,
+    pub(super) end: StreamEnd,
 }
 
 impl StreamSink {
-    /// Returns a sink, and a future that ends when the sink is dropped or fails to send a reply.
-    pub(crate) fn new(
-        context: Context,
-        encoder: ReplyEncoder,
-        queue: Arc<Queue>,
-    ) -> (Self, impl Future<Output = Result<(), Status>> + Send) {
-        let (done, finished) = oneshot::channel();
-        let sink = Self {
+    pub(crate) fn new(end: StreamEnd, encoder: ReplyEncoder, queue: Arc<Queue>) -> Self {
+        Self {
             queue,
             encoder,
-            context,
             prepaid_bytes: PrepaidBytes::default(),
-            done: Mutex::new(Some(done)),
-        };
-
-        let outcome = finished.map(|received| match received {
-            Ok(status) => Err(status),
-            Err(_sink_dropped) => Ok(()),
-        });
-        (sink, outcome)
+            end,
+        }
     }
 
     pub(super) async fn send(
@@ -56,13 +38,13 @@ impl StreamSink {
         reply: &dyn Encode,
         limit: Option<&BufferLimit>,
     ) -> Result<(), Status> {
-        if self.has_ended() || self.context.is_cancelled() {
-            return Err(cancelled());
+        if !self.end.accepts_replies() {
+            return refuse_reply().await;
         }
 
         let mut frame = GrpcFrame::spare();
         if let Err(status) = self.encode(reply, &mut frame) {
-            self.fail_call(&status);
+            self.end.fail(status.clone());
             return Err(status);
         }
 
@@ -70,22 +52,28 @@ impl StreamSink {
         if let Some(limit) = limit {
             frame = frame.shrink();
             let acquire = limit.acquire(frame.as_slice().len());
-            permit = Some(self.unless_cancelled(pin!(acquire)).await?);
+            permit = self.unless_cancelled(pin!(acquire)).await;
+            if permit.is_none() {
+                return refuse_reply().await;
+            }
         }
 
         let call = self.encoder.reply_to();
         let push = pin!(self.queue.push_streamed(frame, call, &self.prepaid_bytes));
-        self.unless_cancelled(push).await?;
+        match self.unless_cancelled(push).await {
+            Some(Ok(())) => {}
+            Some(Err(QueueClosed)) => {
+                // The session may not have noticed the end of its stream yet.
+                self.end.context().cancel();
+                return refuse_reply().await;
+            }
+            None => return refuse_reply().await,
+        }
 
         if let Some(permit) = permit {
             self.queue.hold_until_sent(call, permit);
         }
         Ok(())
-    }
-
-    fn has_ended(&self) -> bool {
-        let done = self.done.lock();
-        done.as_ref().is_none_or(oneshot::Sender::is_closed)
     }
 
     fn encode(&self, reply: &dyn Encode, frame: &mut GrpcFrame) -> Result<(), Status> {
@@ -94,28 +82,18 @@ impl StreamSink {
             .unwrap_or_else(|panic| Err(panicked(self.encoder.method, &panic)))
     }
 
-    fn fail_call(&self, status: &Status) {
-        if let Some(done) = self.done.lock().take() {
-            // Fails only if the call has ended.
-            let _ = done.send(status.clone());
-        }
-    }
-
     /// Runs a wait for room until the call is cancelled.
-    async fn unless_cancelled<F: Future>(
-        &self,
-        mut wait: Pin<&mut F>,
-    ) -> Result<F::Output, Status> {
+    async fn unless_cancelled<F: Future>(&self, mut wait: Pin<&mut F>) -> Option<F::Output> {
         // Most replies do not wait, and need no timer for their deadline.
         if let Poll::Ready(output) = poll!(&mut wait) {
-            return Ok(output);
+            return Some(output);
         }
 
         // A cancellation also makes room, which this reply must not take.
         tokio::select! {
             biased;
-            () = self.context.cancelled() => Err(cancelled()),
-            output = wait => Ok(output),
+            () = self.end.context().abandoned_or_expired() => None,
+            output = wait => Some(output),
         }
     }
 }
