@@ -12,7 +12,7 @@ use tests::golden::streaming::transfer_gorums::{TransferReplica, TransferReplica
 use tests::golden::streaming::{Chunk, Receipt};
 use tests::network::Network;
 use tests::waiting::Events;
-use tests::{on_both, settle, soon};
+use tests::{on_both, reported, settle, soon};
 use tokio::sync::mpsc::UnboundedSender;
 use tonic::{Code, Status, Streaming};
 
@@ -258,6 +258,59 @@ async fn sink_rejects_replies_after_its_call_has_failed() {
         assert_eq!(last.as_ref().expect_err("it failed").code(), Code::Aborted);
         let refused = refused.awaited("the end of the sink").await;
         assert_eq!(refused.code(), Code::Cancelled);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn watch_fails_once_too_few_nodes_can_still_reply() {
+    on_both(async |transport| {
+        let network = Network::new(transport);
+        for is_majority in [true, false] {
+            network.serve(1, Streamer::of(1, 10));
+            network.serve(2, Streamer::of(usize::from(!is_majority), 10));
+            network.serve(3, Streamer::of(0, 10));
+            let manager = network.manager(3).connect().await.expect("all up");
+
+            let watch = if is_majority {
+                download(&manager).majority().start()
+            } else {
+                download(&manager).all().start()
+            };
+            settle().await;
+            network.kill(2);
+            settle().await;
+            assert!(!watch.is_done(), "node 3 can still reply");
+
+            network.kill(3);
+            let error = soon("the end of the watch", watch).await.unwrap_err();
+            assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn decided_watch_ends_silently_at_the_straggler_limit() {
+    on_both(async |transport| {
+        let network = Network::new(transport);
+        network.serve(1, Streamer::of(1, 10));
+        network.serve(2, Streamer::of(0, 0));
+        let manager = network
+            .manager(2)
+            .straggler_limit(1)
+            .connect()
+            .await
+            .expect("all up");
+        let mut errors = manager.node_errors();
+
+        for _ in 0..3 {
+            let mut responses = download(&manager).responses();
+            let _ = futures::poll!(responses.next());
+            responses.let_go();
+            settle().await;
+        }
+        assert!(reported(&mut errors).is_empty());
     })
     .await;
 }

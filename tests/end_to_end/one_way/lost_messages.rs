@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use gorums_runtime::interceptors::Faults;
 use gorums_runtime::server::Groups;
 use gorums_runtime::{CallOptions, Transport};
 use tests::network::Network;
+use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedReplicaServer};
-use tests::numbered_replica::{Cluster, Replica, began_at, request};
-use tests::{on_both, settle};
-use tonic::Code;
-
-use tests::reported;
+use tests::numbered_replica::{Cluster, Event, Replica, began_at, request, wish};
+use tests::{SECOND, on_both, reported, settle};
+use tokio::time::{Instant, sleep};
+use tonic::{Code, Status};
 
 #[tokio::test(start_paused = true)]
 async fn unanswered_grpc_calls_are_reported_at_their_deadline_and_on_removal() {
@@ -30,7 +31,7 @@ async fn unanswered_grpc_calls_are_reported_at_their_deadline_and_on_removal() {
     let timed = service.with_options(CallOptions::new().with_timeout(timeout));
     timed.multicast(request(1)).await.expect("accepted");
     service.multicast(request(2)).await.expect("accepted");
-    tokio::time::sleep(2 * timeout).await;
+    sleep(2 * timeout).await;
     manager.remove_node(Network::id(1)).expect("a node");
     settle().await;
 
@@ -81,7 +82,7 @@ async fn broken_stream_reports_the_number_of_unconfirmed_messages() {
             .multicast_stream(request(1))
             .await
             .expect("accepted");
-        tokio::time::sleep(tests::SECOND).await;
+        sleep(SECOND).await;
         cluster.network.hang(1);
         service
             .multicast_stream(request(2))
@@ -91,6 +92,69 @@ async fn broken_stream_reports_the_number_of_unconfirmed_messages() {
         settle().await;
         let loss = reported(&mut errors)[0].to_string();
         assert!(loss.contains("up to 1 one-way messages"), "{loss}");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn replica_timeout_applies_to_each_message_of_a_stream() {
+    on_both(async |transport| {
+        let mut cluster = Cluster::start_on(transport, 0);
+        cluster.network.serve(1, cluster.service(1).timeout(SECOND));
+        let service = cluster.numbered(1).await;
+        let mut errors = service.configuration().node_errors();
+
+        for number in 0..10 {
+            service.multicast_stream(request(number)).detach();
+            sleep(SECOND / 4).await;
+        }
+        assert_eq!(cluster.began_at(1), Vec::from_iter(0..10));
+        assert!(reported(&mut errors).is_empty());
+
+        // A slow message fails alone, and the next one waits for its handler.
+        service.multicast_stream(wish(10, Wish::Wait)).detach();
+        service.multicast_stream(wish(11, Wish::Cancelled)).detach();
+        sleep(2 * SECOND).await;
+        assert_eq!(cluster.began_at(1), [10]);
+        let codes = Vec::from_iter(reported(&mut errors).iter().map(|error| error.code()));
+        assert_eq!(codes, [Code::DeadlineExceeded]);
+
+        let start = Instant::now();
+        cluster.gate.open();
+        while !matches!(cluster.event().await, Event::Ended { number: 11, .. }) {}
+        assert_eq!(start.elapsed(), SECOND);
+
+        // The loss of the stream still cancels a handler.
+        service.multicast_stream(wish(12, Wish::Cancelled)).detach();
+        settle().await;
+        cluster.network.cut(1);
+        settle().await;
+        let events = cluster.past_events();
+        assert!(matches!(events[..], [_, Event::Ended { number: 12, .. }]));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rejected_detached_message_is_reported_but_not_lost() {
+    on_both(async |transport| {
+        let cluster = Cluster::start_on(transport, 2);
+        let faults = Faults::with_seed(1);
+        faults.fail(1.0, Status::aborted("injected"));
+        let builder = cluster.network.manager(2).intercept(faults);
+        let manager = builder.connect().await.expect("a manager");
+        let mut errors = manager.node_errors();
+
+        let service = NumberedConfiguration::new(manager.configuration());
+        service.multicast(request(1)).detach();
+        let node = service.node(Network::id(2)).expect("a node");
+        node.unicast(request(2)).detach();
+
+        let errors = reported(&mut errors);
+        assert!(errors.iter().all(|error| error.code() == Code::Aborted));
+        let nodes = Vec::from_iter(errors.iter().map(|error| error.node_id().get()));
+        assert_eq!(nodes, [1, 2, 2]);
+        manager.shutdown(SECOND).await.expect("nothing is lost");
     })
     .await;
 }

@@ -8,11 +8,12 @@ use futures::StreamExt;
 use futures::future::try_join_all;
 use gorums_runtime::errors::{NodeError, QuorumCallErrorKind};
 use gorums_runtime::metrics::Metrics;
-use gorums_runtime::{Each, Transport};
+use gorums_runtime::{Context, Each, Transport, testing};
 use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::each_::DiskHandle;
-use tests::{MS, SECOND, on_both};
+use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
+use tests::{MS, SECOND, on_both, reported, soon};
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
@@ -238,5 +239,118 @@ async fn metrics_count_the_call_and_its_steps() {
     let snapshot = format!("{:?}", metrics.snapshot());
     for method in ["disk.Disk/each", "disk.Disk/Write"] {
         assert!(snapshot.contains(method), "{snapshot}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn requests_and_steps_beyond_the_straggler_limit_are_reported() {
+    on_both(async |transport| {
+        for (limit, expected) in [(4, 3), (7, 0), (0, 0)] {
+            for is_each in [false, true] {
+                let cluster = Cluster::start(transport, [2; 3]);
+                let cluster = cluster.configured(|builder| builder.straggler_limit(limit));
+                let (manager, disk) = cluster.connect().await;
+                let mut errors = manager.node_errors();
+                cluster.replica(2).delay = FOREVER;
+
+                for _ in 0..7 {
+                    let written = if is_each {
+                        disk.each(twice).majority().await
+                    } else {
+                        disk.write(EMPTY).majority().await
+                    };
+                    written.expect("two nodes reply");
+                }
+                sleep(SECOND).await;
+
+                let errors = reported(&mut errors);
+                assert_eq!(errors.len(), expected, "{limit}, {is_each}");
+                for error in errors {
+                    assert_eq!(
+                        (error.node_id(), error.code()),
+                        (IDS[2], Code::ResourceExhausted)
+                    );
+                    assert!(
+                        error.may_be_handled() && error.to_string().contains("straggler_limit")
+                    );
+                }
+            }
+        }
+    })
+    .await;
+}
+
+/// A member whose ordered handler of `Get` runs a write on each member.
+struct Coordinator {
+    members: DiskConfiguration,
+    threshold: usize,
+    is_started: bool,
+}
+
+impl DiskReplica for Coordinator {
+    async fn get(&self, _: &Context, job: Job) -> Result<Job, Status> {
+        let call = self.members.each(async move |node| node.write(job).await);
+        let call = call.threshold(self.threshold);
+        if self.is_started {
+            call.start().await?;
+        } else {
+            call.await?;
+        }
+        Ok(job)
+    }
+
+    async fn write(&self, _: &Context, job: Job) -> Result<Job, Status> {
+        sleep(job.wait_ms * MS).await;
+        Ok(job)
+    }
+
+    async fn read(&self, _: &Context, job: Job) -> Result<Job, Status> {
+        Ok(job)
+    }
+
+    async fn poll(&self, _: &Context, job: Job) -> Result<Job, Status> {
+        Ok(job)
+    }
+
+    async fn note(&self, _: &Context, _: Job) {}
+}
+
+/// Lets the first of three members call its own coordinator. Returns the result, and the number of
+/// requests that have failed.
+async fn coordinate(
+    threshold: usize,
+    is_started: bool,
+    wait_ms: u32,
+) -> (Result<Job, NodeError>, usize) {
+    let systems = testing::systems(3, move |system| {
+        let members = DiskConfiguration::new(system.configuration());
+        DiskReplicaServer::new(Coordinator {
+            members,
+            threshold,
+            is_started,
+        })
+    });
+    let systems = systems.await.expect("they start");
+    systems.connected().await;
+
+    let members = systems.system(IDS[0]).configuration();
+    let mut errors = members.node_errors();
+    let own = DiskConfiguration::new(members).node(IDS[0]).unwrap();
+    let result = soon("the coordinator", own.get(Job { wait_ms, ..EMPTY }).send()).await;
+    (result, reported(&mut errors).len())
+}
+
+#[tokio::test(start_paused = true)]
+async fn self_deadlock_is_named_only_if_the_call_needs_its_own_process() {
+    for is_started in [false, true] {
+        for wait_ms in [0, 2500] {
+            let (result, _) = coordinate(3, is_started, wait_ms).await;
+            let error = result.unwrap_err();
+            assert!(error.to_string().contains("call ctx.release()"), "{error}");
+
+            let (result, failures) = coordinate(2, is_started, wait_ms).await;
+            result.expect("the other members suffice");
+            assert_eq!(failures, 0);
+        }
     }
 }

@@ -342,3 +342,24 @@ async fn grace_after_a_failure_collects_the_errors_that_agree() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn quorum_of_a_subset_does_not_count_on_the_other_nodes() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 5]);
+        let (manager, _) = cluster.connect().await;
+        let majority = manager.configuration().majority();
+        let subset = |size| DiskConfiguration::new(manager.configuration().first(size).unwrap());
+        cluster.replica(0).failures = vec![Code::Aborted; 2];
+        cluster.replica(1).delay = SECOND;
+
+        // Too few nodes for any quorum still get the write.
+        let write = subset(2).write(EMPTY).quorum_of(&majority);
+        assert_eq!(write.await.unwrap_err().replies(), 1);
+
+        let write = subset(3).write(EMPTY).with_timeout(TIMEOUT);
+        let error = write.quorum_of(&majority).await.unwrap_err();
+        assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
+    })
+    .await;
+}

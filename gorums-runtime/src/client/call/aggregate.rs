@@ -111,7 +111,8 @@ impl<M: Method> AggregateCall<M> {
     where
         S: QuorumSystem<Node = NodeId> + Clone,
     {
-        self.decided_by(QuorumOf(system.clone()))
+        let quorum = QuorumOf::new(system, &self.0.setup.configuration);
+        self.decided_by(quorum)
     }
 
     /// Waits until a quorum of `system` has sent replies with equal keys, and returns those

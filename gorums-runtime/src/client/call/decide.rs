@@ -70,12 +70,23 @@ debug_fields!([M: Method, Q] Tally<'_, M, Q>, |tally| {
 #[derive(Clone, Copy, Debug)]
 pub struct Outstanding<'a> {
     nodes: usize,
+    /// The number of those nodes that have already sent a streamed reply.
+    streaming: usize,
     lost: &'a [NodeId],
 }
 
 impl<'a> Outstanding<'a> {
-    pub(crate) fn new(nodes: usize, lost: &'a [NodeId]) -> Self {
-        Self { nodes, lost }
+    pub(crate) fn new(nodes: usize, streaming: usize, lost: &'a [NodeId]) -> Self {
+        Self {
+            nodes,
+            streaming,
+            lost,
+        }
+    }
+
+    /// Returns the number of nodes that may still send their first reply.
+    pub(super) fn unanswered(&self) -> usize {
+        self.nodes - self.streaming
     }
 
     /// Returns the number of nodes that may still reply. For a streaming method, this includes

@@ -21,6 +21,7 @@ use super::replies::Replies;
 use super::rest::Rest;
 use super::running::RunningCall;
 use super::stub::{Caller, NodeCaller};
+use super::task::CallTask;
 use crate::client::configuration::Configuration;
 use crate::client::fan_out::{AnyReply, AnySlot, CallKind, CallScope, FanOut, Slot, UserFuture};
 use crate::client::node::Node;
@@ -116,8 +117,9 @@ pub trait Each {
 /// The node's handle has the call's options and deadline, and does not keep the node connected.
 /// Interceptors, retries and admission control apply to the calls on that handle. As in any call to
 /// many nodes, they fail instead of waiting if the node's send queue is full. All nodes are
-/// contacted, even if the options are thrifty. Each step is a separate request, so the steps of
-/// other calls can run in between.
+/// contacted, even if the options are thrifty. Each step is a separate request, and later calls
+/// can overtake even the first, as an exception to the [guarantee](crate::guide::guarantees) of
+/// order.
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct EachCall<T>(EachSetup, PhantomData<fn() -> T>);
 
@@ -164,7 +166,8 @@ impl<T: Send + Sync + 'static> EachCall<T> {
     where
         S: QuorumSystem<Node = NodeId> + Clone + Send + 'static,
     {
-        self.decided_by(QuorumOf(system.clone()))
+        let quorum = QuorumOf::new(system, &self.0.configuration);
+        self.decided_by(quorum)
     }
 
     /// Waits for results with equal keys from a quorum of `system`. See
@@ -261,11 +264,13 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
         Ok((value, call.into_rest(plan.selects_replies(), plan.inbox)))
     }
 
-    /// Starts the call immediately and returns a handle to its result.
+    /// Starts the call in a background task and returns a handle to its result. A node's first step
+    /// may begin after this method has returned.
     pub fn start(self) -> QuorumCallHandle<O> {
         let method = self.call.0.method;
         let runtime = self.call.0.configuration.tasks().runtime().clone();
-        QuorumCallHandle::spawn(*method, self.with_node_ids(), &runtime)
+        let task = CallTask::start_with_uploads(self.with_node_ids(), &runtime);
+        QuorumCallHandle::new(*method, task)
     }
 
     fn begin(self) -> Result<(RunningCall, EachPlan<T, O>), QuorumCallError> {

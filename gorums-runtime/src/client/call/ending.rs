@@ -75,7 +75,7 @@ impl<R> Ending<R> for Threshold {
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
-        replies.replied() + rest.nodes() >= self.0
+        replies.replied() + rest.unanswered() >= self.0
     }
 }
 
@@ -95,13 +95,26 @@ impl<R> Ending<R> for AllReplies {
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
-        replies.replied() + rest.nodes() >= replies.asked()
+        replies.replied() + rest.unanswered() >= replies.asked()
     }
 }
 
 /// The aggregation of [`AggregateCall::quorum_of`](crate::AggregateCall::quorum_of).
 #[derive(Clone, Debug)]
-pub struct QuorumOf<S>(pub(super) S);
+pub struct QuorumOf<S> {
+    system: S,
+    /// The nodes of the system that are not in the call's configuration.
+    absent: NodeSet,
+}
+
+impl<S: QuorumSystem<Node = NodeId> + Clone> QuorumOf<S> {
+    pub(super) fn new(system: &S, nodes: &Configuration) -> Self {
+        Self {
+            system: system.clone(),
+            absent: absent(system, nodes),
+        }
+    }
+}
 
 impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
     type Output = Replies<R>;
@@ -111,15 +124,27 @@ impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
     }
 
     fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
-        Some(replies.form(&self.0))
+        Some(replies.form(&self.system))
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
         // A streaming node that replied before it was lost still counts.
-        let mut lost = positions(&self.0, rest.lost().iter().copied());
-        lost.subtract(&positions(&self.0, replies.node_ids()));
-        self.0.is_quorum_without(&lost)
+        let mut lost = positions(&self.system, rest.lost().iter().copied());
+        lost.subtract(&positions(&self.system, replies.node_ids()));
+
+        // Failing early would cancel the requests of a configuration that never had a quorum.
+        if !lost.is_empty() && self.system.is_quorum_without(&self.absent) {
+            lost.extend_from(&self.absent);
+        }
+        self.system.is_quorum_without(&lost)
     }
+}
+
+/// Returns the positions of the nodes of `system` that are not among `nodes`.
+fn absent(system: &impl QuorumSystem<Node = NodeId>, nodes: &Configuration) -> NodeSet {
+    let mut absent = system.universe().all();
+    absent.subtract(&positions(system, nodes.nodes().map(|node| node.id())));
+    absent
 }
 
 /// Returns the positions of those `nodes` that belong to `system`.
@@ -178,11 +203,9 @@ debug_fields!([S, K, F] MatchingReplies<S, K, F>, |_| {});
 
 impl<S: QuorumSystem<Node = NodeId> + Clone, K: Eq, F> MatchingReplies<S, K, F> {
     pub(super) fn new(system: &S, key: F, nodes: &Configuration) -> Self {
-        let mut absent = system.universe().all();
-        absent.subtract(&positions(system, nodes.nodes().map(|node| node.id())));
         Self {
             system: system.clone(),
-            absent,
+            absent: absent(system, nodes),
             state: Mutex::new(MatchingState {
                 key,
                 groups: Matching::new(system.clone()),

@@ -51,6 +51,8 @@ pub struct Multicast {
     nodes: usize,
     sending: Vec<PendingSend>,
     failed: Vec<NodeError>,
+    /// The nodes of `failed`, if an interceptor has rejected the call.
+    rejected: Vec<Node>,
     /// Set if the per-node function panicked, in which case nothing was sent.
     panicked: Option<Panicked>,
     /// Set for a step of `each`, which could otherwise retry a call that fails at once without ever
@@ -94,6 +96,7 @@ impl Multicast {
             nodes: 0,
             sending: Vec::new(),
             failed: Vec::new(),
+            rejected: Vec::new(),
             panicked: None,
             must_yield: matches!(kind, CallKind::Unicast(node) if node.steps().is_some()),
             scope: CallScope::new(method, kind, &options),
@@ -103,6 +106,7 @@ impl Multicast {
         let _span = scope.enter();
         if let Err(rejection) = scope.admit(method, kind, request, &mut options) {
             call.failed = rejection.errors(kind);
+            call.rejected = kind.nodes().cloned().collect();
             call.nodes = call.failed.len();
             return call;
         }
@@ -161,9 +165,18 @@ impl Multicast {
     /// The request is dropped for any node that has reached its limit of one-way calls. A detached
     /// call does not keep its nodes connected: it has two seconds to finish after a node's last
     /// handle is dropped.
+    ///
+    /// An interceptor's rejection appears in [`node_errors`](crate::Manager::node_errors), but does
+    /// not count as a lost message.
     pub fn detach(mut self) {
         let _span = self.scope.enter();
         self.sending.drain(..).for_each(PendingSend::detach);
+
+        // The program has chosen not to send these, so they must not fail its shutdown.
+        for (node, error) in self.rejected.iter().zip(self.failed.drain(..)) {
+            node.info()
+                .report(self.scope.started_at, error.into_status());
+        }
         self.scope.end(CallOutcome::Detached);
     }
 }

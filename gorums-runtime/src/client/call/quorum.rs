@@ -4,8 +4,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use tokio::runtime::Handle;
-
 use super::decide::{Decide, Decided};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
 use super::not_a_future::not_a_future;
@@ -138,7 +136,7 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
     pub fn start(self) -> QuorumCallHandle<M::Output> {
         let runtime = self.args.setup.configuration.tasks().runtime().clone();
         let call = self.with_node_ids().into_future();
-        QuorumCallHandle::spawn(M::DESCRIPTOR, call, &runtime)
+        QuorumCallHandle::new(M::DESCRIPTOR, CallTask::start(call, &runtime))
     }
 }
 
@@ -199,12 +197,7 @@ pub struct QuorumCallHandle<T> {
 type Outcome<T> = Result<Decided<T>, QuorumCallError>;
 
 impl<T: Send + 'static> QuorumCallHandle<T> {
-    pub(super) fn spawn(
-        method: MethodDescriptor,
-        call: impl Future<Output = Outcome<T>> + Send + 'static,
-        runtime: &Handle,
-    ) -> Self {
-        let task = CallTask::start(call, runtime);
+    pub(super) fn new(method: MethodDescriptor, task: CallTask<Outcome<T>>) -> Self {
         Self { method, task }
     }
 

@@ -145,7 +145,8 @@ impl RunningCall {
     #[inline]
     fn check_reachable(&self, plan: &dyn Plan) -> Result<(), Undecided> {
         let nodes = self.fan_out.pending() + self.fan_out.count(RequestState::NotContacted);
-        let rest = Outstanding::new(nodes, &self.lost);
+        let streaming = self.fan_out.count(RequestState::Streaming);
+        let rest = Outstanding::new(nodes, streaming, &self.lost);
         if plan.reachable(&rest) {
             Ok(())
         } else {

@@ -99,7 +99,12 @@ impl<M: Method> NodeCall<M> {
     /// ```
     pub fn start(self) -> NodeCallHandle<M> {
         let node = self.setup.node.clone();
-        let task = CallTask::start(self.run(), node.tasks().runtime());
+        let runtime = node.tasks().runtime();
+        let task = if self.setup.stream.is_some() {
+            CallTask::start_with_uploads(self.run(), runtime)
+        } else {
+            CallTask::start(self.run(), runtime)
+        };
         NodeCallHandle { node, task }
     }
 

@@ -8,9 +8,11 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
+use tokio_util::sync::CancellationToken;
 
 use crate::client::fan_out::unbox;
 use crate::client::nested::Waiter;
+use crate::client::node::STARTED_CALL;
 use crate::util::{Panicked, delayable};
 
 /// The task of a started call. Its owner must [cancel](Self::cancel) it on drop.
@@ -19,6 +21,8 @@ pub(crate) struct CallTask<T> {
     /// `None` for a mock, a detached call, or a call whose result was taken.
     task: Option<JoinHandle<AnyOutput>>,
     waiter: Waiter,
+    /// Cancels the call's uploads, if it can have any.
+    uploads: Option<CancellationToken>,
     output: PhantomData<JoinHandle<T>>,
 }
 
@@ -71,8 +75,21 @@ impl<T: Send + 'static> CallTask<T> {
         Self {
             task: Some(task),
             waiter,
+            uploads: None,
             output: PhantomData,
         }
+    }
+
+    /// Like [`start`](Self::start), for a call that may upload. An aborted task drops its call
+    /// later, and an upload whose source closes meanwhile would look complete.
+    pub(crate) fn start_with_uploads(
+        call: impl Future<Output = T> + Send + 'static,
+        runtime: &Handle,
+    ) -> Self {
+        let uploads = CancellationToken::new();
+        let mut task = Self::start(STARTED_CALL.scope(uploads.clone(), call), runtime);
+        task.uploads = Some(uploads);
+        task
     }
 
     /// Polls for the result.
@@ -94,6 +111,7 @@ impl<T> CallTask<T> {
         Self {
             task: None,
             waiter: Waiter::default(),
+            uploads: None,
             output: PhantomData,
         }
     }
@@ -109,8 +127,15 @@ impl<T> CallTask<T> {
 
     /// Cancels the call, unless it has finished or was detached.
     pub(crate) fn cancel(&self) {
-        if let Some(task) = &self.task {
-            task.abort();
+        let Some(task) = &self.task else {
+            return;
+        };
+
+        // The uploads of a finished call are stragglers, and continue.
+        let uploads = self.uploads.as_ref().filter(|_| !task.is_finished());
+        task.abort();
+        if let Some(uploads) = uploads {
+            uploads.cancel();
         }
     }
 

@@ -123,7 +123,7 @@ pub(super) fn detach(
 
     node.stragglers()
         .push(finish, deadline, decided_at, move |status| {
-            reporter.info().fail_attempt(attempt, status);
+            reporter.info().fail_straggler(attempt, status);
         });
 }
 

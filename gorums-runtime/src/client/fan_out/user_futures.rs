@@ -4,7 +4,7 @@
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll, Waker, ready};
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -55,6 +55,8 @@ struct NodeFuture {
     stage: Stage,
     /// `None` once it is cancelled.
     future: Option<UserFuture>,
+    /// The waker from the first poll by [`UserFutures::running`].
+    waker: Option<Waker>,
 }
 
 impl UserFutures {
@@ -124,6 +126,7 @@ impl UserFutures {
             index,
             stage,
             future: Some(future.boxed()),
+            waker: None,
         });
     }
 
@@ -138,6 +141,24 @@ impl UserFutures {
             }
         }
         Poll::Pending
+    }
+
+    /// Polls the futures although nothing has woken them, so that their calls can detect a
+    /// self-deadlock. [`poll_next`](Self::poll_next) then returns those that have completed.
+    ///
+    /// Waking them instead would spin, because the set wakes its task after it has polled them all.
+    pub(super) fn poll_unwoken(&mut self) {
+        for node in &mut self.running {
+            let (Some(future), Some(waker)) = (&mut node.future, &node.waker) else {
+                continue;
+            };
+
+            let polled = future.poll_unpin(&mut Context::from_waker(waker));
+            if let Poll::Ready(result) = polled {
+                *future = std::future::ready(result).boxed();
+                waker.wake_by_ref();
+            }
+        }
     }
 
     /// Lets a shutdown proceed without the node at `index`.
@@ -192,6 +213,7 @@ impl Future for NodeFuture {
     type Output = Option<(usize, Stage, Result<AnyReply, Status>)>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        self.waker.get_or_insert_with(|| cx.waker().clone());
         let Some(future) = &mut self.future else {
             return Poll::Ready(None);
         };

@@ -169,7 +169,8 @@ pub(super) async fn replies(
 
 /// Returns a tonic client whose next call yields `response`, to reuse tonic's decoder.
 fn reader(response: http::Response<Body>, head: &RequestHead) -> Grpc<StoredResponse> {
-    let response = sanitize_response(response, head.deadline(), ());
+    let deadline = head.deadline();
+    let response = sanitize_response(response, move |error| status::normalise(error, deadline));
     head.client(StoredResponse(Some(response)))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::future::{AbortHandle, abortable};
+use futures::future::{AbortHandle, Aborted, abortable};
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
@@ -47,7 +47,7 @@ impl StragglerTasks {
         (stragglers.len(), oldest_since)
     }
 
-    /// Runs `call` in the background. If it expires first, cancels it and reports the error.
+    /// Runs `call` in the background. If it expires or is evicted, cancels and reports it.
     pub(crate) fn push(
         &self,
         call: impl Future<Output = ()> + Send + 'static,
@@ -64,11 +64,10 @@ impl StragglerTasks {
         let (call, abort) = abortable(async move {
             let Some(expiry) = policy.expiry(since, deadline) else {
                 call.await;
-                return;
+                return Ok(());
             };
-            if timeout_at(expiry, call).await.is_err() {
-                report(policy.error(expiry, deadline.instant()));
-            }
+            let outcome = timeout_at(expiry, call).await;
+            outcome.map_err(|_| policy.error(expiry, deadline.instant()))
         });
 
         let mut unfinished = self.unfinished.lock();
@@ -91,8 +90,11 @@ impl StragglerTasks {
 
         self.tasks.spawn(async move {
             let _entry = entry;
-            // An error means that the straggler was evicted.
-            let _ = call.await;
+            match call.await {
+                Ok(Ok(())) => {}
+                Ok(Err(expired)) => report(expired),
+                Err(Aborted) => report(policy.limit_exceeded()),
+            }
         });
     }
 }

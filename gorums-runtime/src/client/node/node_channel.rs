@@ -1,21 +1,17 @@
 //! The channel to a node, for tonic clients.
 
-use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
-use h2::Reason;
-use http_body::{Frame, SizeHint};
 use tokio::time::Instant;
-use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::transport::Channel;
 use tower::Service;
 
 use super::Node;
+use super::request_body::RequestBody;
 use crate::net::channel::{sanitize_response, send};
 use crate::rpc::status::{check_headers, normalise};
 use crate::rpc::{Deadline, copy_identity};
@@ -65,8 +61,9 @@ impl Service<http::Request<Body>> for NodeChannel {
             return ready(Err(status)).boxed();
         }
 
-        // hyper 1 keeps sending a request body after its response has been dropped.
-        let (request, cancel_on_drop) = cancellable(request);
+        let (head, source) = request.into_parts();
+        let (body, guard) = RequestBody::new(source, node.tasks().closed().clone());
+        let request = http::Request::from_parts(head, Body::new(body));
 
         // Use the channel that was polled ready, and leave the clone behind.
         let clone = self.channel.clone();
@@ -76,12 +73,14 @@ impl Service<http::Request<Body>> for NodeChannel {
             let sent_at = Instant::now();
             let mut response = send(channel, request, None)
                 .await
-                .map_err(|status| lost(&node, status))?;
+                .map_err(|status| guard.explain(lost(&node, status)))?;
             node.channels().check_response(&mut response, sent_at)?;
 
             // The response body keeps the node connected and the request alive.
-            let guards = (node, cancel_on_drop);
-            Ok(sanitize_response(response, Deadline::none(), guards))
+            Ok(sanitize_response(response, move |status| {
+                let _connected = &node;
+                guard.explain(normalise(status, Deadline::none()))
+            }))
         }
         .boxed()
     }
@@ -93,39 +92,3 @@ fn lost(node: &Node, status: Status) -> Status {
 }
 
 debug_fields!(NodeChannel, |channel| (channel.node));
-
-/// Wraps `request` so that dropping the guard cancels it.
-fn cancellable(request: http::Request<Body>) -> (http::Request<Body>, DropGuard) {
-    let gone = CancellationToken::new();
-    let cancelled = Box::pin(gone.clone().cancelled_owned());
-    let request = request.map(|body| Body::new(CancellableBody { body, cancelled }));
-    (request, gone.drop_guard())
-}
-
-struct CancellableBody {
-    body: Body,
-    cancelled: Pin<Box<WaitForCancellationFutureOwned>>,
-}
-
-impl http_body::Body for CancellableBody {
-    type Data = Bytes;
-    type Error = Box<dyn std::error::Error + Send + Sync>;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        if self.cancelled.as_mut().poll(cx).is_ready() {
-            return Poll::Ready(Some(Err(h2::Error::from(Reason::CANCEL).into())));
-        }
-        Pin::new(&mut self.body).poll_frame(cx).map_err(Into::into)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
-}

@@ -57,6 +57,14 @@ impl StragglerPolicy {
         }
     }
 
+    /// Returns the error of the oldest straggler beyond the limit.
+    pub(crate) fn limit_exceeded(&self) -> Status {
+        let limit = self.limit;
+        Status::resource_exhausted(format!(
+            "the request was cancelled: the node lags more than {limit} calls behind the quorum (straggler_limit)"
+        ))
+    }
+
     /// Returns the error of a straggler that has exceeded the maximum lag.
     pub(crate) fn lag_exceeded(&self) -> Status {
         let max_lag = self.max_lag.unwrap_or_default();

@@ -136,7 +136,9 @@ impl Fallback {
             .lock()
             .take_unsent(lane.call_ids.streams().next());
         for message in unsent {
-            let (needs_open, timer) = default.state.lock().adopt(message);
+            let mut state = default.state.lock();
+            let (needs_open, timer) = state.adopt(message);
+            default.limit_stragglers(state);
             default.open_if(needs_open);
             default.update_timer(timer);
         }

@@ -11,7 +11,7 @@ use tokio::task::coop::cooperative;
 use tonic::Status;
 use tonic::body::Body;
 
-use crate::rpc::{Deadline, MessageTracker, status};
+use crate::rpc::{MessageTracker, status};
 
 /// The limit on a response's headers, and on its trailers. tonic 0.14 merges the two, and
 /// `HeaderMap` panics on overflow.
@@ -25,19 +25,17 @@ const GRPC_HEADERS: [HeaderName; 4] = [
     HeaderName::from_static("grpc-status"),
 ];
 
-/// Sanitizes a response's headers and trailers, and normalises its errors. The body holds `guard`
-/// until it is dropped.
-pub(crate) fn sanitize_response<K: Send + Unpin + 'static>(
+/// Sanitizes a response's headers and trailers, and passes the errors of its body through
+/// `explain`.
+pub(crate) fn sanitize_response(
     response: http::Response<Body>,
-    deadline: Deadline,
-    guard: K,
+    explain: impl Fn(Status) -> Status + Send + Unpin + 'static,
 ) -> http::Response<Body> {
     let mut response = response.map(|body| {
         Body::new(SanitizedBody {
             body,
-            deadline,
             messages: MessageTracker::default(),
-            _guard: guard,
+            explain,
         })
     });
     sanitize_headers(response.headers_mut());
@@ -58,14 +56,13 @@ fn sanitize_headers(headers: &mut HeaderMap) {
 }
 
 /// A body whose trailers are sanitized.
-struct SanitizedBody<K> {
+struct SanitizedBody<F> {
     body: Body,
-    deadline: Deadline,
     messages: MessageTracker,
-    _guard: K,
+    explain: F,
 }
 
-impl<K: Unpin> http_body::Body for SanitizedBody<K> {
+impl<F: Fn(Status) -> Status + Unpin> http_body::Body for SanitizedBody<F> {
     type Data = Bytes;
     type Error = Status;
 
@@ -80,7 +77,7 @@ impl<K: Unpin> http_body::Body for SanitizedBody<K> {
         let frame = ready!(pin!(next).poll(cx));
 
         Poll::Ready(frame.map(|frame| {
-            let mut frame = frame.map_err(|error| status::normalise(error, self.deadline))?;
+            let mut frame = frame.map_err(&self.explain)?;
             if let Some(data) = frame.data_ref() {
                 self.messages.advance(data);
             } else if let Some(trailers) = frame.trailers_mut() {
@@ -137,7 +134,7 @@ mod tests {
         let frames = frames.map(Frame::data).chain([Frame::trailers(trailers)]);
         let response = http::Response::new(Body::new(Frames(frames.collect())));
 
-        let body = sanitize_response(response, Deadline::none(), ()).into_body();
+        let body = sanitize_response(response, |status| status).into_body();
         let codec = AnyCodec::for_replies(MessageSize::default());
         let mut replies = Streaming::new_response(codec, body, StatusCode::OK, None, None);
 

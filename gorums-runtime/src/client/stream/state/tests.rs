@@ -427,6 +427,7 @@ fn stragglers_are_bounded_by_limit_and_deadline() {
         state.detach(calls[2].call_id, at(6), None),
         TimerChange::Same
     );
+    assert!(state.evict().is_some());
     assert_eq!(sent(&mut state), [-1]);
     assert_eq!(reply(&mut state, calls[0].call_id), "unexpected");
 
