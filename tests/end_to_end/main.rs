@@ -4,6 +4,7 @@
 //! `tests/README.md` says where a new test belongs.
 
 mod backpressure;
+mod call_ends;
 mod calls;
 mod connections;
 mod generated;

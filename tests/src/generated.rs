@@ -30,6 +30,11 @@ pub mod numbered {
     gorums_runtime::include_proto!("numbered");
 }
 
+/// Generated from `tests/proto/rows.proto`.
+pub mod rows {
+    gorums_runtime::include_proto!("rows");
+}
+
 /// Generated from `tests/proto/upgrade/`: two versions of one service.
 pub mod upgrade {
     /// The service before its upgrade.

@@ -1,21 +1,17 @@
 //! Request streams. A handler must never mistake an interrupted upload for a complete one.
 
-use std::time::Duration;
-
 use futures::future::join_all;
 use futures::stream::{self, StreamExt};
-use gorums_runtime::{Manager, Server, Transport};
+use gorums_runtime::Transport;
 use tests::golden::streaming::transfer_client::TransferClient;
 use tests::golden::streaming::transfer_gorums::TransferReplicaServer;
 use tests::network::Network;
 use tests::transfer::{Fixture, Replica, chunk};
-use tests::waiting::Events;
 use tests::{SECOND, on_both, soon};
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinHandle;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Code;
 use tonic::codegen::http::Version;
-use tonic::{Code, Request, Status};
 
 /// The methods with a stream of requests.
 #[derive(Clone, Copy, Debug)]
@@ -25,96 +21,6 @@ enum Shape {
 }
 
 const SHAPES: [Shape; 2] = [Shape::ClientStreaming, Shape::Bidirectional];
-
-/// An upload that has sent two chunks and is still open.
-struct Unfinished {
-    network: Network,
-    manager: Manager,
-    call: JoinHandle<Result<(), Status>>,
-    events: Events<String>,
-}
-
-impl Unfinished {
-    async fn begin(shape: Shape, timeout: Option<Duration>, limit: Option<Duration>) -> Self {
-        let (replica, events) = Replica::new();
-        let mut server = TransferReplicaServer::new(replica);
-        if let Some(limit) = limit {
-            server = server.timeout(limit);
-        }
-        let network = Network::new(Transport::Grpc);
-        network.serve(1, server);
-        let manager = network.manager(1).connect().await.expect("it is up");
-        let node = manager.node(Network::id(1)).expect("the node");
-        let mut client = TransferClient::new(node.channel());
-        let chunks = stream::iter([chunk("one"), chunk("two")]).chain(stream::pending());
-        let mut request = Request::new(chunks);
-        if let Some(timeout) = timeout {
-            request.set_timeout(timeout);
-        }
-        let call = tokio::spawn(async move {
-            match shape {
-                Shape::ClientStreaming => client.upload(request).await.map(drop),
-                Shape::Bidirectional => {
-                    let mut replies = client.exchange(request).await?.into_inner();
-                    while replies.message().await?.is_some() {}
-                    Ok(())
-                }
-            }
-        });
-        let mut started = Self {
-            network,
-            manager,
-            call,
-            events,
-        };
-        assert_eq!(started.events.next().await, "one");
-        assert_eq!(started.events.next().await, "two");
-        started
-    }
-
-    /// Returns the handler's result from reading a third chunk.
-    async fn end(&mut self) -> String {
-        self.events.awaited("the end of the requests").await
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn client_cancellation_and_timeout_cancel_the_upload() {
-    for shape in SHAPES {
-        let mut dropped = Unfinished::begin(shape, None, None).await;
-        dropped.call.abort();
-        assert_eq!(dropped.end().await, "Cancelled", "{shape:?}");
-
-        let mut late = Unfinished::begin(shape, Some(SECOND), None).await;
-        assert_eq!(late.end().await, "Cancelled", "{shape:?}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn connection_loss_cancels_the_upload() {
-    for shape in SHAPES {
-        let mut cut = Unfinished::begin(shape, None, None).await;
-        cut.network.cut(1);
-        assert_eq!(cut.end().await, "Cancelled", "{shape:?}");
-
-        let mut closed = Unfinished::begin(shape, None, None).await;
-        closed.manager.close();
-        assert_eq!(closed.end().await, "Cancelled", "{shape:?}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn server_timeout_cancels_the_upload() {
-    for shape in SHAPES {
-        let mut late = Unfinished::begin(shape, None, Some(SECOND)).await;
-        assert_eq!(late.end().await, "Cancelled", "{shape:?}");
-        let outcome = soon("the outcome", late.call).await.expect("it ends");
-        assert_eq!(
-            outcome.expect_err("too late").code(),
-            Code::DeadlineExceeded
-        );
-    }
-}
 
 #[tokio::test(start_paused = true)]
 async fn server_timeout_releases_the_client_while_the_handler_is_blocked() {
@@ -148,29 +54,6 @@ async fn server_timeout_releases_the_client_while_the_handler_is_blocked() {
             .expect_err("it is dropped");
         assert_eq!(events.past(), Vec::<String>::new());
     }
-}
-
-#[tokio::test]
-async fn end_of_the_grace_period_cancels_the_upload() {
-    let (replica, mut events) = Replica::new();
-    let server = Server::new(TransferReplicaServer::new(replica)).grace(Duration::ZERO);
-    let server = server.bind("127.0.0.1:0").await.expect("a free port");
-    let server = server.start();
-    let manager = Manager::connect([server.address().to_string()]).await;
-    let manager = manager.expect("it listens");
-    let node = manager
-        .configuration()
-        .nodes()
-        .next()
-        .expect("the node")
-        .clone();
-    let mut client = TransferClient::new(node.channel());
-    let chunks = stream::iter([chunk("one")]).chain(stream::pending());
-    let call = tokio::spawn(async move { client.upload(chunks).await });
-    assert_eq!(events.next().await, "one");
-    server.shutdown().await.expect("it ends");
-    assert_eq!(events.next().await, "Cancelled");
-    call.await.expect("no panic").expect_err("it was cut off");
 }
 
 /// Some proxies signal a client disconnect with RST_STREAM(NO_ERROR).

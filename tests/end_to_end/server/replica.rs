@@ -207,14 +207,6 @@ async fn unread_streamed_replies_apply_backpressure() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reply_sink_fails_when_the_caller_drops_the_stream() {
-    let mut fixture = Fixture::start(Transport::default()).await;
-    let download = fixture.client().download(Receipt { length: 100_000 }).await;
-    drop(download);
-    while fixture.event().await != "Cancelled" {}
-}
-
-#[tokio::test(start_paused = true)]
 async fn a_request_that_does_not_decode_is_invalid() {
     let fixture = Fixture::start(Transport::default()).await;
     let mut grpc = tonic::client::Grpc::new(fixture.channel());

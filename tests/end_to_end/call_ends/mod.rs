@@ -1,0 +1,8 @@
+//! However a handler is written and its call ends, the caller learns the truth.
+
+mod deadlines;
+mod fixture;
+mod handlers;
+mod sinks;
+mod sources;
+mod table;

@@ -1,0 +1,197 @@
+//! Uploads that their caller abandons, or whose source panics.
+
+use std::any::Any;
+use std::sync::{Arc, Mutex};
+
+use futures::{StreamExt, stream};
+use gorums_runtime::{Each, Manager, Transport};
+use tests::generated::rows::Row;
+use tests::generated::rows::rows_gorums::RowsConfiguration;
+use tests::waiting::Events;
+use tests::{SECOND, soon};
+use tokio::sync::mpsc::{self, UnboundedSender};
+use tokio::task::yield_now;
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::{Code, Status};
+
+use super::fixture::{Call, Client, Handled, Host, node, panic_quietly, row, service};
+
+#[derive(Debug, PartialEq)]
+enum Read {
+    Row,
+    End,
+    Error(Code),
+}
+
+async fn report_reads(mut call: Call, report: UnboundedSender<Read>) -> Handled {
+    let requests = call.requests.as_mut().expect("a request stream");
+    let end = loop {
+        match requests.message().await {
+            Ok(Some(_)) => _ = report.send(Read::Row),
+            Ok(None) => break Read::End,
+            Err(status) => break Read::Error(status.code()),
+        }
+    };
+    let _ = report.send(end);
+    Ok(0)
+}
+
+async fn connect() -> (Manager, Events<Read>) {
+    let (report, reads) = Events::channel();
+    let host = Host::of(service(move |call| report_reads(call, report.clone())));
+    (host.manager(Transport::NodeStream).await, reads)
+}
+
+/// Returns a source that has one row, and ends with its sender.
+fn open_source() -> (UnboundedSender<Row>, UnboundedReceiverStream<Row>) {
+    let (sender, receiver) = mpsc::unbounded_channel();
+    sender.send(row(1)).expect("the receiver exists");
+    (sender, receiver.into())
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Abandon {
+    Handle,
+    Future,
+    EachHandle,
+    Manager,
+}
+
+/// Gives up an upload and then closes its source, as an early return does.
+async fn abandon(way: Abandon) {
+    let (manager, mut reads) = connect().await;
+    let (sender, rows) = open_source();
+    let upload: Box<dyn Any + Send> = match way {
+        Abandon::Handle | Abandon::Manager => Box::new(node(&manager).import(rows).start()),
+        Abandon::Future => Box::new(node(&manager).import(rows).send()),
+        Abandon::EachHandle => {
+            let rows = Arc::new(Mutex::new(Some(rows)));
+            let call = RowsConfiguration::new(manager.configuration()).each(async move |node| {
+                let rows = rows.lock().unwrap().take().expect("a single node");
+                node.import(rows).await
+            });
+            Box::new(call.all().start())
+        }
+    };
+    assert_eq!(reads.next().await, Read::Row);
+
+    // This row wakes the request body before the cancellation wakes the call.
+    sender.send(row(1)).expect("the upload is open");
+    if way == Abandon::Manager {
+        manager.close();
+    } else {
+        drop(upload);
+    }
+    drop(sender);
+
+    let mut read = reads.next().await;
+    if read == Read::Row {
+        read = reads.next().await;
+    }
+    assert_eq!(read, Read::Error(Code::Cancelled), "{way:?}");
+}
+
+async fn abandon_in_each_way() {
+    for way in [
+        Abandon::Handle,
+        Abandon::Future,
+        Abandon::EachHandle,
+        Abandon::Manager,
+    ] {
+        abandon(way).await;
+    }
+}
+
+/// Lets the source of an upload, and then that of a bidirectional call, panic after an await.
+async fn panic_in_source() {
+    for is_upload in [true, false] {
+        let (manager, mut reads) = connect().await;
+        let client = Client::Gorums(manager);
+        let (sender, rows) = open_source();
+        let rows = rows.chain(stream::once(async { panic_quietly() }));
+
+        let call = async {
+            if is_upload {
+                client.import(rows, None).await
+            } else {
+                client.echo(rows, None).await
+            }
+        };
+        let provoke = async {
+            assert_eq!(reads.next().await, Read::Row);
+            drop(sender);
+        };
+        let ((_, code), ()) = tokio::join!(soon("the end of the call", call), provoke);
+
+        assert_eq!(code, Code::Internal);
+        assert_eq!(reads.next().await, Read::Error(Code::Cancelled));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn abandoned_upload_is_cancelled() {
+    abandon_in_each_way().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn source_panic_fails_both_ends() {
+    panic_in_source().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn interrupted_uploads_fail_on_two_threads() {
+    for _ in 0..20 {
+        // A task wakes others in another order than the test's own thread.
+        tokio::spawn(abandon_in_each_way()).await.expect("no panic");
+        abandon_in_each_way().await;
+        panic_in_source().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn detached_upload_completes() {
+    let (manager, mut reads) = connect().await;
+    let (sender, rows) = open_source();
+    node(&manager).import(rows).start().detach();
+    drop(sender);
+
+    assert_eq!(reads.next().await, Read::Row);
+    assert_eq!(reads.next().await, Read::End);
+}
+
+#[tokio::test(start_paused = true)]
+async fn spawned_reader_ends_with_its_upload_however_the_handler_ends() {
+    for code in [Code::Ok, Code::Aborted, Code::Internal] {
+        let (report, mut reads) = Events::channel();
+        let host = Host::of(service(move |call| {
+            tokio::spawn(report_reads(call, report.clone()));
+            async move {
+                yield_now().await;
+                yield_now().await;
+                match code {
+                    Code::Ok => Ok(0),
+                    Code::Internal => panic_quietly(),
+                    _ => Err(Status::new(code, "as planned")),
+                }
+            }
+        }));
+
+        let client = Client::Gorums(host.manager(Transport::Grpc).await);
+        assert_eq!(client.import(stream::pending(), None).await, (0, code));
+        assert_eq!(reads.next().await, Read::Error(Code::Cancelled));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn complete_upload_may_be_answered_at_the_replica_timeout() {
+    let service = service(async |call: Call| {
+        let rows = call.requests.expect("an upload").count().await;
+        call.ctx.cancelled().await;
+        Ok(rows as u32)
+    });
+    let host = Host::of(service.timeout(SECOND));
+
+    let client = Client::Gorums(host.manager(Transport::Grpc).await);
+    let outcome = client.import(stream::iter([row(1)]), None).await;
+    assert_eq!(outcome, (1, Code::Ok));
+}
