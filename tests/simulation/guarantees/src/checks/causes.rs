@@ -306,7 +306,10 @@ impl Checker<'_> {
         // On several threads, the history does not tell the order of calls from different tasks.
         let is_order_known = call.parent.is_none() || self.scenario.mode == Mode::Simulated;
         let is_plain = self.scenario.has(Feature::PlainGrpc) || plan.kind == Kind::Upload;
+        let is_each =
+            plan.ending.is_each && matches!(plan.kind, Kind::Aggregate | Kind::AggregateAsync);
         is_order_known
+            && !Exception::Each.waives(Order, is_each)
             && !Exception::PlainGrpc.waives(Order, is_plain)
             && !Exception::Retry.waives(Order, plan.may_retry())
             && !Exception::Thrifty.waives(Order, plan.is_thrifty)

@@ -57,6 +57,7 @@ exceptions! {
     RetryBudget: "gorums-runtime/src/client/manager/builder.rs" "the node's failure is final",
     Thrifty: "gorums-runtime/guide/quorum_systems.md" "skip nodes and can reorder writes**",
     ConcurrentMethod: "docs/options.md" "do not wait for this method's handler",
+    Each: "gorums-runtime/src/client/call/each.rs" "can overtake even the first",
     Shedding: "gorums-runtime/src/client/manager/builder.rs" "wait or fail unsent",
     StragglerLimits: "gorums-runtime/guide/wide_area.md" "may miss a cancelled write**",
     ReverseCall: "gorums-runtime/src/server/peer/clients.rs" "its calls end with their connection",
