@@ -43,7 +43,9 @@ pub(crate) async fn join(
     requests: impl Stream<Item = Result<InstallSnapshotRequest, Status>>,
 ) -> Result<(u64, Snapshot), Status> {
     let mut requests = pin!(requests);
-    let first = requests.try_next().await?.unwrap_or_default();
+    let Some(first) = requests.try_next().await? else {
+        return Err(Status::data_loss("the snapshot ended before its header"));
+    };
     let mut data = first.data;
     while let Some(chunk) = requests.try_next().await? {
         data.extend(chunk.data);
@@ -81,7 +83,7 @@ mod tests {
             ..Snapshot::default()
         };
         let requests: Vec<_> = split(Arc::new(snapshot.clone()), 3).collect();
-        for count in 1..=requests.len() {
+        for count in 0..=requests.len() {
             let some = requests[..count].iter().cloned().map(Ok);
             let joined = join(stream::iter(some)).now_or_never();
             match joined.expect("nothing to wait for") {
