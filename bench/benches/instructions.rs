@@ -10,12 +10,14 @@ mod subjects;
 use std::hint::black_box;
 
 use bytes::Bytes;
+use gorums_runtime::Transport;
 use gorums_runtime::bench::Encoded;
 use iai_callgrind::{library_benchmark, library_benchmark_group, main};
 
 use subjects::proto::Payload;
 use subjects::quorum_call::Cluster;
 use subjects::quorum_function::State;
+use subjects::reply_stream::Scanner;
 use subjects::{envelope, quorum_function};
 
 /// Calls per measurement, enough to include amortized work.
@@ -51,7 +53,7 @@ fn decide(states: Vec<(gorums_runtime::NodeId, State)>) -> Option<State> {
 #[library_benchmark]
 #[benches::nodes(args = [3, 9], setup = Cluster::start)]
 #[benches::deadlines(args = [3], setup = Cluster::with_deadlines)]
-#[bench::grpc(Cluster::over(3, gorums_runtime::Transport::Grpc))]
+#[bench::grpc(Cluster::over(3, Transport::Grpc))]
 fn hundred_quorum_calls(cluster: Cluster) -> Cluster {
     cluster.call(CALLS);
     cluster
@@ -64,9 +66,18 @@ fn hundred_calls_to_one_node(cluster: Cluster) -> Cluster {
     cluster
 }
 
+#[library_benchmark]
+#[bench::node_stream(Scanner::over(Transport::NodeStream))]
+#[bench::grpc(Scanner::over(Transport::Grpc))]
+fn thousand_streamed_replies(scanner: Scanner) -> Scanner {
+    scanner.scan(1000);
+    scanner
+}
+
 library_benchmark_group!(
     name = hot_path;
-    benchmarks = encode_envelope, decode_envelope, decide, hundred_quorum_calls, hundred_calls_to_one_node
+    benchmarks = encode_envelope, decode_envelope, decide, hundred_quorum_calls, hundred_calls_to_one_node,
+        thousand_streamed_replies
 );
 
 main!(library_benchmark_groups = hot_path);

@@ -6,8 +6,10 @@ mod subjects;
 
 use divan::Bencher;
 use divan::counter::ItemsCount;
+use gorums_runtime::Transport;
 
 use subjects::quorum_call::Cluster;
+use subjects::reply_stream::Scanner;
 use subjects::{envelope, quorum_function};
 
 fn main() {
@@ -49,6 +51,12 @@ fn quorum_call_with_a_deadline(bencher: Bencher<'_, '_>) {
 fn call_to_one_node(bencher: Bencher<'_, '_>) {
     let cluster = Cluster::start(1);
     bencher.bench_local(|| cluster.call_one(1));
+}
+
+#[divan::bench]
+fn thousand_streamed_replies(bencher: Bencher<'_, '_>) {
+    let scanner = Scanner::over(Transport::NodeStream);
+    bencher.bench_local(|| scanner.scan(1000));
 }
 
 #[divan::bench(args = [250, 500, 1000, 2000], sample_count = 10, sample_size = 1)]

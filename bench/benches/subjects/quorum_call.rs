@@ -81,12 +81,15 @@ impl BenchQuorumSpec for All {
 
 /// Starts `n` replicas behind in-memory pipes. `testing::replicas` would add its simulated links to
 /// the measurement.
-async fn connect_to_replicas(n: u32, transport: Transport) -> Manager {
+pub(super) async fn connect_to_replicas(
+    n: u32,
+    transport: Transport,
+    server: fn() -> Server,
+) -> Manager {
     let mut listeners = Vec::new();
     for _ in 0..n {
         let (listener, incoming) = mpsc::unbounded();
-        let server = Server::new(BenchReplicaServer::new(Echo));
-        tokio::spawn(server.serve_connections(incoming, pending()));
+        tokio::spawn(server().serve_connections(incoming, pending()));
         listeners.push(listener);
     }
     let builder = Manager::builder()
@@ -117,7 +120,8 @@ impl Cluster {
     pub(crate) fn over(n: u32, transport: Transport) -> Self {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.expect("there is a runtime");
-        let manager = runtime.block_on(connect_to_replicas(n, transport));
+        let server = || Server::new(BenchReplicaServer::new(Echo));
+        let manager = runtime.block_on(connect_to_replicas(n, transport, server));
         let bench = BenchConfiguration::new(manager.configuration()).with_spec(All(n as usize));
         let cluster = Self { runtime, bench };
         cluster.call(WARMUP);
