@@ -37,6 +37,15 @@ pub struct Commands {
     >,
 }
 
+/// A command of a snapshot, or its end.
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Part {
+    /// Unset in the final message.
+    #[prost(message, optional, tag = "1")]
+    pub command: ::core::option::Option<Command>,
+}
+
 /// A part of a consensus library's message.
 #[allow(missing_docs)]
 #[allow(clippy::len_without_is_empty)]
@@ -581,7 +590,7 @@ pub mod snapshots_gorums {
         pub fn install(
             &self,
             requests: impl gorums_runtime::codegen::Stream<
-                Item = super::Command,
+                Item = super::Part,
             > + Send + 'static,
         ) -> gorums_runtime::NodeCall<methods::Install> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
@@ -637,7 +646,7 @@ pub mod snapshots_gorums {
         fn install(
             &self,
             ctx: &gorums_runtime::Context,
-            requests: gorums_runtime::tonic::Streaming<super::Command>,
+            requests: gorums_runtime::tonic::Streaming<super::Part>,
         ) -> impl std::future::Future<
             Output = Result<super::Position, gorums_runtime::tonic::Status>,
         > + Send;
@@ -670,7 +679,7 @@ pub mod snapshots_gorums {
     }
 
     impl gorums_runtime::Method for methods::Install {
-        type Request = super::Command;
+        type Request = super::Part;
         type Reply = super::Position;
         const PATH: &'static str = "/log.Snapshots/Install";
         const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
@@ -786,7 +795,7 @@ pub mod snapshots_client {
         /// Receives another member's log, of any size.
         pub async fn install(
             &mut self,
-            request: impl tonic::IntoStreamingRequest<Message = super::Command>,
+            request: impl tonic::IntoStreamingRequest<Message = super::Part>,
         ) -> std::result::Result<tonic::Response<super::Position>, tonic::Status> {
             self.inner
                 .ready()
