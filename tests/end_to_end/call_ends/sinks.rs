@@ -1,6 +1,7 @@
 //! The ends of reply streams that the table does not cover.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures::future::join;
 use gorums_runtime::Server;
@@ -179,5 +180,54 @@ async fn feed_that_is_slower_than_its_client_sees_the_cancellation() {
             _ = sent.next() => {}
         }
         assert!(sent.next().await < MAX_ROWS, "{kind:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn logging_the_context_does_not_fail_a_tonic_clients_late_stream() {
+    let host = Host::of(service(async |call: Call| {
+        let sink = call.sink.expect("a scan");
+        for _ in 0..4 {
+            sleep(SECOND).await;
+            assert_eq!(call.ctx.remaining(), Some(Duration::ZERO));
+            sink.send(row(1)).await?;
+        }
+
+        drop(sink);
+        assert!(call.ctx.is_cancelled());
+        Ok(0)
+    }));
+
+    let client = host.client(ClientKind::Tonic).await;
+    assert_eq!(client.scan(Some(100 * MS)).await, (4, Code::Ok));
+}
+
+#[tokio::test(start_paused = true)]
+async fn handler_that_supervises_its_producer_keeps_its_error_and_its_nested_calls() {
+    let backend = Host::of(service(async |_| Ok(0)));
+    let backend = backend.client(ClientKind::NodeStream).await;
+
+    let panics = ClientKind::ALL.map(|kind| (kind, true));
+    for (kind, panics) in panics.into_iter().chain([(ClientKind::NodeStream, false)]) {
+        let backend = backend.clone();
+        let host = Host::of(service(move |call: Call| {
+            let backend = backend.clone();
+            async move {
+                let sink = call.sink.expect("a scan");
+                let producer = tokio::spawn(async move {
+                    if panics {
+                        panic_quietly();
+                    }
+                    sink.send(row(5 * MIB)).await
+                });
+
+                assert!(!matches!(producer.await, Ok(Ok(()))));
+                assert!(backend.is_served().await);
+                Err(Status::aborted("the producer has failed"))
+            }
+        }));
+
+        let outcome = host.client(kind).await.scan(None).await;
+        assert_eq!(outcome, (0, Code::Aborted), "{kind:?}, {panics}");
     }
 }

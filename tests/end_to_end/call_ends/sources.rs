@@ -7,6 +7,7 @@ use futures::{StreamExt, stream};
 use gorums_runtime::{Each, Manager, Transport};
 use tests::generated::rows::Row;
 use tests::generated::rows::rows_gorums::RowsConfiguration;
+use tests::network::Network;
 use tests::waiting::Events;
 use tests::{SECOND, soon};
 use tokio::sync::mpsc::{self, UnboundedSender};
@@ -183,15 +184,29 @@ async fn spawned_reader_ends_with_its_upload_however_the_handler_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn complete_upload_may_be_answered_at_the_replica_timeout() {
-    let service = service(async |call: Call| {
-        let rows = call.requests.expect("an upload").count().await;
-        call.ctx.cancelled().await;
-        Ok(rows as u32)
-    });
-    let host = Host::of(service.timeout(SECOND));
+async fn upload_succeeds_at_the_replica_timeout_only_if_all_its_rows_were_read() {
+    for (reads, expected) in [
+        (1, (0, Code::DeadlineExceeded)),
+        (2, (2, Code::Ok)),
+        (3, (2, Code::Ok)),
+    ] {
+        let service = service(move |call: Call| async move {
+            let rows = call.requests.expect("an upload").take(reads).count().await;
+            call.ctx.cancelled().await;
+            Ok(rows as u32)
+        });
+        let service = service.timeout(SECOND);
 
-    let client = Client::Gorums(host.manager(Transport::Grpc).await);
-    let outcome = client.import(stream::iter([row(1)]), None).await;
-    assert_eq!(outcome, (1, Code::Ok));
+        // A tonic server assembles the messages in another place.
+        let tonic_server = Network::new(Transport::Grpc);
+        tonic_server.serve(1, service.clone());
+        for manager in [
+            tonic_server.manager(1).connect().await.expect("it is up"),
+            Host::of(service).manager(Transport::Grpc).await,
+        ] {
+            let rows = stream::iter([row(1), row(1)]);
+            let outcome = Client::Gorums(manager).import(rows, None).await;
+            assert_eq!(outcome, expected, "{reads} reads");
+        }
+    }
 }

@@ -98,6 +98,12 @@ impl Cell {
         }
     }
 
+    /// Returns whether the deadline ends only the requests of a bidirectional call, whose client is
+    /// always tonic's. The replies of a watch go on.
+    fn keeps_sink_open(self) -> bool {
+        self.method == Method::Echo && self.end == End::Deadline && self.idiom != Idiom::Select
+    }
+
     fn is_on_node_stream(self) -> bool {
         self.method == Method::Scan && self.client == ClientKind::NodeStream
     }
@@ -226,6 +232,7 @@ impl Cell {
         let expected = match code {
             Code::Ok => Some(&Seen::Completion),
             Code::Internal => None,
+            _ if self.keeps_sink_open() => Some(&Seen::OpenSink),
             _ => Some(&Seen::Interruption),
         };
         assert_eq!(handler.seen.get(), expected);

@@ -296,20 +296,14 @@ impl PlainCall {
     }
 }
 
-/// Runs the `handler` of an upload. An interrupted one succeeds only if it was read to its end.
+/// Runs the `handler` of an upload. An interrupted one succeeds only if all its requests were read.
 async fn run_upload(
     context: Context,
     requests: RequestStream,
     handler: HandlerFuture,
 ) -> Result<AnyMessage, Status> {
-    let result = requests.clone().read_ahead_of(handler).await;
-    if requests.is_complete() || !context.is_interrupted() {
-        return result;
-    }
-
-    // A reader in another task must not complete an upload whose call has failed.
-    requests.abort();
-    context.fail_if_interrupted(result)
+    let result = requests.read_ahead_of(handler).await;
+    context.check_result(result)
 }
 
 fn reply_len(reply: &Result<AnyMessage, Status>) -> usize {

@@ -118,7 +118,7 @@ impl Semaphore {
 
         let permit = tokio::select! {
             biased;
-            () = context.cancelled(), if !context.is_one_way() => {
+            () = context.abandoned_or_expired(), if !context.is_one_way() => {
                 return Err(self.abandon(context, waiter));
             }
             permit = Arc::clone(&self.permits).acquire_owned() => {

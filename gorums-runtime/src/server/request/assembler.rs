@@ -142,6 +142,11 @@ impl Assembler {
         }
     }
 
+    /// Returns whether the assembler holds input that it has not delivered.
+    pub(super) fn has_input(&self) -> bool {
+        !self.message.is_empty() || !self.rest.is_empty()
+    }
+
     /// Returns an error if the input has ended within a message.
     pub(crate) fn check_end(&self) -> Result<(), Status> {
         if self.message.is_empty() {

@@ -42,6 +42,8 @@ enum RequestBody {
         assembler: Option<Box<Assembler>>,
         /// The handler's waker, while it waits for a request.
         reader: Option<Waker>,
+        /// Whether the assembler of [`Messages`] holds unread input.
+        reader_has_input: bool,
         /// Expires at the client's deadline.
         timer: DeadlineTimer,
     },
@@ -74,6 +76,7 @@ impl RequestStream {
                 assembler: assembler.map(Box::new),
                 body: mem::take(request.body_mut()),
                 reader: None,
+                reader_has_input: false,
                 timer: deadline.timer(),
             })),
         }
@@ -84,9 +87,34 @@ impl RequestStream {
         self.deadline
     }
 
-    /// Returns whether the handler has read the stream to its normal end.
-    pub(crate) fn is_complete(&self) -> bool {
-        matches!(*self.body.lock(), RequestBody::Complete)
+    /// Ends the stream of an interrupted call, so that a reader in another task cannot go on.
+    /// Returns whether the handler has read all requests, even if it has not asked for their end.
+    pub(crate) fn finish(&self) -> bool {
+        let mut body = self.body.lock();
+        let RequestBody::Open {
+            reader,
+            reader_has_input,
+            ..
+        } = &mut *body
+        else {
+            return matches!(*body, RequestBody::Complete);
+        };
+
+        let reader = reader.take();
+        if !*reader_has_input {
+            // The poll completes the body if only its end is left.
+            let _ = body.poll_frame(&mut Context::from_waker(Waker::noop()));
+        }
+        let is_complete = matches!(*body, RequestBody::Complete);
+        if !is_complete {
+            *body = RequestBody::Aborted;
+        }
+        drop(body);
+
+        if let Some(reader) = reader {
+            reader.wake();
+        }
+        is_complete
     }
 
     /// Returns whether a cancellation or the deadline has cut the stream short.
@@ -205,6 +233,7 @@ impl RequestBody {
             assembler,
             reader,
             timer,
+            ..
         } = self
         else {
             return Poll::Ready(self.end(HeaderMap::new()));
@@ -273,10 +302,18 @@ impl Messages {
     /// Polls for the next whole message, or for the trailers of a complete stream.
     pub(super) fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
         let poll_input = |cx: &mut Context<'_>| self.body.lock().poll_frame(cx).map(Some);
-        match &mut self.assembler {
-            Some(assembler) => assembler.poll_frame(cx, poll_input),
-            None => poll_input(cx),
+        let Some(assembler) = &mut self.assembler else {
+            return poll_input(cx);
+        };
+
+        let polled = assembler.poll_frame(cx, poll_input);
+        if let RequestBody::Open {
+            reader_has_input, ..
+        } = &mut *self.body.lock()
+        {
+            *reader_has_input = assembler.has_input();
         }
+        polled
     }
 }
 

@@ -26,21 +26,39 @@ impl Context {
         }
     }
 
-    /// Replaces the `result` of a streaming handler whose call was interrupted, because the handler
-    /// may have stopped early. An error of the handler's own stands.
-    pub(crate) fn fail_if_interrupted<T>(&self, result: Result<T, Status>) -> Result<T, Status> {
-        let is_own_error = result
-            .as_ref()
-            .is_err_and(|status| status.code() != Code::Cancelled);
-        if is_own_error || !self.is_interrupted() {
+    /// Returns the error of an interrupted call.
+    pub(crate) fn interruption(&self) -> Status {
+        if !self.state.deadline.has_passed() {
+            return Status::cancelled("the call was cancelled");
+        }
+
+        match self.state.binding_handler_timeout() {
+            Some(timeout) => HandlerTimeout::exceeded(timeout),
+            None => Deadline::exceeded(),
+        }
+    }
+
+    /// Replaces a handler's `result` with the cause of an interruption, if the handler has missed
+    /// requests, or has merely passed on a `Cancelled`.
+    pub(crate) fn check_result<T>(&self, result: Result<T, Status>) -> Result<T, Status> {
+        let requests = self.state.requests.as_ref();
+        if !self.is_interrupted() && !requests.is_some_and(RequestStream::is_aborted) {
             return result;
         }
 
-        Err(match self.state.binding_handler_timeout() {
-            _ if self.is_abandoned() => Status::cancelled("the call was cancelled"),
-            Some(timeout) => HandlerTimeout::exceeded(timeout),
-            None => Deadline::exceeded(),
-        })
+        let has_all_requests = requests.is_none_or(RequestStream::finish);
+        match result {
+            Ok(output) if has_all_requests => Ok(output),
+            Err(status) if status.code() != Code::Cancelled => Err(status),
+            _ => Err(self.interruption()),
+        }
+    }
+
+    /// Wakes a handler that waits for its cancellation or for requests. Unlike a cancellation, this
+    /// leaves its nested calls running, so that it can clean up after its producer.
+    pub(crate) fn report_broken_sink(&self) {
+        self.state.broken_sink.set();
+        self.abort_requests();
     }
 
     /// Returns the context for the next message of this stream of one-way messages, with a handler
@@ -62,16 +80,12 @@ impl ContextState {
     /// Returns whether the deadline ends the call's streams.
     ///
     /// A tonic 0.14 client applies its timeout only to the response headers, and may rely on a
-    /// longer reply stream. That stream is whole unless the handler has learned of the deadline.
+    /// longer reply stream. That stream is whole unless the handler has seen the cancellation.
     #[cold]
     fn enforces_deadline(&self) -> bool {
         let is_on_node_stream = self.slot.is_some();
         is_on_node_stream
             || self.has_reported_expiry.load(Ordering::Relaxed)
-            || self
-                .requests
-                .as_ref()
-                .is_some_and(RequestStream::is_aborted)
             || self.binding_handler_timeout().is_some()
     }
 

@@ -2,13 +2,12 @@
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::task::{self, Poll, ready};
+use std::task::{Poll, ready};
 
-use futures::future::{Either, select};
+use futures::future::select;
 use tokio::task::coop::consume_budget;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use crate::rpc::AnyMessage;
 use crate::server::handler::context::Context;
@@ -21,9 +20,23 @@ pub(crate) struct StreamEnd(Arc<Shared>);
 
 struct Shared {
     context: Context,
+    cause: OnceLock<Cause>,
+    /// Set after `cause`.
     closed: Flag,
-    failure: OnceLock<Status>,
-    has_panicked: AtomicBool,
+}
+
+/// The first reason for which a stream was closed.
+pub(super) enum Cause {
+    /// The sink was dropped while the call was still open.
+    Complete,
+    /// The sink was dropped after the call was interrupted.
+    Interrupted,
+    /// The sink was dropped by a panic.
+    Panicked,
+    /// A reply could not be encoded. The handler can still return an error of its own.
+    Unsendable(Status),
+    /// The call fails at once, whatever the handler does.
+    Failed(Status),
 }
 
 impl StreamEnd {
@@ -31,8 +44,7 @@ impl StreamEnd {
         let shared = Arc::new(Shared {
             context,
             closed: Flag::default(),
-            failure: OnceLock::new(),
-            has_panicked: AtomicBool::new(false),
+            cause: OnceLock::new(),
         });
         (Self(Arc::clone(&shared)), Self(shared))
     }
@@ -47,13 +59,14 @@ impl StreamEnd {
         !self.0.closed.is_set() && !self.0.context.is_interrupted()
     }
 
-    /// Closes the stream with `status`, unless it has already failed.
-    pub(super) fn fail(&self, status: Status) {
-        self.0.failure.get_or_init(|| status);
-        self.0.closed.set();
+    /// Closes the stream to further replies, unless it is already closed.
+    pub(super) fn close(&self, cause: Cause) {
+        if self.0.cause.set(cause).is_ok() {
+            self.0.closed.set();
+        }
     }
 
-    /// Polls `handler` until the call's outcome is known. If the sink fails first, the caller must
+    /// Polls `handler` until the call's outcome is known. After [`Cause::Failed`], the caller must
     /// run the rest of the handler.
     pub(crate) async fn outcome(
         self,
@@ -61,65 +74,61 @@ impl StreamEnd {
     ) -> Result<AnyMessage, Status> {
         let context = self.context();
         let result = poll_fn(|cx| {
-            // A panic of the handler also drops the sink, but only the handler has its message.
             let polled = handler.as_mut().poll(cx);
             if polled.is_pending() {
-                ready!(self.poll_closed(cx))?;
+                ready!(self.0.closed.poll_set(cx));
+                match self.0.cause.get() {
+                    Some(Cause::Failed(status)) => return Poll::Ready(Err(status.clone())),
+                    Some(Cause::Panicked | Cause::Unsendable(_)) => context.report_broken_sink(),
+                    _ => {}
+                }
             }
             polled
         })
         .await;
-        self.check_failure()?;
 
-        if result.is_ok() {
-            self.wait_for_sink().await?;
+        if result.is_ok() && !self.0.closed.is_set() {
+            self.wait_for_sink().await;
         }
-        context.fail_if_interrupted(result)
+
+        match (self.0.cause.get(), result) {
+            (Some(Cause::Failed(status)), _) => Err(status.clone()),
+            (_, Err(status)) if status.code() != Code::Cancelled => Err(status),
+            (Some(Cause::Unsendable(status)), _) => Err(status.clone()),
+            (Some(Cause::Panicked), _) => {
+                let panic = Panicked("its reply sink was dropped by a panicking task".to_owned());
+                Err(panicked(context.method(), &panic))
+            }
+            (Some(Cause::Interrupted) | None, Ok(_)) => Err(context.interruption()),
+            (_, result) => context.check_result(result),
+        }
     }
 
-    /// Waits until a sink that has outlived its handler is closed, or no longer matters.
-    async fn wait_for_sink(&self) -> Result<(), Status> {
-        let closed = poll_fn(|cx| self.poll_closed(cx));
+    /// Waits until a sink that has outlived its handler is closed, or its call is interrupted.
+    async fn wait_for_sink(&self) {
+        let closed = poll_fn(|cx| self.0.closed.poll_set(cx));
         let interrupted = pin!(async {
             self.context().interrupted().await;
             // The client's next request must not overtake the task of an ordered handler.
             poll_fn(|cx| self.context().poll_released(cx)).await;
         });
-
-        match select(closed, interrupted).await {
-            Either::Left((result, _)) => result,
-            Either::Right(_) => Ok(()),
-        }
-    }
-
-    fn poll_closed(&self, cx: &task::Context<'_>) -> Poll<Result<(), Status>> {
-        // A needless registration would make the drop of this handle wake its own task.
-        if !self.0.closed.is_set() {
-            ready!(self.0.closed.poll_set(cx));
-        }
-        self.check_failure()?;
-
-        if self.0.has_panicked.load(Ordering::Relaxed) {
-            let panic = Panicked("its reply sink was dropped by a panicking task".to_owned());
-            return Poll::Ready(Err(panicked(self.context().method(), &panic)));
-        }
-        Poll::Ready(Ok(()))
-    }
-
-    fn check_failure(&self) -> Result<(), Status> {
-        match self.0.failure.get() {
-            Some(status) => Err(status.clone()),
-            None => Ok(()),
-        }
+        select(closed, interrupted).await;
     }
 }
 
 impl Drop for StreamEnd {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.0.has_panicked.store(true, Ordering::Relaxed);
+        if self.0.closed.is_set() {
+            return;
         }
-        self.0.closed.set();
+
+        self.close(if std::thread::panicking() {
+            Cause::Panicked
+        } else if self.context().is_interrupted() {
+            Cause::Interrupted
+        } else {
+            Cause::Complete
+        });
     }
 }
 

@@ -10,7 +10,7 @@ use futures::{FutureExt, Stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tonic::Status;
 
-use super::end::{StreamEnd, refuse_reply};
+use super::end::{Cause, StreamEnd, refuse_reply};
 use crate::rpc::status::sendable;
 use crate::rpc::{AnyMessage, MessageSize, PREFIX_BYTES};
 use crate::server::handler::buffer_limit::BufferLimit;
@@ -66,7 +66,7 @@ impl ResponseSink {
 
         let bytes = reply.encoded_len();
         if let Err(status) = self.max.check("reply", bytes) {
-            self.end.fail(status.clone());
+            self.end.close(Cause::Failed(status.clone()));
             return Err(status);
         }
 

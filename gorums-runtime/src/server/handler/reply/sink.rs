@@ -3,6 +3,7 @@
 use prost::Message;
 use tonic::{Code, Status};
 
+use super::end::Cause;
 use super::response_sink::{ResponseSink, SLOTS};
 use super::stream_sink::StreamSink;
 use crate::rpc::AnyMessage;
@@ -32,8 +33,11 @@ use crate::util::debug_fields;
 /// | a panic | `Internal` |
 ///
 /// A tonic client applies its timeout only until the response begins, and reports it as `Cancelled`
-/// on tonic's own channel. Its reply stream outlives the deadline, unless the handler learns of the
-/// expiry from its context or its request stream.
+/// on tonic's own channel. Its reply stream outlives the deadline, unless `is_cancelled` or
+/// `cancelled` reports the expiry before the sink is dropped. So a handler that stops for another
+/// reason, such as `remaining` or a failed nested call, must return an error. If the deadline cuts
+/// the requests of a bidirectional call short, `send` still works, but the call ends with
+/// `DeadlineExceeded`.
 ///
 /// # Backpressure
 ///
@@ -120,8 +124,8 @@ impl<T> ReplySink<T> {
         };
 
         match &self.sink {
-            AnySink::Response(sink) => sink.end.fail(status),
-            AnySink::Stream(sink) => sink.end.fail(status),
+            AnySink::Response(sink) => sink.end.close(Cause::Failed(status)),
+            AnySink::Stream(sink) => sink.end.close(Cause::Failed(status)),
         }
     }
 }
@@ -135,7 +139,7 @@ impl<T: Message> ReplySink<T> {
     ///
     /// `OutOfRange` if the reply is larger than
     /// [`max_message_size`](crate::Server::max_message_size). The call ends with this error,
-    /// whatever the handler returns.
+    /// even if the handler returns `Ok`.
     ///
     /// # Cancel safety
     ///

@@ -8,7 +8,7 @@ use futures::poll;
 use tonic::Status;
 
 use super::encoder::ReplyEncoder;
-use super::end::{StreamEnd, refuse_reply};
+use super::end::{Cause, StreamEnd, refuse_reply};
 use crate::rpc::Encode;
 use crate::server::handler::buffer_limit::BufferLimit;
 use crate::server::handler::run::panicked;
@@ -44,7 +44,7 @@ impl StreamSink {
 
         let mut frame = GrpcFrame::spare();
         if let Err(status) = self.encode(reply, &mut frame) {
-            self.end.fail(status.clone());
+            self.end.close(Cause::Unsendable(status.clone()));
             return Err(status);
         }
 
