@@ -231,3 +231,41 @@ async fn handler_that_supervises_its_producer_keeps_its_error_and_its_nested_cal
         assert_eq!(outcome, (0, Code::Aborted), "{kind:?}, {panics}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn failure_of_a_stored_sink_ends_a_waiting_send() {
+    for kind in ClientKind::ALL {
+        let (store, mut stored) = Events::channel();
+        let host = Host::of(service(move |call| {
+            let _ = store.send(call);
+            async { Ok(0) }
+        }));
+        let client = host.client(kind).await;
+
+        let evict = async {
+            let call = stored.next().await;
+            let sink = call.sink.expect("a scan");
+            host.link.reversed().set_paused(true);
+
+            let mut accepted = 0;
+            let produce = async {
+                while sink.send(row(MIB)).await.is_ok() {
+                    accepted += 1;
+                }
+            };
+            let fail = async {
+                sleep(SECOND).await;
+                sink.fail(Status::aborted("the watcher is too slow"));
+                call.ctx.cancelled().await;
+            };
+            timeout(2 * SECOND, join(produce, fail))
+                .await
+                .expect("both end at the failure");
+
+            host.link.reversed().set_paused(false);
+            accepted
+        };
+        let (outcome, accepted) = join(client.scan(None), evict).await;
+        assert_eq!(outcome, (accepted, Code::Aborted), "{kind:?}");
+    }
+}

@@ -3,15 +3,16 @@
 use std::any::Any;
 use std::sync::{Arc, Mutex};
 
-use futures::{StreamExt, stream};
+use futures::{FutureExt, StreamExt, stream};
 use gorums_runtime::{Each, Manager, Transport};
 use tests::generated::rows::Row;
-use tests::generated::rows::rows_gorums::RowsConfiguration;
+use tests::generated::rows::rows_gorums::{RowsConfiguration, RowsReplicaServer};
 use tests::network::Network;
 use tests::waiting::Events;
 use tests::{SECOND, soon};
 use tokio::sync::mpsc::{self, UnboundedSender};
 use tokio::task::yield_now;
+use tokio::time::advance;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Code, Status};
 
@@ -183,6 +184,16 @@ async fn spawned_reader_ends_with_its_upload_however_the_handler_ends() {
     }
 }
 
+/// Serves `service` with our server and with tonic's, which assemble requests in different places.
+async fn clients_of_both_servers(service: RowsReplicaServer) -> [Client; 2] {
+    let network = Network::new(Transport::Grpc);
+    network.serve(1, service.clone());
+
+    let ours = Host::of(service).manager(Transport::Grpc).await;
+    let tonics = network.manager(1).connect().await.expect("it is up");
+    [ours, tonics].map(Client::Gorums)
+}
+
 #[tokio::test(start_paused = true)]
 async fn upload_succeeds_at_the_replica_timeout_only_if_all_its_rows_were_read() {
     for (reads, expected) in [
@@ -195,18 +206,27 @@ async fn upload_succeeds_at_the_replica_timeout_only_if_all_its_rows_were_read()
             call.ctx.cancelled().await;
             Ok(rows as u32)
         });
-        let service = service.timeout(SECOND);
 
-        // A tonic server assembles the messages in another place.
-        let tonic_server = Network::new(Transport::Grpc);
-        tonic_server.serve(1, service.clone());
-        for manager in [
-            tonic_server.manager(1).connect().await.expect("it is up"),
-            Host::of(service).manager(Transport::Grpc).await,
-        ] {
-            let rows = stream::iter([row(1), row(1)]);
-            let outcome = Client::Gorums(manager).import(rows, None).await;
+        for client in clients_of_both_servers(service.timeout(SECOND)).await {
+            // Empty rows must not pass for the end of the stream.
+            let outcome = client.import(stream::iter([row(0), row(0)]), None).await;
             assert_eq!(outcome, expected, "{reads} reads");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn whole_upload_succeeds_if_its_handler_blocks_beyond_the_replica_timeout() {
+    let service = service(async |call: Call| {
+        let rows = call.requests.expect("an upload").take(2).count().await;
+        // The first poll moves the clock, so time passes without a yield.
+        advance(2 * SECOND).now_or_never();
+        assert!(call.ctx.is_cancelled());
+        Ok(rows as u32)
+    });
+
+    for client in clients_of_both_servers(service.timeout(SECOND)).await {
+        let outcome = client.import(stream::iter([row(1), row(1)]), None).await;
+        assert_eq!(outcome, (2, Code::Ok));
     }
 }

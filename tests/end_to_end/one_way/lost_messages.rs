@@ -158,3 +158,21 @@ async fn rejected_detached_message_is_reported_but_not_lost() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn tonic_client_learns_of_a_timed_out_message_at_the_end_of_its_stream() {
+    for slow in [Wish::Wait, Wish::Cancelled] {
+        let mut cluster = Cluster::start_on(Transport::Grpc, 0);
+        cluster.network.serve(1, cluster.service(1).timeout(SECOND));
+        let node = cluster.numbered(1).await.node(Network::id(1));
+        let mut client = node.expect("a node").client();
+
+        let messages = futures::stream::iter([request(1), wish(2, slow), request(3)]);
+        let (result, ()) = tokio::join!(client.multicast_stream(messages), async {
+            sleep(2 * SECOND).await;
+            cluster.gate.open();
+        });
+        assert_eq!(result.unwrap_err().code(), Code::DeadlineExceeded);
+        assert_eq!(cluster.began_at(1), [1, 2, 3]);
+    }
+}

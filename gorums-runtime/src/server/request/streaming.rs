@@ -102,8 +102,7 @@ impl RequestStream {
 
         let reader = reader.take();
         if !*reader_has_input {
-            // The poll completes the body if only its end is left.
-            let _ = body.poll_frame(&mut Context::from_waker(Waker::noop()));
+            body.complete_if_drained();
         }
         let is_complete = matches!(*body, RequestBody::Complete);
         if !is_complete {
@@ -272,6 +271,25 @@ impl RequestBody {
 
         *self = final_state;
         Poll::Ready(self.end(trailers))
+    }
+
+    /// Completes the body if only its end is left, which may be an empty frame. Otherwise, this
+    /// can discard a request.
+    fn complete_if_drained(&mut self) {
+        let mut cx = Context::from_waker(Waker::noop());
+        // An assembler skips empty frames itself, and returns an empty request as one.
+        let is_raw = matches!(
+            self,
+            Self::Open {
+                assembler: None,
+                ..
+            }
+        );
+        while let Poll::Ready(Ok(frame)) = self.poll_frame(&mut cx) {
+            if !is_raw || !frame.data_ref().is_some_and(Bytes::is_empty) {
+                return;
+            }
+        }
     }
 
     /// Returns the body's final frame: its trailers if it is complete, or an error.

@@ -128,8 +128,9 @@ impl<S> ReplicaServer<S> {
     /// A handler that the cancellation wakes can still answer at once, as a long poll does. But a
     /// call with an open reply sink, or with an unfinished request stream, can no longer succeed.
     ///
-    /// Each message of a streaming `multicast` has its own timeout. Over plain gRPC, a one-way
-    /// message that exceeds it counts as [lost](crate::Node::lost_messages).
+    /// Each message of a streaming `multicast` has its own timeout. Over plain gRPC, a message that
+    /// exceeds it counts as [lost](crate::Node::lost_messages), and a standard gRPC client gets the
+    /// error at the end of its stream.
     ///
     /// ```
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }

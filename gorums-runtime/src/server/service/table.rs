@@ -143,6 +143,7 @@ async fn handle_all(
         sink: failures,
         handled: 0,
         receipt: None,
+        unreported_timeout: None,
     };
 
     let end = loop {
@@ -163,18 +164,25 @@ async fn handle_all(
         });
 
         // A panic, rejection or timeout must not lose the following requests.
-        let handling = handler.run_decoded(interceptors, message_context, Ok(request));
+        let handling = handler.run_decoded(interceptors, message_context.clone(), Ok(request));
         let handling = pin!(guarded(method, handling));
         match reports.during(select(handling, expired)).await {
+            // The handler may have given up at its timeout, before the timer has fired.
+            Either::Left((Ok(_), _)) if timeout.is_some() && message_context.is_interrupted() => {
+                reports.send_timeout(message_context.interruption()).await;
+            }
             Either::Left((Ok(_), _)) if wants_receipts => reports.record_handled(),
             Either::Left((Ok(_), _)) => {}
             Either::Left((Err(status), _)) => reports.send(&status).await,
-            Either::Right((status, handling)) => _ = join(reports.send(&status), handling).await,
+            Either::Right((status, handling)) => {
+                _ = join(reports.send_timeout(status), handling).await
+            }
         }
     };
 
     reports.send_receipt().await;
-    end
+    end?;
+    reports.unreported_timeout.map_or(Ok(()), Err)
 }
 
 /// The failures and receipts in the response to a stream of one-way messages.
@@ -183,6 +191,8 @@ struct Reports {
     handled: u64,
     /// The timer of a pending receipt.
     receipt: Option<DeadlineTimer>,
+    /// The final status for a client that takes no reports, if a message has timed out.
+    unreported_timeout: Option<Status>,
 }
 
 impl Reports {
@@ -213,6 +223,13 @@ impl Reports {
         if self.receipt.is_some() {
             self.send(&Status::ok(self.handled.to_string())).await;
             self.receipt = None;
+        }
+    }
+
+    async fn send_timeout(&mut self, status: Status) {
+        match self.sink {
+            Some(_) => self.send(&status).await,
+            None => self.unreported_timeout = Some(status),
         }
     }
 

@@ -18,11 +18,18 @@ impl Context {
         self.is_abandoned() || (self.state.deadline.has_passed() && self.state.enforces_deadline())
     }
 
-    /// Waits until the call is abandoned, or reaches a deadline that is already enforced.
+    /// Waits until the call is abandoned, its sink breaks, or it reaches an enforced deadline.
     pub(crate) async fn interrupted(&self) {
-        self.abandoned_or_expired().await;
-        if !self.is_interrupted() {
-            self.abandoned().await;
+        let expired = async {
+            self.state.deadline.timer().await;
+            self.state.enforces_deadline()
+        };
+
+        tokio::select! {
+            biased;
+            () = self.abandoned() => {}
+            () = self.state.broken_sink.wait() => {}
+            true = expired => {}
         }
     }
 
@@ -54,8 +61,8 @@ impl Context {
         }
     }
 
-    /// Wakes a handler that waits for its cancellation or for requests. Unlike a cancellation, this
-    /// leaves its nested calls running, so that it can clean up after its producer.
+    /// Wakes the tasks that wait for the cancellation, for requests or in `send`. Nested calls keep
+    /// running, so that the handler can clean up after its producer.
     pub(crate) fn report_broken_sink(&self) {
         self.state.broken_sink.set();
         self.abort_requests();

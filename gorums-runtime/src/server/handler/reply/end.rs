@@ -61,8 +61,14 @@ impl StreamEnd {
 
     /// Closes the stream to further replies, unless it is already closed.
     pub(super) fn close(&self, cause: Cause) {
-        if self.0.cause.set(cause).is_ok() {
-            self.0.closed.set();
+        let is_broken = !matches!(cause, Cause::Complete | Cause::Interrupted);
+        if self.0.cause.set(cause).is_err() {
+            return;
+        }
+
+        self.0.closed.set();
+        if is_broken {
+            self.context().report_broken_sink();
         }
     }
 
@@ -77,10 +83,8 @@ impl StreamEnd {
             let polled = handler.as_mut().poll(cx);
             if polled.is_pending() {
                 ready!(self.0.closed.poll_set(cx));
-                match self.0.cause.get() {
-                    Some(Cause::Failed(status)) => return Poll::Ready(Err(status.clone())),
-                    Some(Cause::Panicked | Cause::Unsendable(_)) => context.report_broken_sink(),
-                    _ => {}
+                if let Some(Cause::Failed(status)) = self.0.cause.get() {
+                    return Poll::Ready(Err(status.clone()));
                 }
             }
             polled

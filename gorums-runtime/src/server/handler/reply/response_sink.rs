@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
 
-use futures::future::FusedFuture;
+use futures::future::{FusedFuture, select};
 use futures::{FutureExt, Stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tonic::Status;
@@ -70,13 +70,11 @@ impl ResponseSink {
             return Err(status);
         }
 
-        let context = self.end.context();
         let permit = match limit {
-            // If the call ends, its buffered replies are dropped with their permits.
             Some(limit) => tokio::select! {
                 biased;
                 permit = limit.acquire(PREFIX_BYTES + bytes) => Some(permit),
-                () = context.interrupted() => return refuse_reply().await,
+                () = self.ended() => return refuse_reply().await,
             },
             None => None,
         };
@@ -84,8 +82,7 @@ impl ResponseSink {
             biased;
             room = self.reserve(bytes) => room,
             room = self.reserve_spare(bytes) => room,
-            () = self.replies.closed() => return refuse_reply().await,
-            () = context.interrupted() => return refuse_reply().await,
+            () = self.ended() => return refuse_reply().await,
         };
 
         let buffered = Buffered::Reply {
@@ -97,6 +94,13 @@ impl ResponseSink {
             return refuse_reply().await;
         }
         Ok(())
+    }
+
+    /// Waits until the call takes no more replies.
+    async fn ended(&self) {
+        // Few replies wait, and this large future would be moved with each of them.
+        let interrupted = Box::pin(self.end.context().interrupted());
+        select(pin!(self.replies.closed()), interrupted).await;
     }
 
     /// Waits for one of the call's slots, and then in line for the budget.

@@ -21,14 +21,14 @@ use crate::util::debug_fields;
 ///
 /// **Call [`release`](crate::Context::release) before you store a sink**, or make the method
 /// `concurrent`. Otherwise, the client's next request on a node stream waits until the sink is
-/// dropped, even if the call is cancelled or the client reconnects.
+/// dropped or fails, even if the call is cancelled or the client reconnects.
 ///
 /// An interrupted call fails even if its handler returns `Ok`, and so does the next `send`:
 ///
 /// | Cause | The caller's error |
 /// |---|---|
 /// | a deadline, or the [replica's timeout](crate::server::ReplicaServer::timeout) | `DeadlineExceeded` |
-/// | the [stall timeout](crate::server::StreamLimits::stall_timeout) | `ResourceExhausted`; on a node stream, `Unavailable` |
+/// | the [stall timeout](crate::server::StreamLimits::stall_timeout) | `ResourceExhausted`; on a node stream, `Unavailable`; within a reply on tonic's own channel, `Internal` |
 /// | a lost connection, or the end of a shutdown | `Unavailable`; on tonic's own channel, `Unknown` |
 /// | a panic | `Internal` |
 ///
@@ -112,8 +112,8 @@ impl<T> ReplySink<T> {
     /// Ends the call with the error `status`, after the replies that the sink has accepted. A task
     /// that merely drops the sink would make its partial stream look complete.
     ///
-    /// Further sends fail. A handler that still runs has its context cancelled, and its result is
-    /// ignored. Server interceptors and metrics see only that result, and not `status`.
+    /// Waiting and later sends fail, the context is cancelled, and the handler's result is ignored.
+    /// Server interceptors and metrics see only that result, and not `status`.
     ///
     /// Does nothing if the call has already failed. The code `Ok` becomes `Unknown`. The
     /// [guide](crate::guide::replicas#sending-from-another-task) has an example.

@@ -92,7 +92,7 @@ impl StreamSink {
         // A cancellation also makes room, which this reply must not take.
         tokio::select! {
             biased;
-            () = self.end.context().abandoned_or_expired() => None,
+            () = self.end.context().cancelled() => None,
             output = wait => Some(output),
         }
     }
