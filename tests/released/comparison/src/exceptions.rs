@@ -1,5 +1,5 @@
 //! The kinds of workload in which the current code cannot match every older release. No exception
-//! applies against the latest one.
+//! applies against c002395c or a later one.
 //!
 //! Larger workloads than these meet further conflicts, because the server can tell neither a watch
 //! from a download, nor a long poll from a slow read:
@@ -36,13 +36,13 @@ pub(crate) enum Exception {
 }
 
 /// Returns the exception for a `regression` of a stream workload against `release`, whose record is
-/// `before`. `latest` is the record of the latest release.
+/// `before`. `strict` is the record of c002395c.
 pub(crate) fn find_for_streams(
     workload: &stream_workloads::Workload,
     regression: &Regression,
     release: Release,
     before: &Record,
-    latest: &Record,
+    strict: &Record,
     now: &Record,
 ) -> Option<Exception> {
     use stream_workloads::Kind::{Scans, Watches};
@@ -54,7 +54,7 @@ pub(crate) fn find_for_streams(
     let is_trade = has_gained && regression.measure != Measure::Failures;
     let is_known_loss = workload.transport == Transport::Grpc
         && (1..new.failures).contains(&old.failures)
-        && new.failures <= latest.outcomes[0].failures;
+        && new.failures <= strict.outcomes[0].failures;
 
     match workload.activities[regression.activity].kind {
         Scans { calls: 1, .. } if is_trade && release == RELEASES[0] => {
@@ -67,7 +67,7 @@ pub(crate) fn find_for_streams(
 }
 
 /// Returns the exception for a `regression` against the record `before`. `released` has the records
-/// of the releases before the latest.
+/// of the releases before c002395c.
 pub(crate) fn find(
     workload: &Workload,
     regression: &Regression,

@@ -19,8 +19,8 @@ use crate::verdict::{Baseline, Regression};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
-/// The index of the latest release in [`RELEASES`].
-const LATEST: usize = RELEASES.len() - 1;
+/// The index of c002395c in [`RELEASES`]. No allowance applies against it, or against a later one.
+const FIRST_STRICT: usize = 2;
 
 /// Compares the current code with the releases on seeded workloads.
 #[derive(Parser)]
@@ -112,12 +112,10 @@ fn check(suite: Suite, released: &[Vec<Record>], current: &[Record]) -> Result<(
     if worse_seeds > 0 {
         return Err(format!("{worse_seeds} of {seeds} {suite} are worse than on a release").into());
     }
-    if seeds > 1 && verdict::is_total_worse(failures(&released[LATEST]), failures(current)) {
-        return Err(format!(
-            "the {suite} have more failures than on {}",
-            RELEASES[LATEST]
-        )
-        .into());
+    for (release, records) in RELEASES.iter().zip(released).skip(FIRST_STRICT) {
+        if seeds > 1 && verdict::is_total_worse(failures(records), failures(current)) {
+            return Err(format!("the {suite} have more failures than on {release}").into());
+        }
     }
     Ok(())
 }
@@ -132,7 +130,7 @@ fn regressions(
 ) -> Vec<(Regression, Option<Exception>)> {
     let before = released[position];
     let baseline = match position {
-        LATEST => Baseline::Latest,
+        FIRST_STRICT.. => Baseline::Strict,
         _ => Baseline::Older,
     };
     let regressions = match suite {
@@ -144,10 +142,16 @@ fn regressions(
 
     let judged = regressions.into_iter().map(|regression| {
         let exception = match (baseline, suite) {
-            (Baseline::Latest, _) => None,
+            (Baseline::Strict, _) => None,
             (Baseline::Older, Suite::Workloads) => {
                 let workload = Workload::draw(now.seed);
-                exceptions::find(&workload, &regression, before, &released[..LATEST], now)
+                exceptions::find(
+                    &workload,
+                    &regression,
+                    before,
+                    &released[..FIRST_STRICT],
+                    now,
+                )
             }
             (Baseline::Older, Suite::StreamWorkloads) => {
                 let workload = stream_workloads::Workload::draw(now.seed);
@@ -156,7 +160,7 @@ fn regressions(
                     &regression,
                     RELEASES[position],
                     before,
-                    released[LATEST],
+                    released[FIRST_STRICT],
                     now,
                 )
             }
@@ -191,7 +195,9 @@ fn failures(records: &[Record]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::release::RECORDED_SEEDS;
+
+    /// The seeds whose records are checked in for every release.
+    const RECORDED_SEEDS: Range<u64> = 0..300;
 
     #[test]
     fn no_workload_is_worse_than_on_a_release() -> Result<()> {

@@ -13,14 +13,15 @@ use crate::Result;
 use crate::suite::Suite;
 
 /// The releases that can run the workloads, oldest first.
-pub(crate) const RELEASES: [Release; 3] = [
+pub(crate) const RELEASES: [Release; 4] = [
     Release("73e1716e"),
     Release("2f6c8fcc"),
     Release("c002395c"),
+    Release("3c6bb9ef"),
 ];
 
-/// The seeds whose records are checked in.
-pub(crate) const RECORDED_SEEDS: Range<u64> = 0..300;
+/// The seeds that [`Release::record`] checks in. Releases before 3c6bb9ef have the first 300.
+const RECORDED_SEEDS: Range<u64> = 0..1000;
 
 /// A released commit.
 #[derive(Clone, Copy, PartialEq)]
@@ -41,7 +42,7 @@ impl Release {
         })?;
 
         let cache = scratch().join(format!("{self}-{suite}.txt"));
-        if seeds.end > RECORDED_SEEDS.end {
+        if seeds.clone().any(|seed| !records.contains_key(&seed)) {
             records.extend(self.read(suite, &cache).unwrap_or_default());
         }
 

@@ -13,14 +13,14 @@ const SLACK_MS: u32 = 200;
 /// The time by which a median may exceed a quarter more than before.
 const MEDIAN_SLACK_MS: u32 = 100;
 
-/// The amount by which the failures of all seeds may exceed those of the latest release.
+/// The amount by which the failures of all seeds may exceed those of a release.
 const MAX_TOTAL_RISE_PERCENT: u64 = 2;
 
 /// The kind of release with which a record is compared.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Baseline {
     /// Each activity counts by itself.
-    Latest,
+    Strict,
     /// These releases disagree on how clients share a full link. An activity counts only if it had
     /// no failures, and the bulk transfers of a link count together.
     Older,
@@ -77,7 +77,7 @@ impl Findings {
     }
 }
 
-/// Returns whether the failures of many seeds have risen too much since the latest release.
+/// Returns whether the failures of many seeds have risen too much since a release.
 pub(crate) fn is_total_worse(before: u64, now: u64) -> bool {
     100 * now > (100 + MAX_TOTAL_RISE_PERCENT) * before
 }
@@ -103,7 +103,7 @@ pub(crate) fn regressions(
         findings.check(index, Measure::Requests, old.requests, new.requests);
 
         let transfers = bulk_transfers(workload, activity.client);
-        if baseline == Baseline::Latest || !transfers.contains(&index) {
+        if baseline == Baseline::Strict || !transfers.contains(&index) {
             // Long polls start when their first read ends, so an earlier start meets other traffic.
             let is_poll = matches!(activity.kind, Kind::LongPolls { .. });
             if !is_poll || new.duration_ms > old.duration_ms {
@@ -265,15 +265,15 @@ mod tests {
     }
 
     #[test]
-    fn failed_activities_and_single_transfers_count_against_the_latest_release() {
+    fn failed_activities_and_single_transfers_count_against_a_strict_baseline() {
         use Measure::*;
 
         let before = "0 40/10/100/0 0/10/10/0 0/900/900/0";
         let at_limits = "0 52/10/100/0 0/220/220/0 0/900/900/0";
         let beyond = "0 53/10/100/0 0/221/221/0 0/900/900/0";
-        assert_eq!(measures(Baseline::Latest, before, at_limits), []);
+        assert_eq!(measures(Baseline::Strict, before, at_limits), []);
         assert_eq!(
-            measures(Baseline::Latest, before, beyond),
+            measures(Baseline::Strict, before, beyond),
             [Failures, Latency, Duration]
         );
     }
