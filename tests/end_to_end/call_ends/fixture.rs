@@ -182,6 +182,7 @@ impl ClientKind {
 }
 
 #[derive(Clone)]
+#[expect(clippy::large_enum_variant, reason = "a test has only a few clients")]
 pub(super) enum Client {
     Gorums(Manager),
     Tonic(RowsClient<Channel>),
