@@ -285,10 +285,12 @@ impl RequestBody {
                 ..
             }
         );
-        while let Poll::Ready(Ok(frame)) = self.poll_frame(&mut cx) {
-            if !is_raw || !frame.data_ref().is_some_and(Bytes::is_empty) {
-                return;
-            }
+
+        let Poll::Ready(Ok(frame)) = self.poll_frame(&mut cx) else {
+            return;
+        };
+        if is_raw && frame.data_ref().is_some_and(Bytes::is_empty) {
+            let _ = self.poll_frame(&mut cx);
         }
     }
 
