@@ -5,6 +5,7 @@ mod deployment;
 mod identity;
 mod itself;
 mod membership;
+mod misdirected;
 mod multicast;
 mod nested;
 mod refusals;

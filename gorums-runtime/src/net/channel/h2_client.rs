@@ -25,7 +25,7 @@ use super::retry::{TransparentRetry, with_delivery};
 use crate::net::dial::{Opening, Reconnector};
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::status::{self, ConnectionClosed};
-use crate::rpc::{Deadline, SendNotifier};
+use crate::rpc::{Deadline, Recipient, SendNotifier};
 use crate::util::{Mutex, Tasks, debug_fields, delayable};
 
 /// The number of reset streams that a connection remembers, so that it can ignore their late
@@ -49,6 +49,7 @@ pub(crate) struct H2Client(Arc<Inner>);
 
 struct Inner {
     origin: Uri,
+    recipient: Recipient,
     user_agent: HeaderValue,
     window: Window,
     attempts: Reconnector,
@@ -71,6 +72,7 @@ impl H2Client {
     /// Creates a client for `origin` without connecting.
     pub(super) fn new(
         origin: Uri,
+        recipient: Recipient,
         user_agent: HeaderValue,
         window: Window,
         attempts: Reconnector,
@@ -78,6 +80,7 @@ impl H2Client {
     ) -> Self {
         Self(Arc::new(Inner {
             origin,
+            recipient,
             user_agent,
             window,
             attempts,
@@ -92,6 +95,7 @@ impl H2Client {
         let inner = &self.0;
         Self::new(
             inner.origin.clone(),
+            inner.recipient.clone(),
             inner.user_agent.clone(),
             inner.window,
             inner.attempts.clone(),
@@ -187,6 +191,7 @@ impl H2Client {
             .headers_mut()
             .entry(USER_AGENT)
             .or_insert_with(|| self.0.user_agent.clone());
+        self.0.recipient.add_to(request.headers_mut());
 
         let (mut response, mut body) = connection
             .send_request(request, false)

@@ -127,6 +127,8 @@ features! {
     SteadyReads: 25,
     /// Handlers lower the buffers of their sinks.
     BufferLimits: 35,
+    /// Clients check node ids, as systems always do.
+    CheckedIds: 50,
 }
 
 impl Feature {

@@ -37,6 +37,7 @@ pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> 
         runs,
         violations: RefCell::new(history.violations.clone()),
     };
+    checker.members_handle_own_requests();
     checker.at_most_once();
     checker.in_order();
     for (id, call) in history.calls.iter().enumerate() {
@@ -95,6 +96,28 @@ impl Checker<'_> {
             self.fail(format!(
                 "integrity: call {id} completed with replies missing"
             ));
+        }
+    }
+
+    /// Integrity: a stale or duplicate address does not make a member handle another's request.
+    fn members_handle_own_requests(&self) {
+        if !self.scenario.has(Feature::Systems) {
+            return;
+        }
+
+        for run in &self.history.runs {
+            let call = &self.history.calls[run.call];
+            let caller = self.history.processes[call.process].host;
+            let checks_ids =
+                matches!(caller, Host::Server(_)) || self.scenario.has(Feature::CheckedIds);
+
+            let host = self.history.processes[run.process].host;
+            if checks_ids && !call.is_reverse && host != Host::Server(run.node.get()) {
+                self.fail(format!(
+                    "integrity: {host:?} handled call {} for node {}",
+                    run.call, run.node
+                ));
+            }
         }
     }
 
