@@ -243,17 +243,33 @@ async fn ca_bundles_tolerate_boms_line_endings_and_concatenation() {
 }
 
 #[test]
+fn comments_do_not_make_a_key_look_encrypted() {
+    let (certificate, key) = Authority::new().issue_pem(&["localhost"]);
+    for comment in [
+        "# UNENCRYPTED",
+        "# was ENCRYPTED",
+        "# Proc-Type: 4,ENCRYPTED",
+    ] {
+        let file = format!("{comment}\n{key}{comment}\n");
+        let builder = Credentials::builder().certificate(&certificate, file);
+        builder.build().expect(comment);
+    }
+}
+
+#[test]
 fn files_that_cannot_be_used_are_refused_with_the_cause() {
     let authority = Authority::new();
     let (own, key) = authority.issue_pem(&["localhost"]);
     let root_first = authority.pem() + &own;
     let encrypted = key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY");
+    let with_header = key.replacen("KEY-----", "KEY-----\nProc-Type: 4,ENCRYPTED\n", 1);
     let wide: Vec<u8> = own.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let wide = [vec![0xff, 0xfe], wide].concat();
     let trusted = own.replace(" CERTIFICATE", " TRUSTED CERTIFICATE");
     for (certificate, key, cause) in [
         (root_first.as_bytes(), &key, "number 2 in its file"),
         (own.as_bytes(), &encrypted, "it is encrypted"),
+        (own.as_bytes(), &with_header, "it is encrypted"),
         (own.as_bytes(), &own, "it has no section PRIVATE KEY"),
         (&wide, &key, "it is in UTF-16"),
         (trusted.as_bytes(), &key, "a section TRUSTED CERTIFICATE"),

@@ -42,12 +42,11 @@ pub(super) fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, B
 /// Reads the first private key in `pem`.
 pub(super) fn private_key(pem: &[u8]) -> Result<PrivateKeyDer<'static>, BoxError> {
     let text = normalize(pem)?;
-    if text.contains("ENCRYPTED") {
-        return Err("it is encrypted; decrypt it by `openssl pkey -in FILE`".into());
-    }
-
     for section in sections(&text) {
         let section = section?;
+        if section.is_encrypted() {
+            return Err("it is encrypted; decrypt it by `openssl pkey -in FILE`".into());
+        }
         if section.label.ends_with("PRIVATE KEY") {
             return section.decode();
         }
@@ -96,6 +95,12 @@ struct Section<'a> {
 }
 
 impl Section<'_> {
+    /// Returns whether the section has the label of PKCS #8, or OpenSSL's older header, for an
+    /// encrypted key.
+    fn is_encrypted(&self) -> bool {
+        self.label.contains("ENCRYPTED") || self.rest.trim_start().starts_with("Proc-Type:")
+    }
+
     fn decode<T: PemObject>(&self) -> Result<T, BoxError> {
         let Self { label, rest } = self;
         let end = format!("{END}{label}{DASHES}");
