@@ -99,6 +99,9 @@ impl Server {
     /// from their [`Context`](crate::Context::peer_certificates). Pass [`RotatingCredentials`] to
     /// replace the credentials at run time.
     ///
+    /// This does not authenticate node ids. In a system, use
+    /// [`SystemBuilder::tls`](crate::SystemBuilder::tls) instead.
+    ///
     /// Failed handshakes are logged; see [`telemetry`](crate::telemetry). Requires the `tls-ring`
     /// or `tls-aws-lc` feature.
     ///

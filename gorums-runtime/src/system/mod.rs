@@ -26,6 +26,8 @@ use crate::client::node_state::Connectivity;
 use crate::client::stream::ReverseService;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::Credentials;
+#[cfg(feature = "_tls-any")]
+use crate::observe::telemetry;
 use crate::rpc::NodeId;
 use crate::server::Server;
 use crate::server::accept::Incoming;
@@ -131,7 +133,8 @@ impl System {
         self.0.address
     }
 
-    /// Returns the manager of the connections to the members.
+    /// Returns the manager of the connections to the members. Its nodes are the members, so adding
+    /// or removing a node changes them too.
     pub fn manager(&self) -> &Manager {
         &self.0.manager
     }
@@ -364,6 +367,8 @@ impl System {
         #[cfg(feature = "_tls-any")]
         if let Some(tls) = &self.0.tls {
             server.tls = Some(tls.credentials.clone());
+        } else if server.tls.is_some() {
+            telemetry::node_ids_unverified();
         }
 
         // Join first, so that the handlers of reverse calls also see the membership.

@@ -36,8 +36,11 @@ impl ManagerBuilder {
     /// # }
     /// ```
     pub fn serve(self, services: impl Servable<Router>) -> Self {
+        let router = services.into_service();
+        router.check_interceptors();
+
         let service = ReverseService::default();
-        service.begin(services.into_service().reverse_server());
+        service.begin(router.reverse_server());
         self.reverse_service(service)
     }
 }

@@ -92,6 +92,10 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     ) -> impl Future<Output = Result<AnyMessage, Status>> + Send {
         next.run(call)
     }
+
+    /// Receives the full names of the served methods when a server starts. For `AllowedPeers`.
+    #[doc(hidden)]
+    fn check_served_methods(&self, _methods: &[&str]) {}
 }
 
 /// Placeholder descriptor for calls to unknown methods.
@@ -99,6 +103,8 @@ pub(crate) static UNKNOWN: MethodDescriptor = MethodDescriptor::new("/unknown/Un
 
 /// A dyn-compatible [`ServerInterceptor`].
 trait DynInterceptor: Send + Sync {
+    fn check_served_methods(&self, methods: &[&str]);
+
     fn admit(&self, context: &Context) -> Result<(), Status>;
 
     fn intercept<'a>(
@@ -109,6 +115,10 @@ trait DynInterceptor: Send + Sync {
 }
 
 impl<I: ServerInterceptor> DynInterceptor for I {
+    fn check_served_methods(&self, methods: &[&str]) {
+        ServerInterceptor::check_served_methods(self, methods);
+    }
+
     fn admit(&self, context: &Context) -> Result<(), Status> {
         ServerInterceptor::admit(self, context.method(), context)
     }
@@ -172,6 +182,13 @@ impl Interceptors {
     #[cfg(feature = "_tls-any")]
     pub(crate) fn set_quota(chain: &mut Option<Self>, quota: HandlerQuota) {
         Arc::make_mut(&mut chain.get_or_insert_default().0).quota = Some(quota);
+    }
+
+    /// Shows the full names of the served `methods` to each interceptor.
+    pub(crate) fn check_served_methods(&self, methods: &[&str]) {
+        for interceptor in &self.0.interceptors {
+            interceptor.check_served_methods(methods);
+        }
     }
 
     /// Returns the semaphore that limits the handlers of a call's identity, if there is one.

@@ -177,6 +177,11 @@ impl<S> ReplicaServer<S> {
 }
 
 impl Replica {
+    /// Returns the full names of the methods, in any order.
+    pub(super) fn method_names(&self) -> impl Iterator<Item = &'static str> {
+        self.plain.values().map(|(method, ..)| method.full_name())
+    }
+
     pub(crate) fn answer(
         &self,
         request: http::Request<Body>,
