@@ -1,5 +1,6 @@
 //! Systems of peers.
 
+mod access;
 mod clients;
 mod deployment;
 mod identity;

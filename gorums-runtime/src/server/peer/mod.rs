@@ -23,6 +23,7 @@ use tonic::transport::server::TcpConnectInfo;
 #[cfg(feature = "_tls-any")]
 use tonic::transport::server::TlsConnectInfo;
 
+use self::auth::Claim;
 use crate::client::node::Node;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{PeerCertificate, PeerCertificates};
@@ -44,8 +45,9 @@ pub(crate) enum CallbackNode {
 pub(crate) struct Peer {
     pub(super) metadata: MetadataMap,
     pub(super) extensions: Extensions,
-    /// The client's id, if it is a member of the server's system.
+    /// The client's id, if it was a member of the server's system when the request arrived.
     pub(super) member: Option<NodeId>,
+    claim: Option<Claim>,
     pub(crate) address: Option<SocketAddr>,
     /// The totals of the client's node stream, if it has asked for receipts.
     pub(crate) receipts: Option<Arc<Receipts>>,
@@ -58,13 +60,15 @@ impl Peer {
     /// Splits `request` into the client's details and the message.
     pub(crate) fn of<T>(request: Request<T>) -> (Self, T) {
         let address = address(request.extensions());
-        let (metadata, extensions, message) = request.into_parts();
+        let (metadata, mut extensions, message) = request.into_parts();
         let member = extensions.get().map(|&Member(id)| id);
+        let claim = extensions.remove();
 
         let peer = Self {
             metadata,
             extensions,
             member,
+            claim,
             address,
             receipts: None,
             #[cfg(feature = "_tls-any")]
@@ -73,13 +77,22 @@ impl Peer {
         (peer, message)
     }
 
+    /// Returns the client's id, if it is a member of the server's system now.
+    #[inline]
+    pub(super) fn current_member(&self) -> Option<NodeId> {
+        match &self.claim {
+            Some(claim) => claim.member(&self.extensions),
+            None => self.member,
+        }
+    }
+
     pub(crate) fn add_receipt(&self, receipt: Receipt) {
         if let Some(receipts) = &self.receipts {
             receipts.add(receipt);
         }
     }
 
-    /// Returns whether the client is a member of the server's system.
+    /// Returns whether the client was a member when the request arrived.
     pub(crate) fn is_member(&self) -> bool {
         self.member.is_some()
     }
