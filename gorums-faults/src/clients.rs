@@ -13,6 +13,7 @@ use crate::linearizability::{CheckError, settle_and_check};
 use crate::models::Model;
 use crate::seeds::Failure;
 use crate::trace::{Formats, Level, Trace};
+use crate::unchecked;
 use crate::workload::{Environment, KindCheck, Recovery, Workload, kind_of};
 
 pub(crate) const DEFAULT_PAUSE: Duration = Duration::from_millis(20);
@@ -212,7 +213,16 @@ impl<C: Client> Clients<C> {
         let trace = Trace::new(Level::Faults, Formats::default());
         let workload = Workload::new(&self, &trace, KindCheck::Skip);
         let result = workload.run(environment).await;
-        workload.check(result)
+        let history = workload.check(result)?;
+
+        let has_outcome = history
+            .entries()
+            .iter()
+            .any(|entry| entry.returned.is_some());
+        if self.has_checks() && !has_outcome {
+            unchecked::warn_of_empty_history();
+        }
+        Ok(history)
     }
 
     pub(crate) fn names_kinds(&self) -> bool {

@@ -16,6 +16,9 @@ const CLIENT_ID_OFFSET: u32 = 1000;
 /// An in-memory cluster with simulated disks, for tests that script their own faults. Dropping it
 /// kills the replicas.
 ///
+/// Start it within [`simulate`](crate::simulate), which checks panics and facts. Anywhere else, it
+/// prints a warning.
+///
 /// ```
 /// use gorums_faults::{Cluster, Disk, Failure, simulate};
 /// use gorums_runtime::{NodeId, Server, System};

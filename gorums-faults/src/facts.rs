@@ -10,6 +10,7 @@ use gorums_runtime::facts::Statement;
 
 use crate::seeds::Failure;
 use crate::text::{escape, shorten};
+use crate::unchecked;
 
 const MAX_VALUE_CHARS: usize = 300;
 
@@ -108,14 +109,18 @@ impl ClusterFacts {
         if cluster != self.current() {
             return;
         }
-        let Some(facts) = &mut self.facts else {
-            return;
-        };
 
         for statement in statements {
             let Statement::Fact { name, key, value } = statement else {
                 continue;
             };
+            let Some(facts) = &mut self.facts else {
+                unchecked::warn(
+                    "facts are not checked once two clusters overlap; drop a cluster before you start the next",
+                );
+                return;
+            };
+
             if let Err(failure) = facts.state(&author, now, subject(name, &key), value) {
                 self.disagreement.get_or_insert(failure);
             }

@@ -17,6 +17,7 @@ use crate::executor::{Clock, Executor, Executors, MainFuture, capture, ensure_ho
 use crate::facts::ClusterFacts;
 use crate::host::Host;
 use crate::seeds::Failure;
+use crate::unchecked;
 use crate::watchdog::Watchdog;
 
 const TICK: Duration = Duration::from_millis(1);
@@ -81,10 +82,18 @@ pub fn simulate<T>(simulation: impl Future<Output = Result<T, Failure>>) -> Resu
 /// hangs.
 pub(crate) fn start_cluster(seed: u64) -> Arc<()> {
     let token = Arc::new(());
-    with_spawner(|spawner| {
+    let announced = with_spawner(|spawner| {
         spawner.seed = seed;
         spawner.facts.add_cluster(&token);
     });
+
+    match announced {
+        // A replica can start blocking work before its first step.
+        Some(()) => ensure_hook(),
+        None => unchecked::warn(
+            "a `Cluster` outside `simulate` ignores panics and facts; run the test within `simulate`",
+        ),
+    }
     token
 }
 

@@ -10,10 +10,10 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{panic, thread};
 
-use crate::env;
 use crate::linearizability::CheckError;
 use crate::text::escape_lines;
 use crate::watchdog::Watchdog;
+use crate::{env, unchecked};
 
 /// The error of a failed run.
 pub type Failure = Box<dyn Error + Send + Sync>;
@@ -104,6 +104,10 @@ pub(crate) fn first_failure(
     seeds: &Seeds,
     run: &(dyn Fn(u64) -> Result<(), Failure> + Sync),
 ) -> Option<(u64, Failure)> {
+    if seeds.count == 0 {
+        unchecked::warn("no seeds were run, so nothing was checked");
+    }
+
     let search = Search {
         run,
         first: seeds.first,
@@ -117,7 +121,12 @@ pub(crate) fn first_failure(
     let processors = thread::available_parallelism().map_or(1, NonZero::get);
     thread::scope(|scope| {
         let threads: Vec<_> = (0..processors)
-            .map(|_| scope.spawn(|| search.work()))
+            .map(|_| {
+                // Warnings take the name of their test from the thread.
+                let builder = thread::Builder::new().name(unchecked::test_name());
+                let spawned = builder.spawn_scoped(scope, || search.work());
+                spawned.expect("the OS can start a thread for each processor")
+            })
             .collect();
         let failures = threads.into_iter().filter_map(|thread| {
             thread

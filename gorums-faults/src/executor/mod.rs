@@ -17,6 +17,8 @@ use futures::FutureExt;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::{Instant, advance};
 
+use crate::unchecked;
+
 pub(crate) use clock::Clock;
 use clock::Reading;
 pub use clock::wall_clock;
@@ -91,8 +93,10 @@ fn round_to_alignment(gap: Duration) -> Duration {
 }
 
 fn builder() -> Builder {
+    let test = unchecked::test_name();
     let mut builder = Builder::new_current_thread();
     builder
+        .on_thread_start(move || unchecked::watch_blocking_thread(&test))
         .enable_time()
         .start_paused(true)
         .event_interval(MAX_POLLS_PER_ROUND);

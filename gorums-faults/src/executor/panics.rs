@@ -7,8 +7,8 @@ use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 use std::sync::{Arc, Mutex, Weak};
 use std::{ptr, thread};
 
-use crate::seeds;
 use crate::sync::lock;
+use crate::{seeds, unchecked};
 
 thread_local! {
     static IS_CAPTURING: Cell<bool> = const { Cell::new(false) };
@@ -132,11 +132,15 @@ fn wrap(previous: Hook, forwards: bool, token: Arc<()>) -> Hook {
         // Moves the token into the hook, so that they are dropped together.
         let _owned = &token;
 
+        let location = info.location().map(|location| format!(" ({location})"));
+        let location = location.unwrap_or_default();
+        let text = message(info.payload()).to_owned() + &location;
         if IS_CAPTURING.get() {
-            let location = info.location().map(|location| format!(" ({location})"));
-            let text = message(info.payload()).to_owned() + &location.unwrap_or_default();
             FIRST_PANIC.set(FIRST_PANIC.take().or(Some(text)));
+        } else {
+            unchecked::warn_of_panic(&location, &text);
         }
+
         if forwards || !IS_CAPTURING.get() {
             previous(info);
         }

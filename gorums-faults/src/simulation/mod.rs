@@ -32,8 +32,8 @@ use crate::seeds::{self, Failure};
 use crate::sync::lock;
 use crate::text::escape_lines;
 use crate::trace::{Formats, Level, Trace};
-use crate::watchdog;
 use crate::workload::{KindCheck, KindReport, Workload};
+use crate::{unchecked, watchdog};
 
 use plan::{Plan, Settings};
 use report::FailedRun;
@@ -290,9 +290,9 @@ impl<C: Client> Simulation<C> {
         let Some((seed, failure)) = first_failure else {
             let summary = lock(&summary);
             if let Some(warning) = summary.warning() {
-                // The test harness hides the output of a test that passes.
-                watchdog::report(&format!("warning: {}: {warning}", report::test_name()));
+                unchecked::warn(&warning);
             }
+            summary.warn_if_unchecked();
             println!("{summary}");
             return;
         };
@@ -346,6 +346,7 @@ impl<C: Client> Simulation<C> {
         if let Ok(history) = &result {
             let mut summary = Summary::default();
             summary.add(&plan, &self.clients, history, &trace, KindReport::default());
+            summary.warn_if_unchecked();
             if let Some(warning) = summary.warning() {
                 eprintln!("warning: SEED={seed}: {warning}");
             }

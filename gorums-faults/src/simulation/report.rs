@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{fs, io, thread};
+use std::{fs, io};
 
 use super::plan::Plan;
 use super::shrink::shrink;
@@ -13,6 +13,7 @@ use crate::seeds::{self, Failure};
 use crate::text::escape;
 use crate::timeline::Timeline;
 use crate::trace::{Explanation, Focus, Level, Trace};
+use crate::unchecked::test_name;
 use crate::workload::{InvariantFailed, NotRecovered};
 use crate::{env, watchdog};
 
@@ -190,13 +191,4 @@ fn write_file(dir: &Path, seed: u64, extension: &str, content: &str) -> io::Resu
     fs::create_dir_all(dir)?;
     fs::write(&path, content)?;
     Ok(path)
-}
-
-/// Returns a file name for the current test. The test harness names each thread after its test.
-pub(super) fn test_name() -> String {
-    let name = thread::current()
-        .name()
-        .unwrap_or("seed")
-        .replace("::", "-");
-    name.replace(|c: char| !c.is_alphanumeric() && c != '-', "_")
 }

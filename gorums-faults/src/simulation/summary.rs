@@ -8,6 +8,7 @@ use crate::clients::{Client, Clients, HistoryOf};
 use crate::seeds::Failure;
 use crate::text::{escape_lines, shorten};
 use crate::trace::Trace;
+use crate::unchecked;
 use crate::workload::{KindReport, MIN_LOSSES};
 
 const MAX_KINDS_CHARS: usize = 200;
@@ -94,6 +95,21 @@ impl Summary {
             .map(|_| "wrong clock".to_owned());
         for name in trace.faults().iter().map(ToString::to_string).chain(clocks) {
             *self.faults.entry(name).or_default() += 1;
+        }
+    }
+
+    /// Warns of the runs whose histories were not checked.
+    pub(super) fn warn_if_unchecked(&self) {
+        if self.has_checks && self.returned.iter().all(|&count| count == 0) {
+            unchecked::warn_of_empty_history();
+        }
+
+        if self.undecided > 0 {
+            unchecked::warn(&format!(
+                "{} of {} seeds were undecided, and pass because their faults are extreme; use more keys, or write each value only once",
+                self.undecided,
+                self.undecided + self.returned.len(),
+            ));
         }
     }
 

@@ -16,16 +16,18 @@
 //! }
 //! ```
 //!
-//! Leave these calls in production code. Outside a simulation, each reads one thread-local flag and
-//! formats nothing. The arguments are still evaluated, so pass references, or guard an expensive
-//! one with [`are_checked`].
+//! Leave these calls in production code. Outside a simulation, each reads only thread-local flags
+//! and formats nothing. The arguments are still evaluated, so pass references, or guard an
+//! expensive one with [`are_checked`].
 
 use std::cell::{Cell, RefCell};
 use std::fmt::{Debug, Display};
+use std::panic::Location;
 
 thread_local! {
     static ARE_CHECKED: Cell<bool> = const { Cell::new(false) };
     static STATEMENTS: RefCell<Vec<Statement>> = const { RefCell::new(Vec::new()) };
+    static ON_UNCHECKED: Cell<Option<fn(&Location<'_>)>> = const { Cell::new(None) };
 }
 
 /// States that the fact `name` has this `value` for `key`, everywhere and forever.
@@ -37,6 +39,7 @@ thread_local! {
 /// Keys and values are compared by their `Debug` output. That of a `HashMap` or `HashSet` has a
 /// random order, so use a `BTreeMap` or `BTreeSet`.
 #[inline]
+#[track_caller]
 pub fn agree(name: &'static str, key: impl Debug, value: impl Debug) {
     if are_checked() {
         let key = format!("{key:?}");
@@ -51,7 +54,7 @@ pub fn agree(name: &'static str, key: impl Debug, value: impl Debug) {
 /// Frequent notes dilute both.
 #[inline]
 pub fn note(text: impl Display) {
-    if are_checked() {
+    if ARE_CHECKED.get() {
         push(Statement::Note(text.to_string()));
     }
 }
@@ -59,7 +62,11 @@ pub fn note(text: impl Display) {
 /// Returns whether the calling code runs in a simulation that checks facts.
 #[inline]
 #[must_use]
+#[track_caller]
 pub fn are_checked() -> bool {
+    if let Some(report) = ON_UNCHECKED.get() {
+        report(Location::caller());
+    }
     ARE_CHECKED.get()
 }
 
@@ -102,6 +109,13 @@ pub fn collect<T>(run: impl FnOnce() -> T) -> (T, Vec<Statement>) {
     };
     let output = run();
     (output, STATEMENTS.take())
+}
+
+/// Makes this thread pass the location of each fact, or of its guard, to `report`. For the threads
+/// whose statements `gorums-faults` cannot collect.
+#[doc(hidden)]
+pub fn on_unchecked(report: fn(&Location<'_>)) {
+    ON_UNCHECKED.set(Some(report));
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ mod facts;
 mod output;
 mod processes;
 mod progress;
+mod unchecked;
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

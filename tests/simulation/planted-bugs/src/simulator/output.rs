@@ -24,13 +24,23 @@ pub(super) struct Output {
 /// Runs `body` in a child process with these environment variables, by running the current test
 /// again.
 pub(super) fn output_of(variables: &[(&str, &str)], body: fn()) -> Output {
+    run_child(&["--nocapture"], variables, body)
+}
+
+/// Like [`output_of`], but without the output that the test harness hides.
+pub(super) fn visible_output_of(body: fn()) -> Output {
+    run_child(&[], &[], body)
+}
+
+fn run_child(flags: &[&str], variables: &[(&str, &str)], body: fn()) -> Output {
     if env::var_os("IS_CHILD").is_some() {
         body();
         process::exit(0);
     }
     let dir = tempfile::tempdir().unwrap();
     let output = Command::new(env::current_exe().unwrap())
-        .args([thread::current().name().unwrap(), "--exact", "--nocapture"])
+        .args([thread::current().name().unwrap(), "--exact"])
+        .args(flags)
         .env_remove("SEED")
         .env_remove("SEEDS")
         .env("IS_CHILD", "1")
@@ -295,8 +305,8 @@ fn operations_name_their_key() {
     );
 }
 
-#[test]
-fn only_ordinary_seeds_fail_as_undecided() {
+/// Returns a simulation whose history the checker cannot decide.
+pub(super) fn undecidable() -> Simulation<impl Client> {
     /// Each order of the lost operations leads to another state, and none explains the outcome 1.
     #[derive(Clone)]
     struct Orders;
@@ -329,13 +339,16 @@ fn only_ordinary_seeds_fail_as_undecided() {
             (*number > 15).then_some(1)
         }
     }
-    let run = |seed| {
-        let clients = Clients::new(1, |_| Losing)
-            .model(Orders)
-            .pause(Duration::from_millis(50));
-        Simulation::new(1, |_, disk| abd::Replica::start(disk, None), clients).run(seed)
-    };
-    assert!((0..10).any(|seed| run(seed).is_ok()));
+
+    let clients = Clients::new(1, |_| Losing)
+        .model(Orders)
+        .pause(Duration::from_millis(50));
+    Simulation::new(1, |_, disk| abd::Replica::start(disk, None), clients)
+}
+
+#[test]
+fn ordinary_seeds_fail_as_undecided() {
+    let run = |seed| undecidable().run(seed);
     let failure = (0..10).find_map(|seed| run(seed).err()).unwrap();
     assert_contains(&failure.to_string(), &["undecided"]);
 }
