@@ -13,10 +13,11 @@ use gorums_runtime::facts;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-use crate::executor::{Clock, Executor, Executors, MainFuture, capture, ensure_hook};
+use crate::executor::{Clock, Executor, Executors, MainFuture, capture, ensure_hook, panics};
 use crate::facts::ClusterFacts;
 use crate::host::Host;
 use crate::seeds::Failure;
+use crate::text::escape;
 use crate::unchecked;
 use crate::watchdog::Watchdog;
 
@@ -73,9 +74,20 @@ impl Process {
 /// checked from the start of a cluster until the start of the next, and not at all if two clusters
 /// overlap.
 pub fn simulate<T>(simulation: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    ensure_hook();
     let mut output = None;
-    run(Box::pin(async { output = Some(simulation.await) }))?;
-    output.expect("the test ran to completion")
+    let test = Box::pin(async { output = Some(simulation.await) });
+    let (result, caught) = panics::observe(|| run(test));
+    result?;
+    let output = output.expect("the test ran to completion")?;
+
+    if let Some(panic) = caught {
+        unchecked::warn(&format!(
+            "a panic outside the replicas of a `Cluster` fails the test only if the test unwraps its task's result: {}",
+            escape(&panic)
+        ));
+    }
+    Ok(output)
 }
 
 /// Announces a cluster that exists as long as the returned token. Its seed is reported if the test
@@ -87,12 +99,10 @@ pub(crate) fn start_cluster(seed: u64) -> Arc<()> {
         spawner.facts.add_cluster(&token);
     });
 
-    match announced {
-        // A replica can start blocking work before its first step.
-        Some(()) => ensure_hook(),
-        None => unchecked::warn(
+    if announced.is_none() {
+        unchecked::warn(
             "a `Cluster` outside `simulate` ignores panics and facts; run the test within `simulate`",
-        ),
+        );
     }
     token
 }

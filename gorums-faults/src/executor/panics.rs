@@ -15,6 +15,8 @@ thread_local! {
     /// Whether [`contain`] has caught the first panic.
     static IS_CONTAINED: Cell<bool> = const { Cell::new(false) };
     static FIRST_PANIC: Cell<Option<String>> = const { Cell::new(None) };
+    /// The latest panic outside [`capture`].
+    static UNCAPTURED: Cell<Option<String>> = const { Cell::new(None) };
 }
 
 type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
@@ -67,6 +69,15 @@ pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Res
         message,
         is_contained: IS_CONTAINED.take(),
     })
+}
+
+/// Calls `run`, and also returns the last panic that was caught in it outside [`capture`].
+///
+/// Call [`ensure_hook`] first.
+pub(crate) fn observe<T>(run: impl FnOnce() -> T) -> (T, Option<String>) {
+    UNCAPTURED.set(None);
+    let output = run();
+    (output, UNCAPTURED.take())
 }
 
 /// Runs a destructor without unwinding. The enclosing [`capture`] still fails if it panics.
@@ -139,6 +150,8 @@ fn wrap(previous: Hook, forwards: bool, token: Arc<()>) -> Hook {
             FIRST_PANIC.set(FIRST_PANIC.take().or(Some(text)));
         } else {
             unchecked::warn_of_panic(&location, &text);
+            // The thread's locals may have been destroyed.
+            let _ = UNCAPTURED.try_with(|latest| latest.set(Some(text)));
         }
 
         if forwards || !IS_CAPTURING.get() {

@@ -79,6 +79,19 @@ fn guarded_fact_in_spawn_blocking_of_a_cluster_causes_a_warning() {
 }
 
 #[test]
+fn panic_in_a_task_of_the_test_causes_a_warning() {
+    assert_one_warning(&["stale read"], || {
+        simulate(async {
+            let _cluster = Cluster::start(1, 0, replica).await?;
+            tokio::spawn(async { panic!("stale read") });
+            tokio::time::sleep(Duration::from_millis(10)).await;
+            Ok(())
+        })
+        .unwrap();
+    });
+}
+
+#[test]
 fn cluster_outside_simulate_causes_a_warning() {
     assert_one_warning(&["outside `simulate`"], || {
         let mut builder = tokio::runtime::Builder::new_current_thread();
