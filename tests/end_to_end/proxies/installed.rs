@@ -6,9 +6,10 @@ mod process;
 use std::future::poll_fn;
 use std::time::Duration;
 
+use futures::channel::mpsc;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use gorums_runtime::{Server, Transport};
+use gorums_runtime::{Server, System, Transport};
 use prost::bytes::Bytes;
 use tests::golden::streaming::Chunk;
 use tests::golden::streaming::transfer_gorums::{TransferNode, TransferReplicaServer};
@@ -172,4 +173,27 @@ async fn cancelled_upload_does_not_look_complete() {
         upload.abort();
         assert_eq!(events.next().await, "Cancelled");
     }
+}
+
+#[tokio::test]
+async fn request_for_another_member_is_refused() {
+    on_both(async |transport| {
+        for kind in Kind::installed() {
+            let mut cluster = Cluster::start(0);
+            let (sockets, incoming) = mpsc::unbounded();
+            let system = System::builder(7, [(7, "127.0.0.1:1")]).accept(incoming);
+            let system = system.await.expect("a member");
+            let _running = system.serve(cluster.router(1)).expect("it serves");
+
+            let accept = move |socket| sockets.unbounded_send(Ok(socket)).expect("it serves");
+            let proxy = Running::in_front_of(kind, accept).await;
+            let builder = proxy.client().transport(transport).check_node_ids();
+            let (_manager, node) = connect(builder).await;
+
+            let error = node.call(request(1)).await.expect_err("another member");
+            assert!(!error.may_be_handled(), "{error}");
+            assert_eq!(cluster.past_events(), []);
+        }
+    })
+    .await;
 }

@@ -4,6 +4,7 @@ use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
 
+use futures::future::join_all;
 use futures::{StreamExt, stream};
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::testing::{self, Systems};
@@ -15,6 +16,7 @@ use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
 use tests::numbered_replica::{Cluster, request, wish};
 use tests::{MS, SECOND, on_both};
+use tokio::sync::watch;
 use tokio::time::sleep;
 use tonic::Code;
 use tonic::metadata::MetadataMap;
@@ -26,10 +28,6 @@ const CLIENT: NodeId = NodeId::new(100);
 
 /// A name of member 2 that resolves to the address of member 3.
 const STALE_NAME: &str = "two.test:4000";
-
-fn with_stale_name(builder: ManagerBuilder, address: SocketAddr) -> ManagerBuilder {
-    builder.resolver(move |_| ready(io::Result::Ok(vec![address])))
-}
 
 /// Three members, of which member 2 is down.
 struct Members {
@@ -65,15 +63,16 @@ impl Members {
         }
     }
 
-    fn address_of_three(&self) -> SocketAddr {
-        let node = self.systems.system(ONE).manager().node(THREE).unwrap();
+    fn address(&self, id: NodeId) -> SocketAddr {
+        let node = self.systems.system(ONE).manager().node(id).unwrap();
         node.socket_address().unwrap()
     }
 
     /// Returns a client whose only node is 2, under its stale name.
     async fn client(&self, configure: impl FnOnce(ManagerBuilder) -> ManagerBuilder) -> Manager {
         let builder = self.systems.client(CLIENT).transport(self.transport);
-        let builder = with_stale_name(builder, self.address_of_three());
+        let address = self.address(THREE);
+        let builder = builder.resolver(move |_| ready(io::Result::Ok(vec![address])));
         let manager = configure(builder).connect_lazy().await.unwrap();
         manager.set_nodes([(TWO, STALE_NAME)]).unwrap();
         manager
@@ -136,6 +135,32 @@ async fn two_way_calls_are_refused_as_unhandled() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn overlapping_calls_are_each_refused_until_the_name_is_corrected() {
+    on_both(async |transport| {
+        let mut members = Members::start(transport).await;
+        let (dns, record) = watch::channel(members.address(THREE));
+        let resolve = move |_| ready(io::Result::Ok(vec![*record.borrow()]));
+        let client = members
+            .client(|builder| builder.check_node_ids().resolver(resolve))
+            .await;
+        let node = NumberedNode::new(client.node(TWO).unwrap());
+
+        let calls = (0..100).map(async |number| {
+            sleep(5 * number * MS).await;
+            assert_refused(&node.call(request(1)).await.unwrap_err());
+        });
+        join_all(calls).await;
+        members.assert_no_handler_ran().await;
+
+        members.systems.start(TWO).await.unwrap();
+        dns.send_replace(members.address(TWO));
+        sleep(10 * SECOND).await;
+        node.call(request(2)).await.unwrap();
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn one_way_messages_are_refused_and_reported() {
     on_both(async |transport| {
         let mut members = Members::start(transport).await;
@@ -180,7 +205,7 @@ async fn stray_stream_does_not_replace_the_healthy_stream_of_its_member() {
     let call = tokio::spawn(async move { node.call(wish(1, Wish::Wait)).await });
     sleep(SECOND).await;
 
-    let address = members.address_of_three().to_string();
+    let address = members.address(THREE).to_string();
     let list = [(TWO, &address), (THREE, &address)];
     system.set_untrusted_members(list).unwrap();
     sleep(10 * SECOND).await;
@@ -193,12 +218,16 @@ async fn stray_stream_does_not_replace_the_healthy_stream_of_its_member() {
 async fn recipient_that_a_handler_has_forwarded_is_ignored() {
     on_both(async |transport| {
         let members = Members::start(transport).await;
-        let mut forwarded = MetadataMap::new();
-        forwarded.insert("gorums-recipient", "1@one.test:4000".parse().unwrap());
+        // In the second case, a proxy has given both requests the same authority.
+        for recipient in ["1@one.test:4000", "5@two.test:4000"] {
+            let mut forwarded = MetadataMap::new();
+            forwarded.insert("gorums-node-id", 5.into());
+            forwarded.insert("gorums-recipient", recipient.parse().unwrap());
 
-        let client = members.client(|builder| builder.metadata(forwarded)).await;
-        let node = NumberedNode::new(client.node(TWO).unwrap());
-        node.call(request(1)).await.unwrap();
+            let client = members.client(|builder| builder.metadata(forwarded)).await;
+            let node = NumberedNode::new(client.node(TWO).unwrap());
+            node.call(request(1)).await.unwrap();
+        }
     })
     .await;
 }

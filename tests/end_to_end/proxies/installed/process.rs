@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, fs, thread};
 
-use gorums_runtime::testing::Link;
+use gorums_runtime::testing::{Link, Socket};
 use gorums_runtime::{ManagerBuilder, Server};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -80,15 +80,17 @@ pub(super) struct Running {
 impl Running {
     /// Starts `server`, and a proxy in front of it.
     pub(super) async fn start(kind: Kind, server: Server) -> Self {
+        Self::in_front_of(kind, serve(server)).await
+    }
+
+    /// Starts a proxy that passes its backend connections to `accept`.
+    pub(super) async fn in_front_of(kind: Kind, accept: impl Fn(Socket) + Send + 'static) -> Self {
         let backend = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let backend_address = backend.local_addr().expect("it is bound").to_string();
         let block = kind.block().replace("127.0.0.1:4001", &backend_address);
         let (back, backend_connections) = (Link::new(), Arc::<AtomicUsize>::default());
-        let (link, count, accept) = (
-            back.clone(),
-            Arc::clone(&backend_connections),
-            serve(server),
-        );
+        let link = back.clone();
+        let count = Arc::clone(&backend_connections);
         tokio::spawn(async move {
             while let Ok((mut socket, _)) = backend.accept().await {
                 count.fetch_add(1, Ordering::Relaxed);
