@@ -18,6 +18,8 @@ use crate::net::dial::Connector;
 use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{Credentials, IdentityRule, PeerCertificate};
+#[cfg(feature = "_tls-any")]
+use crate::observe::telemetry;
 use crate::rpc::NodeId;
 use crate::server::Listener;
 use crate::server::accept::Incoming;
@@ -100,8 +102,8 @@ impl SystemBuilder {
     /// Sets the function that maps a certificate to a node id, replacing the rules of
     /// [`tls`](Self::tls). It returns `None` if the certificate proves no id.
     ///
-    /// The certificate chain has already been verified. `rule` runs for each connection, and for
-    /// each plain gRPC call from a member. A panic counts as `None`.
+    /// The certificate chain has already been verified. `rule` runs for each connection, and may
+    /// run for each call. A panic counts as `None`.
     ///
     /// ```
     /// # fn example(builder: gorums_runtime::SystemBuilder) -> gorums_runtime::SystemBuilder {
@@ -208,6 +210,10 @@ impl SystemBuilder {
             return Err(SystemError::InvalidCluster { name });
         }
 
+        #[cfg(feature = "_tls-any")]
+        if self.credentials.is_none() && matches!(self.proof, IdentityRule::Rule(_)) {
+            telemetry::node_ids_unverified("SystemBuilder::identify_by");
+        }
         #[cfg(feature = "_tls-any")]
         let tls = match self.credentials {
             Some(credentials) => Some(SystemTls::new(credentials, self.proof)?),

@@ -134,7 +134,8 @@ impl System {
     }
 
     /// Returns the manager of the connections to the members. Its nodes are the members, so adding
-    /// or removing a node changes them too.
+    /// or removing a node changes them too. Only [`remove_member`](Self::remove_member) and
+    /// [`set_members`](Self::set_members) also close the node streams that a member has opened.
     pub fn manager(&self) -> &Manager {
         &self.0.manager
     }
@@ -243,8 +244,10 @@ impl System {
         Ok(node)
     }
 
-    /// Removes a member and closes its streams in both directions. It stays in existing
+    /// Removes a member and closes its node streams in both directions. It stays in existing
     /// configurations, where calls to it fail with `Unavailable`. Its id can be added again.
+    ///
+    /// Its running plain gRPC calls continue; see [`Context::peer`](crate::Context::peer).
     ///
     /// # Errors
     ///
@@ -368,7 +371,7 @@ impl System {
         if let Some(tls) = &self.0.tls {
             server.tls = Some(tls.credentials.clone());
         } else if server.tls.is_some() {
-            telemetry::node_ids_unverified();
+            telemetry::node_ids_unverified("Server::tls");
         }
 
         // Join first, so that the handlers of reverse calls also see the membership.

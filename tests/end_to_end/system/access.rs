@@ -6,7 +6,9 @@ use futures::StreamExt;
 use gorums_runtime::interceptors::{AllowedPeers, AnyMessage, Next, ServerCall, ServerInterceptor};
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{self, Systems};
-use gorums_runtime::{CallOptions, Context, MethodDescriptor, NodeId, System, Transport};
+use gorums_runtime::{
+    CallOptions, Context, MethodDescriptor, NodeId, System, SystemBuilder, Transport,
+};
 use tests::authority::Authority;
 use tests::courier::Host;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
@@ -167,6 +169,33 @@ async fn open_stream_gets_a_new_members_id_only_with_its_certificate() {
         node.call(request(2)).await.unwrap();
         assert_eq!(contexts.next().await.peer(), expected);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn host_name_does_not_prove_the_id_of_a_removed_member() {
+    on_both(async |transport| {
+        for remove in REMOVALS {
+            let authority = Authority::new();
+            let configure = move |id, builder: SystemBuilder| {
+                let credentials = authority.credentials(&[&format!("240.0.0.{id}")]);
+                builder
+                    .tls(credentials)
+                    .manager(|manager| manager.transport(transport))
+            };
+            let (report, mut contexts) = Events::channel();
+            let router = Cluster::start(0).router(1).intercept(Contexts(report));
+            let systems = testing::systems_with(2, configure, move |_| router.clone());
+            let systems = systems.await.unwrap();
+
+            send(&systems, 1).await;
+            remove(&systems.system(SERVER));
+            send(&systems, 2).await;
+
+            assert_eq!(contexts.next().await.claimed_id(), Some(CALLER));
+            assert_eq!(contexts.next().await.claimed_id(), None);
+        }
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,7 +5,7 @@ mod clients;
 mod hop;
 mod id_registry;
 
-pub(crate) use auth::{Identity, Member, Members, NonMember};
+pub(crate) use auth::{Identity, Member, Members};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
 pub(crate) use hop::Hop;
@@ -84,6 +84,11 @@ impl Peer {
             Some(claim) => claim.member(&self.extensions),
             None => self.member,
         }
+    }
+
+    /// Returns the id that the client claims, if a non-member may claim it.
+    pub(super) fn non_member_id(&self) -> Option<NodeId> {
+        self.claim.as_ref()?.non_member(&self.extensions)
     }
 
     pub(crate) fn add_receipt(&self, receipt: Receipt) {
