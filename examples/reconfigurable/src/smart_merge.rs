@@ -68,12 +68,15 @@ impl<A: Access> SmartMerge<A> {
             let ahead = front.iter().chain(&known.la_state);
             let joined = ahead.fold(proposal.clone(), |all, it| all.merge(it));
             let joined = self.0.propose(&joined, &Blueprint::default())?;
-            let is_accepted = joined == proposal;
-            proposal = joined;
-            if is_accepted && front.is(&this) {
+
+            if joined != proposal {
+                // Earlier configurations have accepted only the smaller proposal, so another client
+                // could still learn an incomparable blueprint there.
+                proposal = joined;
+                front = Front::new(self.0.configuration());
+            } else if front.is(&this) {
                 return Ok(proposal);
-            }
-            if is_accepted {
+            } else {
                 front.leave(&this);
             }
         }

@@ -5,6 +5,7 @@ mod command_line;
 #[cfg(unix)]
 mod durability;
 mod invariants;
+mod overlap;
 #[cfg(unix)]
 mod processes;
 mod registers;
