@@ -8,6 +8,7 @@ use abd::proto::registers_gorums::RegistersConfiguration;
 use abd::{Client, ClientError};
 use gorums_runtime::quorum::ReadWrite;
 use gorums_runtime::{CallOptions, Manager};
+use harness::omitted::ListCheck;
 use harness::prompt::{self, Answering, Called, CommandError, PromptError};
 use tokio::runtime::Runtime;
 
@@ -21,6 +22,9 @@ const COMMANDS: [(&str, &str); 4] = [
     ("quorums", "print the read and write quorums"),
     ("help", "print this list"),
 ];
+
+const PARTIAL_LIST_ADVICE: &str = "This client's quorums can miss acknowledged writes; give all \
+    clients and replicas the same list.";
 
 /// An error from a prompt command.
 #[derive(Debug, thiserror::Error)]
@@ -58,9 +62,13 @@ pub(crate) fn run(
     let client = Client::new(fastrand::u64(..), replicas, quorums);
     let welcome = format!("{} replicas", manager.configuration().size());
     let called = Called::new(manager, "replica");
-    prompt::run(runtime, &called, &welcome, &COMMANDS, async |words, out| {
+
+    let check = ListCheck::start(runtime, manager, timeout, PARTIAL_LIST_ADVICE);
+    let exit = prompt::run(runtime, &called, &welcome, &COMMANDS, async |words, out| {
         answer(&client, words, out).await
-    })
+    });
+    runtime.block_on(check.finish());
+    exit
 }
 
 async fn answer(client: &Client, words: &[&str], out: &mut impl Write) -> Result<(), Failure> {

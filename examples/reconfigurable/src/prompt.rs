@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use gorums_runtime::{CallOptions, Manager};
+use harness::omitted::ListCheck;
 use harness::prompt::{self, Answering, Called, CommandError, PromptError};
 use reconfigurable::proto::{Algorithm, Blueprint};
 use reconfigurable::{Client, Network, NetworkError, OperationError, Reconfigurable, Session};
@@ -38,6 +39,9 @@ const COMMANDS: [(&str, &str); 7] = [
     ),
     ("help", "print this list"),
 ];
+
+const PARTIAL_LIST_ADVICE: &str = "The smallest ids in --peers are the initial replicas, so this \
+    client can miss writes and changes; list all nodes, even lost and removed ones.";
 
 /// The algorithm of a client.
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -116,9 +120,13 @@ pub(crate) fn run(
     let session = Session::new(fastrand::u64(..), network, initial);
     let register = Client::new(choice.algorithm(), session);
     let called = Called::new(manager, "node");
-    prompt::run(runtime, &called, &welcome, &COMMANDS, async |words, out| {
+
+    let check = ListCheck::start(runtime, manager, timeout, PARTIAL_LIST_ADVICE);
+    let exit = prompt::run(runtime, &called, &welcome, &COMMANDS, async |words, out| {
         answer(&register, words, out).await
-    })
+    });
+    runtime.block_on(check.finish());
+    exit
 }
 
 async fn answer(

@@ -121,3 +121,44 @@ fn peer_lists_may_be_padded_and_repeated() {
     let output = harness::run::run_in(dir.path(), ABD, &arguments, "write k v\n");
     assert_eq!(text(&output.expect("it runs").stdout), "written\n");
 }
+
+#[cfg(unix)]
+#[test]
+fn client_warns_of_omitted_replicas_without_waiting_for_a_hung_one() {
+    use std::os::unix::net::UnixListener;
+    use std::time::{Duration, Instant};
+
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut replicas = Processes::on_sockets(ABD, dir.path(), 3);
+    replicas.restart_all().expect("they serve");
+    let _hung = UnixListener::bind(dir.path().join("4.sock")).expect("a socket");
+
+    // Replica 4 hangs, and replica 5 is down.
+    for (ids, script, omitted) in [
+        (&[3, 1, 2][..], "write k v\n", None),
+        (&[5, 1, 2, 3], "write k v\n", None),
+        (&[1], "write k v\n", Some("2, 3")),
+        (&[2, 3], "", Some("1")),
+        (&[4, 5, 2], "quorums\n", Some("1, 3")),
+        (&[4, 5], "quorums\n", None),
+    ] {
+        let peers = ids.iter().map(|id| format!("{id}=unix:{id}.sock,"));
+        let peers: String = peers.collect();
+        let arguments = ["client", "--timeout", "60000", "--peers", &peers];
+
+        let start = Instant::now();
+        let output = harness::run::run_in(dir.path(), ABD, &arguments, script).expect("it runs");
+        assert!(start.elapsed() < Duration::from_secs(30), "{ids:?}");
+
+        let errors = text(&output.stderr);
+        assert!(output.status.success(), "{ids:?}: {errors}");
+        match omitted {
+            Some(omitted) => {
+                let warning = format!("warning: --peers leaves out {omitted}, which");
+                assert!(errors.starts_with(&warning), "{ids:?}: {errors}");
+                assert_eq!(errors.lines().count(), 1, "{errors}");
+            }
+            None => assert_eq!(errors, "", "{ids:?}"),
+        }
+    }
+}

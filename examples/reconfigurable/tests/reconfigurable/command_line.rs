@@ -107,3 +107,28 @@ fn new_process_finds_the_current_replicas() {
     let read = client("read\n");
     assert_eq!(text(&read.stdout), "v\n", "{}", text(&read.stderr));
 }
+
+#[cfg(unix)]
+#[test]
+fn client_warns_of_an_omitted_initial_node() {
+    use harness::processes::Processes;
+    use harness::run::run_in;
+
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut nodes = Processes::on_sockets(RECONFIGURABLE, dir.path(), 4);
+    nodes.restart_all().expect("they serve");
+    nodes.kill(0).expect("it runs");
+    let client = |peers: &[peer::Peer], script: &str| {
+        let peers = peer::argument(peers);
+        let arguments = ["client", "--timeout", "10000", "--peers", &peers];
+        run_in(dir.path(), RECONFIGURABLE, &arguments, script).expect("it runs")
+    };
+
+    let complete = client(nodes.peers(), "write v\nchange +4 -1\n");
+    assert_eq!(text(&complete.stderr), "");
+
+    let partial = client(&nodes.peers()[1..], "read\n");
+    let errors = text(&partial.stderr);
+    assert!(errors.contains("--peers leaves out 1, which"), "{errors}");
+    assert!(partial.status.success());
+}
