@@ -68,11 +68,11 @@ impl Committee {
         vote.check(&member.vote_key, self.epoch, order)
     }
 
-    /// Returns the order of `certificate`, if two thirds of the stake have signed it.
+    /// Returns the order of `certificate`, if its owner and two thirds of the stake have signed it.
     ///
     /// # Errors
     ///
-    /// If a signature is not valid, or they are too few.
+    /// If the certificate names another epoch, a signature is not valid, or the votes are too few.
     pub fn check<'a>(&self, certificate: &'a Certificate) -> Result<&'a Order, Status> {
         let voters: Vec<_> = certificate
             .signatures
@@ -86,6 +86,17 @@ impl Committee {
             .filter(|_| self.two_thirds.is_quorum_of(&voters));
         let order =
             order.ok_or_else(|| Status::invalid_argument("the certificate is incomplete"))?;
+
+        if certificate.epoch != self.epoch {
+            return Err(Status::unauthenticated(format!(
+                "the certificate names epoch {}, not {}; check it with that epoch's committee",
+                certificate.epoch, self.epoch
+            )));
+        }
+
+        // The voters' keys may have leaked since their epoch, so votes do not prove consent.
+        order.check()?;
+
         for (&id, signature) in &certificate.signatures {
             let (balance, signature) = (certificate.balance, signature.clone());
             self.check_vote(NodeId::new(id), order, &Vote { balance, signature })?;

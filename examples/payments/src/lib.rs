@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod committee;
+mod overlap;
 mod signing;
 mod validator;
 mod wallet;
@@ -11,5 +12,6 @@ pub mod proto {
 }
 
 pub use committee::{Committee, Member};
+pub use overlap::OverlapError;
 pub use validator::{INITIAL_BALANCE, Validator};
 pub use wallet::{PaymentError, Wallet};

@@ -1,14 +1,15 @@
 //! An honest validator.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ed25519_dalek::SigningKey;
 use gorums_runtime::server::Semaphore;
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Context, facts};
+use gorums_runtime::{Context, NodeId, facts};
 
 use crate::committee::Committee;
+use crate::overlap::OverlapError;
 use crate::proto::validator_gorums::ValidatorReplica;
 use crate::proto::{Certificate, Order, Vote};
 
@@ -28,7 +29,7 @@ pub struct Validator {
 struct State {
     epoch: u64,
     /// The committee of each epoch so far. A wallet may present an old certificate.
-    committees: HashMap<u64, Arc<Committee>>,
+    committees: BTreeMap<u64, Arc<Committee>>,
     accounts: HashMap<Vec<u8>, Account>,
 }
 
@@ -59,7 +60,7 @@ impl Validator {
     pub fn new(key: SigningKey, committee: Arc<Committee>) -> Self {
         let state = Mutex::new(State {
             epoch: committee.epoch,
-            committees: HashMap::from([(committee.epoch, committee)]),
+            committees: BTreeMap::from([(committee.epoch, committee)]),
             accounts: HashMap::new(),
         });
         Self {
@@ -88,7 +89,29 @@ impl Validator {
         }
     }
 
-    /// Starts the epoch of `committee`.
+    /// Starts the epoch of `committee`, if it passes [`Committee::check_overlap`] with every
+    /// earlier committee. `successors` lists all replacements since the first epoch.
+    ///
+    /// # Errors
+    ///
+    /// See [`OverlapError`]. The validator then stays in its epoch.
+    pub fn try_enter(
+        &self,
+        committee: Arc<Committee>,
+        successors: &[(NodeId, NodeId)],
+    ) -> Result<(), OverlapError> {
+        // Certificates never expire, and a series of safe changes can add up to an unsafe one.
+        let committees = self.state().committees.clone();
+        for earlier in committees.values() {
+            committee.check_overlap(earlier, successors)?;
+        }
+
+        self.enter(committee);
+        Ok(())
+    }
+
+    /// Starts the epoch of `committee` without the check of [`try_enter`](Self::try_enter). If that
+    /// check would fail, two epochs may certify conflicting orders.
     pub fn enter(&self, committee: Arc<Committee>) {
         let mut state = self.state();
         state.epoch = committee.epoch;
@@ -145,13 +168,19 @@ impl ValidatorReplica for Validator {
         let balance = certificate.balance;
         let check = move || committee.check(&certificate).cloned();
         let order = self.verify(ctx, check).await?;
+        let Some(sequence) = order.sequence.checked_add(1) else {
+            return Err(Status::invalid_argument(
+                "the sequence number has reached the maximum; use a new account",
+            ));
+        };
+
         facts::agree("payment", (&order.account, order.sequence), order.amount);
         let mut state = self.state();
         let account = state.accounts.entry(order.account.clone()).or_default();
         // A certificate has the whole state of its account, so it also makes up for earlier ones.
         if order.sequence >= account.sequence {
             *account = Account {
-                sequence: order.sequence + 1,
+                sequence,
                 balance,
                 locked: None,
                 paid: Some(order.amount),

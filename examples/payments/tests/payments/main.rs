@@ -1,5 +1,6 @@
 //! The payments against faulty validators.
 
+mod epochs;
 mod faulty;
 mod guide;
 mod network;

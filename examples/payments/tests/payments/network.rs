@@ -236,8 +236,9 @@ async fn payments_continue_in_the_next_epoch_despite_a_bad_address() -> Result {
         let next = Arc::new(Committee::new(1, members.into())?);
         network.committee = Arc::clone(&next);
         network.serve(5, network.validators[0].successor(key(5)), None)?;
+        let successors = [(NodeId::new(1), NodeId::new(5))];
         for validator in &network.validators[1..] {
-            validator.enter(Arc::clone(&next));
+            validator.try_enter(Arc::clone(&next), &successors)?;
         }
 
         credentials.replace(next.credentials().build()?)?;
