@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use gorums_quorum::NodeSet;
 
-use crate::candidates::{Candidate, candidates};
+use crate::candidates::{Candidate, Candidates, candidates};
 use crate::program::{Optimum, Program};
 use crate::{Bounds, Error, Kind, Metric, ReadFractions, Strategy, System};
 
@@ -67,20 +67,30 @@ impl Question {
     /// * [`Error::TooLarge`] if there are too many sets to enumerate the `f`-resilient ones.
     /// * [`Error::Solver`] if the inputs differ too much in magnitude for the solver.
     pub fn best<N: Ord + Clone + Display>(&self, system: &System<N>) -> Result<Strategy<N>, Error> {
-        self.strategy(system, Ties::Break)
+        let reads = self.candidates(system, Kind::Read)?;
+        let writes = self.candidates(system, Kind::Write)?;
+        self.strategy(system, &reads, &writes, Ties::Break)
     }
 
-    /// Computes an optimal strategy.
+    /// Returns the sets of nodes that a strategy can use for `kind`.
+    pub(crate) fn candidates<N: Ord + Clone + Display>(
+        &self,
+        system: &System<N>,
+        kind: Kind,
+    ) -> Result<Candidates, Error> {
+        let latencies_matter =
+            self.optimize == Metric::Latency || self.bounds.most(Metric::Latency).is_some();
+        candidates(system, kind, self.f, latencies_matter)
+    }
+
+    /// Computes the best strategy that uses only the given candidates.
     pub(crate) fn strategy<N: Ord + Clone + Display>(
         &self,
         system: &System<N>,
+        reads: &Candidates,
+        writes: &Candidates,
         ties: Ties,
     ) -> Result<Strategy<N>, Error> {
-        let latencies_matter =
-            self.optimize == Metric::Latency || self.bounds.most(Metric::Latency).is_some();
-        let reads = candidates(system, Kind::Read, self.f, latencies_matter)?;
-        let writes = candidates(system, Kind::Write, self.f, latencies_matter)?;
-
         let program = Program {
             reads: &reads.list,
             writes: &writes.list,

@@ -8,7 +8,7 @@ use gorums_quorum::{Quorums, ReadWrite};
 
 use crate::optimize::Ties;
 use crate::trees::{Tree, Trees};
-use crate::{Error, Node, Question, Strategy, System};
+use crate::{Error, Kind, Node, Question, Strategy, System};
 
 /// The fraction by which a system must beat the best so far. A smaller difference counts as a tie,
 /// and the earlier system stays.
@@ -221,10 +221,8 @@ impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
         );
 
         let question = &self.search.question;
-        match question.strategy(&system, Ties::Ignore) {
+        match self.strategy(&system) {
             Ok(strategy) => {
-                self.is_truncated |= !strategy.is_optimal();
-
                 let value = strategy.metric(question.optimize, &question.reads);
                 let is_better = self
                     .best
@@ -239,12 +237,27 @@ impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
                 }
             }
             Err(error) => {
+                // Every tree has quorums, so only the limit can make a system empty.
                 self.is_truncated |= matches!(
                     error,
-                    Error::TooLarge { .. } | Error::TooSlow { .. } | Error::Solver { .. }
+                    Error::Empty { .. }
+                        | Error::TooLarge { .. }
+                        | Error::TooSlow { .. }
+                        | Error::Solver { .. }
                 );
                 self.closest.get_or_insert(error);
             }
         }
+    }
+
+    /// Computes the system's best strategy, and records whether candidates were missing.
+    fn strategy(&mut self, system: &System<N>) -> Result<Strategy<N>, Error> {
+        let question = &self.search.question;
+        let reads = question.candidates(system, Kind::Read)?;
+        let writes = question.candidates(system, Kind::Write)?;
+
+        // A missing candidate could improve the strategy, or meet a bound that seems unattainable.
+        self.is_truncated |= !reads.is_complete || !writes.is_complete;
+        question.strategy(system, &reads, &writes, Ties::Ignore)
     }
 }

@@ -317,3 +317,27 @@ fn failed_search_reports_the_cause() -> Outcome {
     assert!(matches!(error, Err(AnalysisError::NoNodes)));
     Ok(())
 }
+
+#[test]
+fn search_is_incomplete_if_its_limit_hides_a_system() -> Outcome {
+    let nodes = || (0..3).map(|name| (name, Node::default()));
+    let mut question = Question::new(ReadFractions::always(0.5)?);
+    question.bounds = question.bounds.with(Metric::Load, 0.7)?;
+
+    // Only majorities are resilient enough, and the bound needs all three of them.
+    for limit in [0, 1, 2, 1_000] {
+        let limited = Search {
+            limit,
+            resilience: 1,
+            ..search(question.clone())
+        };
+        match limited.run(nodes(), |_| ()) {
+            Ok(found) => assert!(found.is_complete && limit == 1_000, "{limit}"),
+            Err(AnalysisError::NoSystem { is_complete, .. }) => {
+                assert!(!is_complete && limit < 1_000, "{limit}");
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
