@@ -59,7 +59,7 @@ pub(crate) fn run(
     let replicas = RegistersConfiguration::new(replicas).with_options(options);
     // Clients that share an id would issue equal tags. Random 64-bit ids make a collision
     // negligible.
-    let client = Client::new(fastrand::u64(..), replicas, quorums);
+    let client = Client::new(prompt::client_id(), replicas, quorums);
     let welcome = format!("{} replicas", manager.configuration().size());
     let called = Called::new(manager, "replica");
 

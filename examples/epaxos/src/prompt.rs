@@ -49,7 +49,7 @@ pub(crate) fn run(
     let replicas = MapConfiguration::new(manager.configuration());
     // Commands of clients that share an id would be mistaken for duplicates. Random 64-bit ids make
     // a collision negligible.
-    let client = Client::new(fastrand::u64(..), replicas, timeout);
+    let client = Client::new(prompt::client_id(), replicas, timeout);
     let welcome = format!("{} replicas", manager.configuration().size());
     let called = Called::new(manager, "replica");
     prompt::run(runtime, &called, &welcome, &COMMANDS, async |words, out| {

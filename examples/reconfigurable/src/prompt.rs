@@ -117,7 +117,7 @@ pub(crate) fn run(
     let network = Network::new(manager.clone(), CallOptions::new().with_timeout(timeout));
     // Clients that share an id would issue equal tags. Random 64-bit ids make a collision
     // negligible.
-    let session = Session::new(fastrand::u64(..), network, initial);
+    let session = Session::new(prompt::client_id(), network, initial);
     let register = Client::new(choice.algorithm(), session);
     let called = Called::new(manager, "node");
 

@@ -69,6 +69,16 @@ pub trait Failure: Display {
 /// The style of error messages.
 const FAILURE: Style = AnsiColor::Red.on_default();
 
+/// Returns a random id for a client. It comes from the operating system, because two programs that
+/// seed a generator alike would draw the same id.
+///
+/// # Panics
+///
+/// If the operating system provides no random numbers.
+pub fn client_id() -> u64 {
+    getrandom::u64().expect("the operating system provides random numbers")
+}
+
 /// Runs the commands on standard input until it ends, or until `exit` or `quit`.
 ///
 /// Each line is split into words as in a shell, and passed to `answer`. Empty lines and comments
