@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::io::{self, Write};
-#[cfg(unix)]
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, SanType,
 };
+use tempfile::NamedTempFile;
 
 use crate::args::Certificates;
 
@@ -18,6 +17,11 @@ pub(crate) enum CertificatesError {
     /// A file cannot be read or written.
     #[error("cannot access {path}: {source}")]
     File { path: PathBuf, source: io::Error },
+    /// The directory has a CA, but not its key.
+    #[error(
+        "cannot find the CA's key {key}, and a new CA would replace {existing}; put the key back, or use an empty directory for a new CA"
+    )]
+    MissingKey { key: PathBuf, existing: PathBuf },
     /// A stored key or a host name is invalid.
     #[error("cannot create {what}: {source}")]
     Invalid { what: String, source: rcgen::Error },
@@ -96,6 +100,14 @@ fn create_ca(
     directory: &Directory,
     params: &CertificateParams,
 ) -> Result<KeyPair, CertificatesError> {
+    for existing in [directory.ca(), directory.ca_key()] {
+        // Not `Path::exists`, which misses a link to an unmounted volume.
+        if existing.symlink_metadata().is_ok() {
+            let key = directory.ca_key();
+            return Err(CertificatesError::MissingKey { key, existing });
+        }
+    }
+
     let key = KeyPair::generate().map_err(invalid_ca)?;
     write(&directory.ca_key(), &key.serialize_pem())?;
 
@@ -151,16 +163,12 @@ fn invalid_ca(source: rcgen::Error) -> CertificatesError {
 
 /// Replaces a file atomically, because running members reload it. Only the owner may read it.
 fn write(path: &Path, text: &str) -> Result<(), CertificatesError> {
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true);
-    #[cfg(unix)]
-    options.mode(0o600);
-
-    let temporary = path.with_extension("new");
-    let written = options
-        .open(&temporary)
-        .and_then(|mut file| file.write_all(text.as_bytes()))
-        .and_then(|()| fs::rename(&temporary, path));
+    let directory = path.parent().unwrap_or(Path::new("."));
+    let written = NamedTempFile::new_in(directory).and_then(|mut temporary| {
+        temporary.write_all(text.as_bytes())?;
+        temporary.persist(path)?;
+        Ok(())
+    });
     written.map_err(|source| CertificatesError::File {
         path: path.to_owned(),
         source,

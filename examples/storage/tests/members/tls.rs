@@ -29,13 +29,17 @@ impl Members {
         members
     }
 
-    fn make_certificates(&self) -> Output {
+    fn try_make_certificates(&self) -> Output {
         let made = Command::new(PROGRAM)
             .arg("certificates")
             .arg(self.directory().path())
             .args(["--ids", "1,2,3"])
             .output();
-        let made = made.expect("the program runs");
+        made.expect("the program runs")
+    }
+
+    fn make_certificates(&self) -> Output {
+        let made = self.try_make_certificates();
         assert!(made.status.success(), "{made:?}");
         made
     }
@@ -178,4 +182,42 @@ fn a_client_without_certificates_is_told_how_to_make_some() {
         error.contains("create it with `storage certificates`"),
         "{error}"
     );
+}
+
+#[test]
+fn certificates_are_kept_if_the_key_of_their_authority_is_elsewhere() {
+    let members = Members::with_certificates();
+    let contents = || ["ca.pem", "node-1.pem", "client.pem"].map(|name| members.file(name));
+    let before = contents();
+    let key = members.directory().path().join("ca.key");
+    fs::remove_file(&key).expect("a writable directory");
+
+    let refused = members.try_make_certificates();
+    assert_eq!(refused.status.code(), Some(1));
+    let error = text(refused.stderr);
+    assert!(error.contains("put the key back"), "{error}");
+    assert_eq!(contents(), before);
+    assert!(!key.exists());
+}
+
+#[cfg(unix)]
+#[test]
+fn link_to_an_unmounted_key_is_kept() {
+    let mut members = Members::new();
+    members.directory = Some(TempDir::new().expect("a writable directory"));
+    let key = members.directory().path().join("ca.key");
+    std::os::unix::fs::symlink("unmounted/ca.key", &key).expect("a writable directory");
+
+    assert_eq!(members.try_make_certificates().status.code(), Some(1));
+    assert!(key.is_symlink());
+}
+
+#[test]
+fn renewal_keeps_a_staged_certificate() {
+    let members = Members::with_certificates();
+    let staged = members.directory().path().join("node-1.new");
+    fs::write(staged, "staged").expect("a writable directory");
+
+    members.make_certificates();
+    assert_eq!(members.file("node-1.new"), "staged");
 }
