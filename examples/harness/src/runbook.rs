@@ -20,6 +20,8 @@ const IDS: [u32; 3] = [1, 2, 3];
 
 const PEERS: &str = "1=unix:1.sock,2=unix:2.sock,3=unix:3.sock";
 
+const DRILL_PEERS: &str = "1=unix:drill-1.sock,2=unix:drill-2.sock,3=unix:drill-3.sock";
+
 const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A program under test, and the client commands that exercise its state.
@@ -76,6 +78,74 @@ impl Runbook<'_> {
         }
         let _members = site.start_all("old")?;
         site.expect("discarded")
+    }
+
+    /// Checks that a drill leaves a running original alone. The protocol must have founders, after
+    /// which the original is named.
+    ///
+    /// `store_addresses` is a client command that puts the original's addresses into its state.
+    /// The copy must serve if there is none, and must not serve otherwise.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn drills_beside_the_original(self, store_addresses: Option<&str>) -> Result<(), Failure> {
+        let site = Site::new(self)?;
+        let originals = site.start_all("old")?;
+        site.write("saved")?;
+        if let Some(command) = store_addresses {
+            site.client(&format!("{command}\n"))?;
+        }
+        drop(originals);
+        for id in IDS {
+            site.run(site.back_up, id)?;
+        }
+
+        let mut originals = site.start_all("old")?;
+        site.run(site.copy, 1)?;
+        site.restore("")?;
+        // A copy that the originals refuse prints a warning instead of "is serving".
+        let start_copy = format!("exec {} 2>&1", site.drill);
+        let mut copies = Vec::new();
+        for id in IDS {
+            site.run(site.install, id)?;
+            copies.push(Watched::spawn(site.shell(&start_copy, id))?);
+        }
+        for original in &mut originals {
+            original.kill()?;
+            original.start()?;
+        }
+
+        let script = format!("{}\n{} drilled\n", self.read, self.write);
+        let drill = |timeout_millis| {
+            let arguments = [
+                "client",
+                "--peers",
+                DRILL_PEERS,
+                "--cluster",
+                "drill",
+                "--timeout",
+                timeout_millis,
+            ];
+            stdout(run_in(site.root.path(), self.binary, &arguments, &script)?)
+        };
+        if store_addresses.is_some() {
+            failure(drill("500"))?;
+        } else {
+            contains(&drill("10000")?, "saved")?;
+        }
+        site.expect("saved")?;
+
+        for copy in &mut copies {
+            if let Some(status) = copy.child.try_wait()? {
+                return Err(format!("a copy ended with {status}").into());
+            }
+        }
+
+        // An original that had recorded a copy's run would now report lost state.
+        drop(originals);
+        let _originals = site.start_all("old")?;
+        site.expect("saved")
     }
 
     /// Checks that a member without a file must be named, and gets no directory.
@@ -271,13 +341,30 @@ impl Runbook<'_> {
     }
 }
 
-/// A member that is expected to exit. Dropping it kills the process.
+/// A member whose output is read until it exits. Dropping it kills the process.
 struct Watched {
     child: Child,
     exit: mpsc::Receiver<()>,
 }
 
 impl Watched {
+    /// Starts `member`, and waits for its first line of output.
+    fn spawn(mut member: Command) -> Result<Self, Failure> {
+        let mut child = member
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()?;
+        let mut stdout = BufReader::new(child.stdout.take().ok_or("the output is not piped")?);
+        stdout.read_line(&mut String::new())?;
+        let (running, exit) = mpsc::channel();
+        thread::spawn(move || {
+            // The output ends when the process exits.
+            let _ = io::copy(&mut stdout, &mut io::sink());
+            drop(running);
+        });
+        Ok(Self { child, exit })
+    }
+
     /// Waits for an exit with status 1, and returns the standard error.
     fn failure(mut self) -> Result<String, Failure> {
         if self.exit.recv_timeout(EXIT_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
@@ -309,6 +396,7 @@ struct Site<'a> {
     restore: &'static str,
     install: &'static str,
     serve: &'static str,
+    drill: &'static str,
 }
 
 impl<'a> Site<'a> {
@@ -317,9 +405,9 @@ impl<'a> Site<'a> {
         let section = sections.find(|section| section.starts_with("Backup and restore"));
         let blocks = section.unwrap_or_default().split("```sh").skip(1);
         let blocks = blocks.filter_map(|block| Some(block.split_once("```")?.0.trim()));
-        let [back_up, copy, restore, install, serve] = blocks.collect::<Vec<_>>()[..] else {
+        let [back_up, copy, restore, install, serve, drill] = blocks.collect::<Vec<_>>()[..] else {
             return Err(
-                "expected five shell blocks: back up, copy, restore, install, serve".into(),
+                "expected six shell blocks: back up, copy, restore, install, serve, drill".into(),
             );
         };
         Ok(Self {
@@ -330,6 +418,7 @@ impl<'a> Site<'a> {
             restore,
             install,
             serve,
+            drill,
         })
     }
 
@@ -344,6 +433,7 @@ impl<'a> Site<'a> {
             .env("PROGRAM", self.runbook.binary)
             .env("ID", id.to_string())
             .env("PEERS", PEERS)
+            .env("DRILL_PEERS", DRILL_PEERS)
             .env("DIR", format!("old dir {id}"))
             .env("BACKUP", "backup dir")
             .env("WORK", "work dir")
@@ -367,19 +457,7 @@ impl<'a> Site<'a> {
     fn watch(&self, setup: &str, age: &str, id: u32) -> Result<Watched, Failure> {
         let mut member = self.shell(&format!("{setup} exec {}", self.serve), id);
         member.env("NEW_DIR", format!("{age} dir {id}"));
-        let mut child = member
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?;
-        let mut stdout = BufReader::new(child.stdout.take().ok_or("the output is not piped")?);
-        stdout.read_line(&mut String::new())?;
-        let (running, exit) = mpsc::channel();
-        thread::spawn(move || {
-            // The output ends when the process exits.
-            let _ = io::copy(&mut stdout, &mut io::sink());
-            drop(running);
-        });
-        Ok(Watched { child, exit })
+        Watched::spawn(member)
     }
 
     /// Runs the `restore` step with `flags` appended.

@@ -120,6 +120,64 @@ async fn cluster_recovers_after_all_addresses_have_changed() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
+async fn cluster_with_snapshots_moves_and_replaces_a_member() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    cluster.compact_all().await?;
+    for id in 1..=3 {
+        cluster.kill(id).await?;
+    }
+
+    let moved = Setup::listing([(1, 7), (2, 8), (3, 9)]);
+    for id in 1..=3 {
+        cluster.start(id, &moved).await?;
+    }
+    cluster.set_hosts(moved.list).await?;
+    cluster.assert_healthy().await?;
+
+    // The new member gets a snapshot that still has the old addresses.
+    cluster.kill(3).await?;
+    cluster
+        .start(4, &Setup::listing([(1, 7), (2, 8), (4, 9)]))
+        .await?;
+    cluster.add_learner(4, 9).await?;
+    cluster.set_voters([1, 2, 4]).await?;
+    assert_eq!(cluster.get(4).await?, "first");
+    assert_eq!(cluster.disk(4).state().installed_records, 1);
+    cluster.assert_healthy().await
+}
+
+/// Follows the README's procedure.
+#[tokio::test(start_paused = true)]
+async fn drill_with_another_name_leaves_the_original_alone() -> Result {
+    let original = Cluster::new().configure(|_, system| system.cluster("prod"));
+    let original = original.three_voters(Setup::default()).await?;
+    original.compact_all().await?;
+
+    // The third copy stays down, so the others also try its address in the log.
+    let copy = original
+        .copy()
+        .configure(|_, system| system.cluster("drill"));
+    let setup = Setup::listing([(1, 7), (2, 8), (3, 9)]);
+    copy.start(1, &setup).await?;
+    copy.start(2, &setup).await?;
+    copy.put(1, "drilled").await?;
+
+    for id in 1..=3 {
+        sleep(5 * SECOND).await;
+        original.start(id, &Setup::default()).await?;
+    }
+    for id in 1..=3 {
+        assert_eq!(original.records(id).await?, ["first"]);
+    }
+    original.assert_healthy().await?;
+
+    copy.start(3, &setup).await?;
+    copy.set_hosts(setup.list).await?;
+    assert_eq!(copy.records(3).await?, ["first", "drilled"]);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn status_names_a_learner_that_the_system_cannot_list() -> Result {
     let cluster = Cluster::new().three_voters(Setup::default()).await?;
     for (id, endpoint, cause) in [

@@ -253,6 +253,17 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         self.disks.borrow()[&(id, GROUP)].clone()
     }
 
+    /// Returns a cluster without processes on the same network, with copies of the disks.
+    pub(crate) fn copy(&self) -> Self {
+        let mut copy = Self::with_codec(self.codec.clone());
+        copy.network = self.network.clone();
+        for (key, disk) in self.disks.borrow().iter() {
+            let copied = copy.disks.get_mut().entry(*key).or_default();
+            *copied.state() = disk.state().clone();
+        }
+        copy
+    }
+
     fn any_groups(&self, id: u64) -> AnyGroups {
         self.processes.borrow()[&id].groups.clone()
     }
@@ -323,6 +334,13 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
             member.raft.trigger().purge_log(u64::MAX - 1).await?;
         });
         sleep(SECOND).await;
+        Ok(())
+    }
+
+    pub(crate) async fn compact_all(&self) -> Result {
+        for id in self.running() {
+            self.compact(id).await?;
+        }
         Ok(())
     }
 

@@ -45,7 +45,7 @@ impl Version for OldTypes {}
 #[derive(Clone, Default)]
 pub(crate) struct Storage(Arc<Mutex<State>>);
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct State {
     vote: Option<VoteOf<Types>>,
     purged: Option<LogIdOf<Types>>,
