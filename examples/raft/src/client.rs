@@ -60,14 +60,23 @@ pub enum ClientError {
     /// The new membership is invalid.
     #[error("invalid membership: {0}")]
     Members(#[from] ManagerError),
-    /// The server does not accept the request.
-    #[error("the server refused the request: {0:?}")]
+    /// The server does not accept the request, for example because it is too large to replicate.
+    #[error("the server refused the request: {}", explain(.0))]
     Refused(Outcome),
 }
 
 fn reason(last: &Option<NodeError>) -> String {
     let reason = last.as_ref().map(|error| format!("; last: {error}"));
     reason.unwrap_or_default()
+}
+
+fn explain(outcome: &Outcome) -> String {
+    if *outcome != Outcome::Refusal(Refusal::Malformed.into()) {
+        return format!("{outcome:?}");
+    }
+    "it is malformed, or a log entry is too large to replicate; use a smaller value, or raise the \
+     servers' max_message_size (4 MiB by default)"
+        .to_owned()
 }
 
 impl Client {

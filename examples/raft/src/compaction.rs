@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use gorums_runtime::prost::Message;
 
+use crate::addresses::INITIAL_MEMBERS_MARK;
 use crate::output::Write;
 use crate::proto::entry::Payload;
 use crate::proto::{Entry, Pair, Snapshot, State};
@@ -48,11 +49,17 @@ impl Raft {
     /// Saves the next slice of the state, and replaces the snapshot after the last one.
     fn continue_snapshot(&mut self) {
         let mut draft = self.draft.take().unwrap_or_else(|| {
+            let mut data = Vec::new();
+            if self.log.has_initial_members_at(self.commit_index) {
+                data.extend(INITIAL_MEMBERS_MARK);
+            }
+            data.extend(self.machine.save_sessions());
+
             let snapshot = Snapshot {
                 last_included_index: self.commit_index,
                 last_included_term: self.log.term(self.commit_index).unwrap_or_default(),
                 configuration: Some(self.log.configuration_at(self.commit_index).into()),
-                data: self.machine.save_sessions(),
+                data,
             };
             Draft::new(snapshot, self.options.batch_bytes)
         });

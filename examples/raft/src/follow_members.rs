@@ -10,26 +10,27 @@ use crate::raft::Raft;
 pub(crate) struct MemberFollower {
     system: System,
     /// The index of the last applied configuration, and whether it was committed.
-    followed: (u64, bool),
+    followed: Option<(u64, bool)>,
 }
 
 impl MemberFollower {
-    pub(crate) fn new(system: System) -> Self {
-        Self {
-            system,
-            followed: (0, false),
-        }
+    pub(crate) fn new(system: System, raft: &Raft) -> Self {
+        // Without a snapshot, the initial members come from the caller, as the system's list does.
+        let followed = raft.snapshot.is_none().then_some((0, true));
+        Self { system, followed }
     }
 
     /// Updates the membership if the configuration has changed.
     pub(crate) fn update(&mut self, raft: &Raft) {
         let (index, members) = raft.log().configuration();
-        let now = (*index, *index <= raft.commit_index());
-        if *index == 0 || now == self.followed {
+        let is_committed = *index <= raft.commit_index();
+        let now = Some((*index, is_committed));
+        // A joining server has no members yet, and keeps its list.
+        if members.is_empty() || now == self.followed {
             return;
         }
         self.followed = now;
-        let is_committed = now.1;
+
         let mut next = members.addresses();
         let before = self.system.configuration();
         for node in before.nodes() {

@@ -16,10 +16,10 @@
 //! |---|---|---|
 //! | `raft.rs` | the state, and the rules for all servers | figure 2 |
 //! | `election.rs` | elections with pre-vote; leader stickiness | section 5.2; dissertation, 4.2.3 and 9.6 |
-//! | `replication.rs`, `progress.rs` | the leader's side of AppendEntries, pipelined; it steps down without a quorum | section 5.3; dissertation, 6.2 and 10.2.1 |
+//! | `replication.rs`, `progress.rs`, `batch.rs` | the leader's side of AppendEntries, pipelined; it steps down without a quorum | section 5.3; dissertation, 6.2 and 10.2.1 |
 //! | `append.rs`, `log.rs` | the follower's side, and the log | section 5.3 |
 //! | `commit.rs` | commit and application | section 5.4 |
-//! | `membership.rs`, `configuration.rs` | membership changes by joint consensus | section 6 |
+//! | `membership.rs`, `configuration.rs`, `addresses.rs` | membership changes by joint consensus | section 6 |
 //! | `compaction.rs`, `snapshot.rs`, `chunks.rs` | snapshots and their transfer | section 7 |
 //! | `read_index.rs` | reads that bypass the log | dissertation, 6.4 |
 //! | `state_machine.rs` | the map and its sessions | dissertation, 6.3 |
@@ -42,7 +42,9 @@
 //!
 //! To read the code, begin with [`Raft`], and `election.rs`.
 
+mod addresses;
 mod append;
+mod batch;
 mod chunks;
 mod client;
 mod commit;

@@ -92,6 +92,12 @@ impl Log {
         &found.unwrap_or(&self.configurations[0]).1
     }
 
+    /// Returns whether there was no membership change up to `index`.
+    pub(crate) fn has_initial_members_at(&self, index: u64) -> bool {
+        let mut configurations = self.configurations.iter();
+        configurations.all(|(at, _)| *at == 0 || *at > index)
+    }
+
     /// Returns the members in effect at an index, and all later ones.
     pub(crate) fn configurations_since(&self, index: u64) -> impl Iterator<Item = &Members> {
         let later = self.configurations.partition_point(|(at, _)| *at <= index);

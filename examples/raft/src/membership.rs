@@ -36,7 +36,14 @@ impl Raft {
             return;
         }
 
+        // A single server accepts entries that it could not send to a follower.
         let next = Members::from(next);
+        let gains_followers = self.peers().is_empty() && next.ids() != members.ids();
+        if gains_followers && !self.log.from(0).all(|entry| self.can_send(entry)) {
+            self.answer(ticket, Outcome::Refusal(Refusal::Malformed.into()));
+            return;
+        }
+
         if self.flaw == Some(Flaw::NoJointConfiguration) {
             self.propose(ticket, Payload::Configuration((&next).into()));
             return;

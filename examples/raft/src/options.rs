@@ -7,8 +7,8 @@ pub struct Options {
     pub election_ticks: u32,
     /// The heartbeat interval.
     pub heartbeat_ticks: u32,
-    /// The size in bytes beyond which no more entries are added to an AppendEntries request, and
-    /// no more pairs to a snapshot in its first step.
+    /// The maximum size in bytes of an AppendEntries request with several entries. Also the size
+    /// beyond which no more pairs are added to a snapshot in its first step.
     pub batch_bytes: usize,
     /// The bytes of entries in flight to one follower beyond which the leader waits.
     pub window_bytes: usize,

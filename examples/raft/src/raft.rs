@@ -31,6 +31,10 @@ pub struct Raft {
     pub(crate) options: Options,
     pub(crate) flaw: Option<Flaw>,
     pub(crate) rng: Rng,
+    /// The initial members, at the addresses that this server was started with.
+    pub(crate) listed: Members,
+    /// The network's limit on a request, which `Replica` sets.
+    pub(crate) max_message_bytes: usize,
     // Persistent state.
     pub(crate) term: u64,
     pub(crate) voted_for: Option<NodeId>,
@@ -116,7 +120,8 @@ pub enum Violation {
 
 impl Raft {
     /// Restores a server from its persistent state. `members` are those of a new cluster; a server
-    /// that joins an existing one has none.
+    /// that joins an existing one has none. Their addresses apply until the first membership
+    /// change.
     ///
     /// # Errors
     ///
@@ -128,19 +133,18 @@ impl Raft {
         stored: Stored,
         seed: u64,
     ) -> Result<Self, StoredError> {
-        let snapshot = stored.snapshot.map(Arc::new);
+        let snapshot = stored
+            .snapshot
+            .map(|snapshot| Arc::new(snapshot.with_addresses(&members)));
         let last_included = snapshot.as_ref().map_or(0, |it| it.last_included_index);
         if stored.start.index > last_included {
             return Err(StoredError::NoSnapshot(stored.start.index));
         }
-        let (members, machine) = match &snapshot {
-            Some(snapshot) => (
-                snapshot.configuration.clone().unwrap_or_default().into(),
-                StateMachine::restore(&snapshot.data)?,
-            ),
-            None => (members, StateMachine::default()),
+        let (configuration, machine) = match &snapshot {
+            Some(snapshot) => (snapshot.members(), StateMachine::restore(&snapshot.data)?),
+            None => ((0, members.clone()), StateMachine::default()),
         };
-        let mut log = Log::new(stored.start, (last_included, members));
+        let mut log = Log::new(stored.start, configuration);
         for entry in stored.entries {
             let expected = log.last().index + 1;
             if entry.index != expected {
@@ -155,6 +159,8 @@ impl Raft {
             options,
             flaw: None,
             rng: Rng::with_seed(seed),
+            listed: members,
+            max_message_bytes: usize::MAX,
             term,
             voted_for: (voted_for > 0).then(|| NodeId::new(voted_for)),
             applied_bytes: log.bytes_through(last_included),

@@ -7,8 +7,9 @@ use crate::leader::Leader;
 use crate::log::EntryId;
 use crate::output::{Message, Request, Sent, Ticket, Write};
 use crate::progress::State;
+use crate::proto::client_response::Outcome;
 use crate::proto::entry::Payload;
-use crate::proto::{AppendEntriesRequest, AppendEntriesResponse, Entry};
+use crate::proto::{AppendEntriesRequest, AppendEntriesResponse, Entry, Refusal};
 use crate::raft::{Raft, Role};
 
 impl Raft {
@@ -31,9 +32,19 @@ impl Raft {
         self.heartbeat();
     }
 
-    /// Appends a client's entry. The client gets its answer when the entry is applied.
+    /// Appends a client's entry, unless it is too large to replicate. The client gets its answer
+    /// when the entry is applied.
     pub(crate) fn propose(&mut self, ticket: Ticket, payload: Payload) {
-        let index = self.append(Some(payload));
+        let entry = Entry {
+            index: self.log.last().index + 1,
+            term: self.term,
+            payload: Some(payload),
+        };
+        if !self.can_send(&entry) && !self.peers().is_empty() {
+            return self.answer(ticket, Outcome::Refusal(Refusal::Malformed.into()));
+        }
+
+        let index = self.append(entry.payload);
         if let Role::Leader(leader) = &mut self.role {
             leader.proposed.insert(index, ticket);
         }
@@ -77,25 +88,21 @@ impl Raft {
                 progress.restart(State::Probe, progress.next, leader.sequence);
                 return;
             };
-            let mut bytes = 0;
-            let mut entries = Vec::new();
-            for entry in self.log.from(progress.next) {
-                if bytes >= self.options.batch_bytes {
-                    break;
-                }
-                bytes += entry.encoded_len();
-                entries.push(entry.clone());
-            }
-            leader.sequence += 1;
-            let last = prev_log_index + entries.len() as u64;
-            progress.sent(leader.sequence, last, bytes);
-            let request = AppendEntriesRequest {
+
+            let mut request = AppendEntriesRequest {
                 term: self.term,
                 prev_log_index,
                 prev_log_term,
-                entries,
+                entries: Vec::new(),
                 leader_commit: self.commit_index,
             };
+            let lacking = self.log.from(progress.next);
+            request.fill(lacking, self.options.batch_bytes, self.max_message_bytes);
+
+            leader.sequence += 1;
+            let last = prev_log_index + request.entries.len() as u64;
+            let bytes = request.entries.iter().map(Entry::encoded_len).sum();
+            progress.sent(leader.sequence, last, bytes);
             let sent = Sent {
                 term: self.term,
                 sequence: leader.sequence,

@@ -1,10 +1,12 @@
 //! Fault-injection and command-line tests.
 
+mod addresses;
 mod catch_up;
 mod command_line;
 #[cfg(unix)]
 mod durability;
 mod large_state;
+mod large_values;
 mod membership;
 mod model;
 #[cfg(unix)]

@@ -1,9 +1,16 @@
 //! Tests that kill and pause real processes with on-disk state.
 
+use std::fs;
+use std::time::Duration;
+
+use futures::future::try_join_all;
 use gorums_faults::Failure;
+use harness::peer;
 use harness::processes::Processes;
 use harness::runbook::Runbook;
 use harness::workload::Workload;
+use raft::proto::clients_gorums::ClientsConfiguration;
+use raft::{Client, Members};
 
 use crate::registers::Registers;
 
@@ -52,4 +59,76 @@ fn incomplete_backup_is_refused() -> Result<(), Failure> {
 #[test]
 fn start_with_an_old_directory_is_remedied_as_documented() -> Result<(), Failure> {
     RUNBOOK.recovers_from_a_start_with_an_old_directory()
+}
+
+#[test]
+fn drill_serves_beside_the_original() -> Result<(), Failure> {
+    RUNBOOK.drills_beside_the_original(None)
+}
+
+#[test]
+fn drill_with_addresses_in_the_log_leaves_the_original_alone() -> Result<(), Failure> {
+    RUNBOOK.drills_beside_the_original(Some("members 1 2 3"))
+}
+
+async fn connect(servers: &Processes) -> Result<Client, Failure> {
+    let manager = peer::manager(servers.peers()).connect_lazy().await?;
+    let servers = ClientsConfiguration::new(manager.configuration());
+    Ok(Client::new(servers, Duration::from_secs(20)))
+}
+
+/// Writes 1,100 times, with many clients so that the writes share their syncs.
+async fn write_past_a_snapshot(servers: &Processes) -> Result<(), Failure> {
+    let writers = (0..22).map(async |_| {
+        let client = connect(servers).await?;
+        for _ in 0..50 {
+            client.put("k", "saved").await?;
+        }
+        Ok::<(), Failure>(())
+    });
+    try_join_all(writers).await?;
+
+    let answers = connect(servers).await?.inspect().await;
+    let mut inspections = answers.into_iter().flat_map(|(_, answer)| answer);
+    assert!(inspections.any(|inspection| inspection.snapshot_index > 0));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn copy_with_snapshots_moves_to_new_addresses_and_replaces_a_member() -> Result<(), Failure> {
+    let original_dir = tempfile::tempdir()?;
+    let mut original = Processes::start(RUNBOOK.binary, original_dir.path(), 3)?;
+    // Server 3 will get the snapshot from a leader, after the move.
+    original.kill(2)?;
+    write_past_a_snapshot(&original).await?;
+
+    let copy_dir = tempfile::tempdir()?;
+    for (at, name) in ["1.redb", "2.redb", "3.redb"].into_iter().enumerate() {
+        original.kill(at)?;
+        fs::copy(original_dir.path().join(name), copy_dir.path().join(name))?;
+    }
+    original.restart_all()?;
+    let mut copy = Processes::start(RUNBOOK.binary, copy_dir.path(), 3)?;
+
+    let client = connect(&copy).await?;
+    assert_eq!(client.get("k").await?.as_deref(), Some("saved"));
+    for at in 0..3 {
+        original.kill(at)?;
+        original.restart(at)?;
+        client.put("k", "copied").await?;
+    }
+    let value = connect(&original).await?.get("k").await?;
+    assert_eq!(value.as_deref(), Some("saved"));
+
+    copy.kill(0)?;
+    copy.add(&["--join"])?;
+    let client = connect(&copy).await?;
+    client.put("k", "replaced").await?;
+    let remaining = copy.peers()[1..].iter();
+    let next = Members::new(remaining.map(|peer| (peer.id.into(), peer.address.clone())));
+    client.change_members(&next).await?;
+
+    copy.kill(1)?;
+    assert_eq!(client.get("k").await?.as_deref(), Some("replaced"));
+    Ok(())
 }
