@@ -8,7 +8,7 @@ use std::{io, process, thread};
 use clap::Subcommand;
 use gorums_runtime::errors::{ManagerError, ServerError, SystemError};
 use gorums_runtime::server::Router;
-use gorums_runtime::{Manager, Server, System};
+use gorums_runtime::{Manager, NodeId, Server, System};
 use gorums_store::{Disk, RestoreOptions, StoreError};
 use tokio::runtime::Runtime;
 
@@ -94,6 +94,14 @@ pub enum ProgramError {
 }
 
 impl Program {
+    /// Returns the ids in the `--peers` list of `serve`, or `None` in the other modes.
+    pub fn listed_ids(&self) -> Option<Vec<NodeId>> {
+        let Some(Mode::Serve { serve, .. }) = &self.mode else {
+            return None;
+        };
+        Some(serve.peers.iter().map(|peer| peer.id.into()).collect())
+    }
+
     /// Runs the program, and returns its exit code.
     ///
     /// `replica` builds the services of each replica. `client` runs the prompt, given a manager of

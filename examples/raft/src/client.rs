@@ -5,6 +5,7 @@ use std::sync::PoisonError;
 use std::time::Duration;
 
 use gorums_runtime::errors::{ManagerError, NodeError};
+use gorums_runtime::tonic::Code;
 use gorums_runtime::{CallOptions, Manager, NodeId};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
@@ -74,8 +75,8 @@ fn explain(outcome: &Outcome) -> String {
     if *outcome != Outcome::Refusal(Refusal::Malformed.into()) {
         return format!("{outcome:?}");
     }
-    "it is malformed, or a log entry is too large to replicate; use a smaller value, or raise the \
-     servers' max_message_size (4 MiB by default)"
+    "it is malformed, or a log entry is too large to replicate; use a smaller value (a message \
+     holds 4 MiB by default)"
         .to_owned()
 }
 
@@ -221,6 +222,10 @@ impl Client {
                     }
                     None => {}
                 },
+                // The request exceeds the client's own limit, so no retry can send it.
+                Err(error) if error.code() == Code::OutOfRange && !error.may_be_handled() => {
+                    return Ok(Outcome::Refusal(Refusal::Malformed.into()));
+                }
                 Err(error) => last = Some(error),
             }
             *self.leader() = None;

@@ -15,6 +15,8 @@ pub(crate) struct MemberFollower {
 
 impl MemberFollower {
     pub(crate) fn new(system: System, raft: &Raft) -> Self {
+        warn_of_overridden_addresses(&system, raft);
+
         // Without a snapshot, the initial members come from the caller, as the system's list does.
         let followed = raft.snapshot.is_none().then_some((0, true));
         Self { system, followed }
@@ -44,6 +46,25 @@ impl MemberFollower {
         }
         if let Err(error) = self.system.set_members(next) {
             eprintln!("cannot update the connections to the members: {error}");
+        }
+    }
+}
+
+/// Warns of each address in the system's list that the log or a snapshot overrides. A copy of a
+/// cluster would otherwise dial the original unnoticed.
+fn warn_of_overridden_addresses(system: &System, raft: &Raft) {
+    let stored = raft.members().addresses();
+    for node in system.configuration().nodes() {
+        let id = node.id();
+        let listed = node.address();
+        if let Some(address) = stored.get(&id)
+            && *address != listed
+            && id != system.id()
+        {
+            eprintln!(
+                "warning: dialling member {id} at its stored address {address}, not at {listed}; \
+                 correct --peers, or move the member with `members`"
+            );
         }
     }
 }

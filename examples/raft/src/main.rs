@@ -32,10 +32,13 @@ fn main() -> ExitCode {
         has_founders: !join,
         replacement: "start a server with a new id and --join, and use the `members` command to replace this server with it",
     };
+
+    let listed = program.listed_ids();
     let replica = |system: &_, disk, origin| {
-        let replica = match origin {
-            Origin::Founder => Replica::new(system, disk),
-            Origin::Joiner => Replica::joining(system, disk),
+        let replica = match (origin, &listed) {
+            (Origin::Founder, Some(listed)) => Replica::with_listed(system, disk, listed),
+            (Origin::Founder, None) => Replica::new(system, disk),
+            (Origin::Joiner, _) => Replica::joining(system, disk),
         };
         replica.map(Replica::services)
     };

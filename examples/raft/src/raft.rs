@@ -31,7 +31,7 @@ pub struct Raft {
     pub(crate) options: Options,
     pub(crate) flaw: Option<Flaw>,
     pub(crate) rng: Rng,
-    /// The initial members, at the addresses that this server was started with.
+    /// The initial members whose addresses this server was given at its start.
     pub(crate) listed: Members,
     /// The network's limit on a request, which `Replica` sets.
     pub(crate) max_message_bytes: usize,
@@ -133,16 +133,28 @@ impl Raft {
         stored: Stored,
         seed: u64,
     ) -> Result<Self, StoredError> {
+        Self::with_listed(id, members.clone(), members, options, stored, seed)
+    }
+
+    /// Like [`new`](Self::new), but only the addresses of `listed` replace those in a snapshot.
+    pub(crate) fn with_listed(
+        id: NodeId,
+        members: Members,
+        listed: Members,
+        options: Options,
+        stored: Stored,
+        seed: u64,
+    ) -> Result<Self, StoredError> {
         let snapshot = stored
             .snapshot
-            .map(|snapshot| Arc::new(snapshot.with_addresses(&members)));
+            .map(|snapshot| Arc::new(snapshot.with_addresses(&listed)));
         let last_included = snapshot.as_ref().map_or(0, |it| it.last_included_index);
         if stored.start.index > last_included {
             return Err(StoredError::NoSnapshot(stored.start.index));
         }
         let (configuration, machine) = match &snapshot {
             Some(snapshot) => (snapshot.members(), StateMachine::restore(&snapshot.data)?),
-            None => ((0, members.clone()), StateMachine::default()),
+            None => ((0, members), StateMachine::default()),
         };
         let mut log = Log::new(stored.start, configuration);
         for entry in stored.entries {
@@ -159,7 +171,7 @@ impl Raft {
             options,
             flaw: None,
             rng: Rng::with_seed(seed),
-            listed: members,
+            listed,
             max_message_bytes: usize::MAX,
             term,
             voted_for: (voted_for > 0).then(|| NodeId::new(voted_for)),

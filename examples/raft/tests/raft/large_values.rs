@@ -1,8 +1,11 @@
 //! Entries that come close to the limit on the size of a message.
+//!
+//! The tests with the default limit run outside `simulate`, whose clock would not wait for the
+//! blocking threads that encode large writes.
 
 use std::time::Duration;
 
-use gorums_faults::{Cluster, Failure};
+use gorums_faults::{Cluster, Failure, simulate};
 use gorums_runtime::{ManagerBuilder, NodeId, Server, System};
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Client, ClientError, Members, Options, Replica};
@@ -56,9 +59,12 @@ async fn catch_up_after(
 async fn value_that_no_message_can_carry_is_refused() -> Result<(), Failure> {
     let (_cluster, client) = start(3, DEFAULT_LIMIT_BYTES).await?;
 
-    let refused = client.put("k", &"x".repeat(DEFAULT_LIMIT_BYTES - 24)).await;
-    let error = refused.expect_err("the value is too large").to_string();
-    assert!(error.contains("use a smaller value"), "{error}");
+    // The leader refuses the first value, and the client itself the second.
+    for bytes in [DEFAULT_LIMIT_BYTES - 24, DEFAULT_LIMIT_BYTES] {
+        let refused = client.put("k", &"x".repeat(bytes)).await;
+        let error = refused.expect_err("the value is too large").to_string();
+        assert!(error.contains("use a smaller value"), "{error}");
+    }
 
     assert!(client.compare_and_swap("k", Some("first"), "last").await?);
     Ok(())
@@ -76,35 +82,38 @@ async fn batch_ends_before_a_large_value() -> Result<(), Failure> {
     catch_up_after(&cluster, &client, writes).await
 }
 
-#[tokio::test(start_paused = true)]
-async fn largest_value_reaches_a_follower_after_the_commit_index_has_grown() -> Result<(), Failure>
-{
-    // The other fields of an early AppendEntries request take 28 bytes.
-    const LARGEST_BYTES: usize = SMALL_LIMIT_BYTES - 28;
+#[test]
+fn largest_value_reaches_a_follower_after_the_commit_index_has_grown() -> Result<(), Failure> {
+    simulate(async {
+        // The other fields of an early AppendEntries request take 28 bytes.
+        const LARGEST_BYTES: usize = SMALL_LIMIT_BYTES - 28;
 
-    let (cluster, client) = start(3, SMALL_LIMIT_BYTES).await?;
-    let writes = async {
-        let largest = client.put("k", &"x".repeat(LARGEST_BYTES)).await;
-        largest.expect("the request fits exactly");
-        let larger = client.put("k", &"x".repeat(LARGEST_BYTES + 1)).await;
-        assert!(matches!(larger, Err(ClientError::Refused(_))), "{larger:?}");
+        let (cluster, client) = start(3, SMALL_LIMIT_BYTES).await?;
+        let writes = async {
+            let largest = client.put("k", &"x".repeat(LARGEST_BYTES)).await;
+            largest.expect("the request fits exactly");
+            let larger = client.put("k", &"x".repeat(LARGEST_BYTES + 1)).await;
+            assert!(matches!(larger, Err(ClientError::Refused(_))), "{larger:?}");
 
-        // An index above 127 takes a second byte.
-        for _ in 0..130 {
-            client.put("k", "small").await?;
-        }
-        Ok(())
-    };
-    catch_up_after(&cluster, &client, writes).await
+            // An index above 127 takes a second byte.
+            for _ in 0..130 {
+                client.put("k", "small").await?;
+            }
+            Ok(())
+        };
+        catch_up_after(&cluster, &client, writes).await
+    })
 }
 
-#[tokio::test(start_paused = true)]
-async fn single_server_takes_a_larger_value_but_then_no_followers() -> Result<(), Failure> {
-    let (cluster, client) = start(1, SMALL_LIMIT_BYTES).await?;
-    client.put("k", &"x".repeat(SMALL_LIMIT_BYTES - 20)).await?;
+#[test]
+fn single_server_takes_a_larger_value_but_then_no_followers() -> Result<(), Failure> {
+    simulate(async {
+        let (cluster, client) = start(1, SMALL_LIMIT_BYTES).await?;
+        client.put("k", &"x".repeat(SMALL_LIMIT_BYTES - 20)).await?;
 
-    let all = members(&cluster.systems().system(NodeId::new(1)), 3);
-    let grown = client.change_members(&all).await;
-    assert!(matches!(grown, Err(ClientError::Refused(_))), "{grown:?}");
-    Ok(client.put("k", "last").await?)
+        let all = members(&cluster.systems().system(NodeId::new(1)), 3);
+        let grown = client.change_members(&all).await;
+        assert!(matches!(grown, Err(ClientError::Refused(_))), "{grown:?}");
+        Ok(client.put("k", "last").await?)
+    })
 }

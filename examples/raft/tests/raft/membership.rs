@@ -119,38 +119,40 @@ async fn change(client: &Client, members: &Members) -> Result<(), Failure> {
     Err("the members do not change".into())
 }
 
-#[tokio::test(start_paused = true)]
-async fn addresses_of_a_discarded_first_change_are_undone() -> Result<(), Failure> {
-    for writes in [1, 50] {
-        let cluster = cluster(0).await?;
-        let manager = cluster.client(1).await?;
-        let client = client(&manager);
-        for _ in 0..writes {
-            client.put("k", "a").await?;
-        }
+#[test]
+fn addresses_of_a_discarded_first_change_are_undone() -> Result<(), Failure> {
+    simulate(async {
+        for writes in [1, 50] {
+            let cluster = cluster(0).await?;
+            let manager = cluster.client(1).await?;
+            let client = client(&manager);
+            for _ in 0..writes {
+                client.put("k", "a").await?;
+            }
 
-        let leader = client.inspect().await.remove(0).1?.leader;
-        let followers = [0, 1].map(|offset| NodeId::new((leader + offset) % 3 + 1));
-        let leader = NodeId::new(leader);
-        let listed = || cluster.systems().system(leader).configuration().size();
-        for id in followers {
-            cluster.kill(id);
-        }
-        let next = members(&manager, &[1, 2, 3, 4]);
-        assert!(client.change_members(&next).await.is_err());
-        assert_eq!(listed(), 4);
+            let leader = client.inspect().await.remove(0).1?.leader;
+            let followers = [0, 1].map(|offset| NodeId::new((leader + offset) % 3 + 1));
+            let leader = NodeId::new(leader);
+            let listed = || cluster.systems().system(leader).configuration().size();
+            for id in followers {
+                cluster.kill(id);
+            }
+            let next = members(&manager, &[1, 2, 3, 4]);
+            assert!(client.change_members(&next).await.is_err());
+            assert_eq!(listed(), 4);
 
-        cluster.kill(leader);
-        cluster.kill(NodeId::new(4));
-        for id in followers {
-            cluster.restart(id).await?;
-        }
-        client.put("k", "b").await?;
+            cluster.kill(leader);
+            cluster.kill(NodeId::new(4));
+            for id in followers {
+                cluster.restart(id).await?;
+            }
+            client.put("k", "b").await?;
 
-        cluster.restart(leader).await?;
-        cluster.kill(followers[0]);
-        client.put("k", "c").await?;
-        assert_eq!(listed(), 3, "after {writes} writes");
-    }
-    Ok(())
+            cluster.restart(leader).await?;
+            cluster.kill(followers[0]);
+            client.put("k", "c").await?;
+            assert_eq!(listed(), 3, "after {writes} writes");
+        }
+        Ok(())
+    })
 }

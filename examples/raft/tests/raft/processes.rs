@@ -1,11 +1,14 @@
 //! Tests that kill and pause real processes with on-disk state.
 
-use std::fs;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use futures::future::try_join_all;
 use gorums_faults::Failure;
-use harness::peer;
+use gorums_faults::processes::Process;
+use harness::peer::{self, Peer};
 use harness::processes::Processes;
 use harness::runbook::Runbook;
 use harness::workload::Workload;
@@ -130,5 +133,64 @@ async fn copy_with_snapshots_moves_to_new_addresses_and_replaces_a_member() -> R
 
     copy.kill(1)?;
     assert_eq!(client.get("k").await?.as_deref(), Some("replaced"));
+    Ok(())
+}
+
+/// Starts the first of `peers` with that list. Returns the server, and its warnings at the start.
+fn serve(dir: &Path, peers: &[Peer]) -> Result<(Process, String), Failure> {
+    let id = peers[0].id.to_string();
+    let log = dir.join(format!("{id}.log"));
+    let mut command = Command::new(RUNBOOK.binary);
+    command
+        .args(["serve", "--id", &id, "--peers", &peer::argument(peers)])
+        .arg("--dir")
+        .arg(dir)
+        .stderr(File::create(&log)?);
+
+    let mut server = Process::new(command);
+    server.start()?;
+    Ok((server, fs::read_to_string(log)?))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn omitted_members_keep_the_addresses_in_a_snapshot() -> Result<(), Failure> {
+    let dir = tempfile::tempdir()?;
+    Processes::on_sockets(RUNBOOK.binary, dir.path(), 3).restart_all()?;
+    let mut moved = Processes::start(RUNBOOK.binary, dir.path(), 3)?;
+    write_past_a_snapshot(&moved).await?;
+
+    let mut servers = Vec::new();
+    for at in 0..3 {
+        moved.kill(at)?;
+        servers.push(serve(dir.path(), &moved.peers()[at..=at])?);
+    }
+    Ok(connect(&moved).await?.put("k", "last").await?)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn server_warns_of_a_listed_address_that_its_log_overrides() -> Result<(), Failure> {
+    let dir = tempfile::tempdir()?;
+    let servers = Processes::start(RUNBOOK.binary, dir.path(), 2)?;
+    let mut peers = servers.peers().to_vec();
+    let members = Members::new(
+        peers
+            .iter()
+            .map(|peer| (peer.id.into(), peer.address.clone())),
+    );
+    let client = connect(&servers).await?;
+    // A new leader refuses changes until it has committed an entry.
+    client.put("k", "first").await?;
+    client.change_members(&members).await?;
+    drop(servers);
+
+    let (_, warnings) = serve(dir.path(), &peers)?;
+    assert!(!warnings.contains("stored address"), "{warnings}");
+
+    peers[1].address = "unix:moved.sock".to_owned();
+    let (_, warnings) = serve(dir.path(), &peers)?;
+    assert!(
+        warnings.contains("member 2 at its stored address"),
+        "{warnings}"
+    );
     Ok(())
 }
