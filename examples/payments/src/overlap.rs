@@ -32,6 +32,12 @@ pub enum OverlapError {
         /// The earlier epoch.
         epoch: u64,
     },
+    /// The new committee does not have a later epoch.
+    #[error("the committee does not follow epoch {epoch}; give it a greater epoch")]
+    Outdated {
+        /// An epoch that the validator has already entered.
+        epoch: u64,
+    },
     /// A successor does not replace exactly one validator.
     #[error(
         "validator {successor} cannot succeed validator {predecessor}; give each successor a new \

@@ -103,6 +103,11 @@ impl Validator {
         // Certificates never expire, and a series of safe changes can add up to an unsafe one.
         let committees = self.state().committees.clone();
         for earlier in committees.values() {
+            if committee.epoch <= earlier.epoch {
+                return Err(OverlapError::Outdated {
+                    epoch: earlier.epoch,
+                });
+            }
             committee.check_overlap(earlier, successors)?;
         }
 

@@ -176,6 +176,11 @@ async fn validator_refuses_a_committee_that_conflicts_with_any_earlier_one() -> 
     let entered = validator.try_enter(shrunk, &[]);
     assert_eq!(entered, Err(OverlapError::NoHonestValidator { epoch: 0 }));
 
+    for epoch in [0, 1] {
+        let replayed = validator.try_enter(committee(epoch, &[1, 1, 1, 1]), &[]);
+        assert!(replayed.is_err(), "epoch {epoch}");
+    }
+
     let (client, _replicas) = serve(validator).await?;
     let order = Order::new(&key(OWNER), 0, 1);
     let vote = client.sign(order.clone()).first().await?;
