@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 
 use crate::prompt::notice;
 
-/// A background comparison of a client's nodes with the list of the first member that answers.
+/// A background comparison of a client's nodes with the lists of the members that answer.
 ///
 /// It only warns, because lists differ while a member is replaced. It skips members without a
 /// status service.
@@ -40,7 +40,7 @@ impl ListCheck {
         Self { task, running }
     }
 
-    /// Completes the comparison, without waiting for members that are not connected.
+    /// Completes the comparison. It waits only for the first answer of a connected member.
     pub async fn finish(self) {
         drop(self.running);
         // The task reports its own panic.
@@ -48,16 +48,33 @@ impl ListCheck {
     }
 }
 
-async fn compare(manager: Manager, timeout: Duration, advice: &str, ended: watch::Receiver<()>) {
+async fn compare(
+    manager: Manager,
+    timeout: Duration,
+    advice: &str,
+    mut ended: watch::Receiver<()>,
+) {
     let listed = manager.configuration();
     let mut answers: FuturesUnordered<_> = listed
         .node_ids()
         .map(|id| ask(&manager, id, timeout, ended.clone()))
         .collect();
 
-    while let Some(answer) = answers.next().await {
-        if let Some(snapshot) = answer {
-            warn_of_omitted(&listed, &snapshot, advice);
+    // A new member may have been started with the client's own short list, so one answer that
+    // agrees proves nothing.
+    let mut has_answer = false;
+    loop {
+        let answer = tokio::select! {
+            biased;
+            answer = answers.next() => answer,
+            _ = ended.changed(), if has_answer => None,
+        };
+        let Some(answer) = answer else { return };
+        let Some(snapshot) = answer else { continue };
+
+        has_answer = true;
+        if let Some(omission) = describe_omission(&listed, &snapshot) {
+            warn(format!("warning: {omission}. {advice}"));
             return;
         }
     }
@@ -79,32 +96,34 @@ async fn ask(
         return None;
     }
 
-    let listed = manager.configuration();
-    let others = listed.node_ids().filter(|other| *other != id);
-    let member = listed.without(others).ok()?;
+    let member = manager.configuration_of([id]).ok()?;
     let status = ClusterStatus::query(&member, timeout).await;
     status.answers().get(&id)?.clone().ok()
 }
 
-fn warn_of_omitted(listed: &Configuration, snapshot: &Snapshot, advice: &str) {
+fn describe_omission(listed: &Configuration, snapshot: &Snapshot) -> Option<String> {
     let omitted: Vec<String> = snapshot
         .nodes
         .iter()
         .filter(|node| !listed.contains(node.node_id))
         .map(|node| node.node_id.to_string())
         .collect();
+    if omitted.is_empty() {
+        return None;
+    }
 
-    if let Some(member) = snapshot.member
-        && !omitted.is_empty()
-    {
-        let omitted = omitted.join(", ");
-        let warning =
-            format!("warning: --peers leaves out {omitted}, which member {member} lists. {advice}");
-        if io::stdout().is_terminal() && io::stderr().is_terminal() {
-            // This keeps the line that the user is editing intact.
-            notice(warning);
-        } else {
-            eprintln!("{warning}");
-        }
+    let member = snapshot.member?;
+    let omitted = omitted.join(", ");
+    Some(format!(
+        "--peers leaves out {omitted}, which member {member} lists"
+    ))
+}
+
+fn warn(warning: String) {
+    if io::stdout().is_terminal() && io::stderr().is_terminal() {
+        // This keeps the line that the user is editing intact.
+        notice(warning);
+    } else {
+        eprintln!("{warning}");
     }
 }

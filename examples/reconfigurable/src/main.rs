@@ -34,7 +34,8 @@ struct Args {
     #[arg(long, value_enum, default_value_t = Choice::SmartMerge, global = true)]
     algorithm: Choice,
 
-    /// Number of initial replicas, taken from the nodes with the smallest ids
+    /// Number of initial replicas, taken from the nodes with the smallest ids; the same for all
+    /// clients
     #[arg(long, value_name = "N", default_value_t = 3, global = true, value_parser = clap::value_parser!(u32).range(1..))]
     initial: u32,
 }

@@ -40,8 +40,8 @@ const COMMANDS: [(&str, &str); 7] = [
     ("help", "print this list"),
 ];
 
-const PARTIAL_LIST_ADVICE: &str = "The smallest ids in --peers are the initial replicas, so this \
-    client can miss writes and changes; list all nodes, even lost and removed ones.";
+const PARTIAL_LIST_ADVICE: &str = "A client that leaves out an initial replica can miss writes and \
+    changes; list all nodes, even lost and removed ones.";
 
 /// The algorithm of a client.
 #[derive(Clone, Copy, Debug, ValueEnum)]

@@ -162,3 +162,24 @@ fn client_warns_of_omitted_replicas_without_waiting_for_a_hung_one() {
         }
     }
 }
+
+#[cfg(unix)]
+#[test]
+fn client_warns_although_one_replica_shares_its_short_list() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut complete = Processes::on_sockets(ABD, dir.path(), 3);
+    let mut short = complete.first(2);
+    short.restart(0).expect("it serves");
+    complete.restart(1).expect("it serves");
+
+    // Either replica may answer first.
+    for _ in 0..10 {
+        let peers = "1=unix:1.sock,2=unix:2.sock";
+        let arguments = ["client", "--timeout", "60000", "--peers", peers];
+        let output = harness::run::run_in(dir.path(), ABD, &arguments, "write k v\n");
+        let output = output.expect("it runs");
+
+        let errors = text(&output.stderr);
+        assert!(errors.contains("leaves out 3, which member 2"), "{errors}");
+    }
+}
