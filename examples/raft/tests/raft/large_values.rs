@@ -1,7 +1,4 @@
 //! Entries that come close to the limit on the size of a message.
-//!
-//! The tests with the default limit run outside `simulate`, whose clock would not wait for the
-//! blocking threads that encode large writes.
 
 use std::time::Duration;
 
@@ -55,31 +52,35 @@ async fn catch_up_after(
     Ok(client.put("k", "last").await?)
 }
 
-#[tokio::test(start_paused = true)]
-async fn value_that_no_message_can_carry_is_refused() -> Result<(), Failure> {
-    let (_cluster, client) = start(3, DEFAULT_LIMIT_BYTES).await?;
+#[test]
+fn value_that_no_message_can_carry_is_refused() -> Result<(), Failure> {
+    simulate(async {
+        let (_cluster, client) = start(3, DEFAULT_LIMIT_BYTES).await?;
 
-    // The leader refuses the first value, and the client itself the second.
-    for bytes in [DEFAULT_LIMIT_BYTES - 24, DEFAULT_LIMIT_BYTES] {
-        let refused = client.put("k", &"x".repeat(bytes)).await;
-        let error = refused.expect_err("the value is too large").to_string();
-        assert!(error.contains("use a smaller value"), "{error}");
-    }
+        // The leader refuses the first value, and the client itself the second.
+        for bytes in [DEFAULT_LIMIT_BYTES - 24, DEFAULT_LIMIT_BYTES] {
+            let refused = client.put("k", &"x".repeat(bytes)).await;
+            let error = refused.expect_err("the value is too large").to_string();
+            assert!(error.contains("use a smaller value"), "{error}");
+        }
 
-    assert!(client.compare_and_swap("k", Some("first"), "last").await?);
-    Ok(())
+        assert!(client.compare_and_swap("k", Some("first"), "last").await?);
+        Ok(())
+    })
 }
 
-#[tokio::test(start_paused = true)]
-async fn batch_ends_before_a_large_value() -> Result<(), Failure> {
-    let (cluster, client) = start(3, DEFAULT_LIMIT_BYTES).await?;
-    let writes = async {
-        client.put("k", &"x".repeat(50_000)).await?;
-        client
-            .put("k", &"x".repeat(DEFAULT_LIMIT_BYTES - 30_000))
-            .await
-    };
-    catch_up_after(&cluster, &client, writes).await
+#[test]
+fn batch_ends_before_a_large_value() -> Result<(), Failure> {
+    simulate(async {
+        let (cluster, client) = start(3, DEFAULT_LIMIT_BYTES).await?;
+        let writes = async {
+            client.put("k", &"x".repeat(50_000)).await?;
+            client
+                .put("k", &"x".repeat(DEFAULT_LIMIT_BYTES - 30_000))
+                .await
+        };
+        catch_up_after(&cluster, &client, writes).await
+    })
 }
 
 #[test]
