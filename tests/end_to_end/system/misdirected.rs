@@ -135,7 +135,7 @@ async fn two_way_calls_are_refused_as_unhandled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn overlapping_calls_are_each_refused_until_the_name_is_corrected() {
+async fn overlapping_calls_reach_no_handler_until_the_name_is_corrected() {
     on_both(async |transport| {
         let mut members = Members::start(transport).await;
         let (dns, record) = watch::channel(members.address(THREE));
@@ -147,7 +147,11 @@ async fn overlapping_calls_are_each_refused_until_the_name_is_corrected() {
 
         let calls = (0..100).map(async |number| {
             sleep(5 * number * MS).await;
-            assert_refused(&node.call(request(1)).await.unwrap_err());
+            let error = node.call(request(1)).await.unwrap_err();
+            // Over plain gRPC, the first refusal closes the connection of the other calls.
+            if transport == Transport::NodeStream {
+                assert_refused(&error);
+            }
         });
         join_all(calls).await;
         members.assert_no_handler_ran().await;
@@ -158,6 +162,32 @@ async fn overlapping_calls_are_each_refused_until_the_name_is_corrected() {
         node.call(request(2)).await.unwrap();
     })
     .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn busy_client_stays_with_the_right_one_of_two_addresses() {
+    let members = Members::start(Transport::Grpc).await;
+    members.systems.start(TWO).await.unwrap();
+    for (id, delay) in [(THREE, 6 * MS), (TWO, 3 * MS)] {
+        members.systems.slow(CLIENT, id, delay);
+        members.systems.slow(id, CLIENT, delay);
+    }
+
+    let addresses = [THREE, TWO].map(|id| members.address(id));
+    let resolve = move |_| ready(io::Result::Ok(addresses.to_vec()));
+    let client = members
+        .client(|builder| builder.check_node_ids().resolver(resolve))
+        .await;
+    let node = NumberedNode::new(client.node(TWO).unwrap());
+
+    let mut calls = Vec::new();
+    for number in 0..200 {
+        calls.push(node.call(request(number)).start());
+        sleep(2 * MS).await;
+    }
+    for call in calls.split_off(100) {
+        call.await.unwrap();
+    }
 }
 
 #[tokio::test(start_paused = true)]
