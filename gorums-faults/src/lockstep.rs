@@ -74,7 +74,6 @@ impl Process {
 /// checked from the start of a cluster until the start of the next, and not at all if two clusters
 /// overlap.
 pub fn simulate<T>(simulation: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    ensure_hook();
     let mut output = None;
     let test = Box::pin(async { output = Some(simulation.await) });
     let (result, caught) = panics::observe(|| run(test));

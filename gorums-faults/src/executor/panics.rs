@@ -73,7 +73,7 @@ pub(crate) fn capture<T>(process: impl ToString, run: impl FnOnce() -> T) -> Res
 
 /// Calls `run`, and also returns the last panic that was caught in it outside [`capture`].
 ///
-/// Call [`ensure_hook`] first.
+/// It sees only the panics after [`ensure_hook`].
 pub(crate) fn observe<T>(run: impl FnOnce() -> T) -> (T, Option<String>) {
     UNCAPTURED.set(None);
     let output = run();

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{env, fs, panic, thread};
 
-use gorums_faults::{Client, Clients, Fault, Model, Rng, Simulation};
+use gorums_faults::{Client, Clients, Cluster, Fault, Model, Rng, Simulation, simulate};
 use gorums_runtime::facts;
 use gorums_runtime::tonic::Status;
 
@@ -272,6 +272,24 @@ fn panics_are_seen_after_the_test_has_replaced_the_hook() {
         output.text
     );
     assert_contains(&output.text, &["the test's hook runs"]);
+}
+
+#[test]
+fn hook_from_before_the_first_cluster_does_not_see_its_panics() {
+    let output = output_of(&[], || {
+        let result = simulate(async {
+            panic::set_hook(Box::new(|_| process::exit(1)));
+            let start = Cluster::start(1, 0, |_, disk| {
+                tokio::spawn(async { panic!("oops") });
+                abd::Replica::start(disk, None)
+            });
+            let _cluster = start.await?;
+            tokio::time::sleep(Duration::from_millis(10)).await;
+            Ok(())
+        });
+        assert!(result.is_err());
+    });
+    assert!(output.passed, "{}", output.text);
 }
 
 #[test]

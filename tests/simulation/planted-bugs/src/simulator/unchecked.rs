@@ -83,7 +83,10 @@ fn panic_in_a_task_of_the_test_causes_a_warning() {
     assert_one_warning(&["stale read"], || {
         simulate(async {
             let _cluster = Cluster::start(1, 0, replica).await?;
-            tokio::spawn(async { panic!("stale read") });
+            tokio::spawn(async {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+                panic!("stale read")
+            });
             tokio::time::sleep(Duration::from_millis(10)).await;
             Ok(())
         })
