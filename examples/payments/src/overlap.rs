@@ -35,7 +35,7 @@ pub enum OverlapError {
     /// The new committee does not have a later epoch.
     #[error("the committee does not follow epoch {epoch}; give it a greater epoch")]
     Outdated {
-        /// An epoch that the validator has already entered.
+        /// The validator's current epoch.
         epoch: u64,
     },
     /// A successor does not replace exactly one validator.

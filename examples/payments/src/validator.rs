@@ -100,14 +100,14 @@ impl Validator {
         committee: Arc<Committee>,
         successors: &[(NodeId, NodeId)],
     ) -> Result<(), OverlapError> {
+        let epoch = self.state().epoch;
+        if committee.epoch <= epoch {
+            return Err(OverlapError::Outdated { epoch });
+        }
+
         // Certificates never expire, and a series of safe changes can add up to an unsafe one.
         let committees = self.state().committees.clone();
         for earlier in committees.values() {
-            if committee.epoch <= earlier.epoch {
-                return Err(OverlapError::Outdated {
-                    epoch: earlier.epoch,
-                });
-            }
             committee.check_overlap(earlier, successors)?;
         }
 

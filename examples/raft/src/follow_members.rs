@@ -50,13 +50,18 @@ impl MemberFollower {
     }
 }
 
-/// Warns of each address in the system's list that the log or a snapshot overrides. A copy of a
+/// Warns of each address in the server's list that the log or a snapshot overrides. A copy of a
 /// cluster would otherwise dial the original unnoticed.
 fn warn_of_overridden_addresses(system: &System, raft: &Raft) {
     let stored = raft.members().addresses();
-    for node in system.configuration().nodes() {
-        let id = node.id();
-        let listed = node.address();
+    // A founder's system also has the first addresses of the members that its list omits.
+    let mut given = raft.listed.addresses();
+    if given.is_empty() {
+        let nodes = system.configuration();
+        given.extend(nodes.nodes().map(|node| (node.id(), node.address())));
+    }
+
+    for (id, listed) in given {
         if let Some(address) = stored.get(&id)
             && *address != listed
             && id != system.id()

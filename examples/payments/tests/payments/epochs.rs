@@ -178,7 +178,7 @@ async fn validator_refuses_a_committee_that_conflicts_with_any_earlier_one() -> 
 
     for epoch in [0, 1] {
         let replayed = validator.try_enter(committee(epoch, &[1, 1, 1, 1]), &[]);
-        assert!(replayed.is_err(), "epoch {epoch}");
+        assert_eq!(replayed, Err(OverlapError::Outdated { epoch: 1 }));
     }
 
     let (client, _replicas) = serve(validator).await?;

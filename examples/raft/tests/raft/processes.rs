@@ -162,7 +162,9 @@ async fn omitted_members_keep_the_addresses_in_a_snapshot() -> Result<(), Failur
     let mut servers = Vec::new();
     for at in 0..3 {
         moved.kill(at)?;
-        servers.push(serve(dir.path(), &moved.peers()[at..=at])?);
+        let (server, warnings) = serve(dir.path(), &moved.peers()[at..=at])?;
+        assert!(!warnings.contains("stored address"), "{warnings}");
+        servers.push(server);
     }
     Ok(connect(&moved).await?.put("k", "last").await?)
 }
