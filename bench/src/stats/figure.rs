@@ -66,8 +66,8 @@ impl Spread {
         })
     }
 
-    /// Computes the spread of the per-round ratios. Each ratio compares two consecutive
-    /// measurements, so that background load affects both alike.
+    /// Computes the spread of the per-round ratios. Each ratio compares two measurements of one
+    /// round, so that background load affects both alike.
     pub(crate) fn of_ratio(of: &Summary, to: &Summary, figure: Figure) -> Option<Self> {
         let rounds = of.rounds.iter().zip(&to.rounds);
         let ratios = rounds.filter_map(|(of, to)| {

@@ -11,6 +11,30 @@ use crate::args::{Serves, State};
 /// The clients' call timeout. A healthy run never reaches it.
 pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A system without our network layer, with which ours are compared.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Baseline {
+    TonicInside,
+    Tonic,
+    Etcd,
+}
+
+/// A system's part in the comparisons.
+#[derive(Clone, Copy)]
+pub(super) enum Role {
+    Baseline(Baseline),
+    ComparedWith(&'static [Baseline]),
+}
+
+impl Role {
+    pub(super) fn is_compared_with(self, other: Self) -> bool {
+        match (self, other) {
+            (Self::ComparedWith(baselines), Self::Baseline(other)) => baselines.contains(&other),
+            _ => false,
+        }
+    }
+}
+
 /// A replicated system with a workload.
 pub(super) trait Candidate {
     /// Returns the name to show in the table.
@@ -18,6 +42,10 @@ pub(super) trait Candidate {
 
     /// Returns the protocol that the replicas serve.
     fn serves(&self) -> Serves;
+
+    fn role(&self) -> Role {
+        Role::ComparedWith(&[])
+    }
 
     /// Returns the supported storage modes.
     fn states(&self) -> &[State] {

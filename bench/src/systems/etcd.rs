@@ -13,7 +13,7 @@ use harness::peer::Peer;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
-use super::candidate::{CALL_TIMEOUT, Candidate, Client};
+use super::candidate::{Baseline, CALL_TIMEOUT, Candidate, Client, Role};
 use super::raft;
 use super::rounds::Rounds;
 use super::tonic_raft::channel;
@@ -112,6 +112,10 @@ impl Candidate for Puts {
 
     fn states(&self) -> &[State] {
         &[State::Disk]
+    }
+
+    fn role(&self) -> Role {
+        Role::Baseline(Baseline::Etcd)
     }
 
     fn rounds(&self, n: usize) -> Rounds {

@@ -53,6 +53,7 @@ impl fmt::Display for Setting {
 }
 
 /// The results of one measurement.
+#[derive(Clone)]
 pub(super) struct Measurement {
     pub(super) measured: Measured,
     /// Requests received by the replicas per command, if counted.

@@ -19,6 +19,8 @@ mod rounds;
 mod table;
 mod tonic_raft;
 
+use std::collections::hash_map::Entry;
+use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -30,19 +32,21 @@ use candidate::Candidate;
 use floor::Floor;
 use measure::{Measurement, Setting, measure};
 pub(crate) use replica::serve;
-use results::{Cell, Results, Row};
+use results::{Cell, Comparison, Results, Row};
 
 /// The estimated time for a process to start, connect and exit.
 const START: Duration = Duration::from_millis(300);
 
 /// Runs the benchmark, prints a table and writes the JSON file, if requested.
 pub(crate) fn run(args: &Systems) -> Result<(), Error> {
-    let candidates = candidates(args)?;
-    let settings = settings(args);
-    let turns = candidates
-        .iter()
-        .map(|candidate| states(args, candidate.as_ref()).count() + 1);
-    let measurements = turns.sum::<usize>() * settings.len() * usize::from(args.rounds);
+    let mut plan = Vec::new();
+    let mut measurements = 0;
+    for setting in settings(args) {
+        let candidates = candidates(args)?;
+        measurements += turns(args, &candidates, setting) * usize::from(args.rounds);
+        plan.push((setting, candidates));
+    }
+
     let each = Duration::from_millis(args.warmup + args.duration) + START;
     let session = Session {
         args,
@@ -50,10 +54,12 @@ pub(crate) fn run(args: &Systems) -> Result<(), Error> {
         progress: Progress::begin(measurements, each * measurements as u32),
     };
     let mut cells = Vec::new();
-    for setting in settings {
+    for (setting, candidates) in plan {
+        let rows = session.rows(&candidates, setting)?;
         cells.push(Cell {
             setting,
-            rows: session.rows(&candidates, setting)?,
+            comparisons: comparisons(&candidates, &rows),
+            rows,
         });
     }
     session.progress.end();
@@ -108,6 +114,30 @@ fn states(args: &Systems, candidate: &dyn Candidate) -> impl Iterator<Item = Sta
     states.filter(|state| candidate.states().contains(state))
 }
 
+/// Returns the number of measurements in one round.
+fn turns(args: &Systems, candidates: &[Box<dyn Candidate>], setting: Setting) -> usize {
+    let mut variants = 0;
+    let mut floors = HashSet::new();
+    for candidate in candidates {
+        variants += states(args, candidate.as_ref()).count();
+        floors.insert(candidate.rounds(setting.n.into()));
+    }
+    variants + floors.len()
+}
+
+/// Compares each candidate's row with those of its baselines, ordered by baseline.
+fn comparisons(candidates: &[Box<dyn Candidate>], rows: &[Row]) -> Vec<Comparison> {
+    let mut comparisons = Vec::new();
+    for (baseline, baseline_row) in candidates.iter().zip(rows) {
+        for (candidate, row) in candidates.iter().zip(rows) {
+            if candidate.role().is_compared_with(baseline.role()) {
+                comparisons.extend(row.compare(baseline_row));
+            }
+        }
+    }
+    comparisons
+}
+
 /// Returns every combination of replica count, value size and client count.
 fn settings(args: &Systems) -> Vec<Setting> {
     let mut settings = Vec::new();
@@ -146,11 +176,20 @@ impl Session<'_> {
             samples.push((candidate.as_ref(), variants, rounds, Vec::new()));
         }
         for _ in 0..self.args.rounds {
+            // Systems with the same message pattern share a floor.
+            let mut measured_floors = HashMap::<_, Measurement>::new();
             for (candidate, variants, rounds, floors) in &mut samples {
                 for (state, measurements) in variants {
                     measurements.push(self.measure(*candidate, setting, Some(*state))?);
                 }
-                floors.push(self.measure(&Floor(*rounds), setting, None)?);
+
+                let floor = match measured_floors.entry(*rounds) {
+                    Entry::Occupied(entry) => entry.into_mut(),
+                    Entry::Vacant(entry) => {
+                        entry.insert(self.measure(&Floor(*rounds), setting, None)?)
+                    }
+                };
+                floors.push(floor.clone());
             }
         }
         let rows = samples

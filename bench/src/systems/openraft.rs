@@ -11,7 +11,7 @@ use openraft_kv::proto::store::Pair;
 use openraft_kv::proto::store::store_gorums::StoreNode;
 use tonic::transport::Channel;
 
-use super::candidate::{CALL_TIMEOUT, Candidate, Client};
+use super::candidate::{Baseline, CALL_TIMEOUT, Candidate, Client, Role};
 use super::rounds::Rounds;
 use super::tonic_raft::channel;
 use crate::args::{Serves, State, majority};
@@ -62,6 +62,15 @@ impl Candidate for Puts {
 
     fn states(&self) -> &[State] {
         &[State::Memory]
+    }
+
+    fn role(&self) -> Role {
+        match self {
+            Self::All => Role::ComparedWith(&[Baseline::TonicInside, Baseline::Tonic]),
+            Self::AllInMessagePack => Role::ComparedWith(&[Baseline::TonicInside]),
+            Self::Clients => Role::Baseline(Baseline::TonicInside),
+            Self::Nothing => Role::Baseline(Baseline::Tonic),
+        }
     }
 
     fn rounds(&self, n: usize) -> Rounds {

@@ -7,7 +7,7 @@ use harness::disk::Disk;
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Replica, ReplicaError};
 
-use super::candidate::{CALL_TIMEOUT, Candidate, Client};
+use super::candidate::{Baseline, CALL_TIMEOUT, Candidate, Client, Role};
 use super::rounds::Rounds;
 use crate::args::{Serves, majority};
 
@@ -26,6 +26,10 @@ impl Candidate for Puts {
 
     fn serves(&self) -> Serves {
         Serves::Raft
+    }
+
+    fn role(&self) -> Role {
+        Role::ComparedWith(&[Baseline::Etcd])
     }
 
     fn rounds(&self, n: usize) -> Rounds {

@@ -1,4 +1,4 @@
-//! The results, and their ratios to the floors.
+//! The results, and their ratios to the floors and the baselines.
 
 use std::path::PathBuf;
 
@@ -27,6 +27,19 @@ pub(super) struct Results {
 pub(super) struct Cell {
     pub(super) setting: Setting,
     pub(super) rows: Vec<Row>,
+    pub(super) comparisons: Vec<Comparison>,
+}
+
+/// The ratio of each shown statistic, by name.
+pub(super) type Ratios = Vec<(&'static str, Option<Spread>)>;
+
+/// The ratios of a system to a baseline, in one storage mode.
+#[derive(Debug, Serialize)]
+pub(super) struct Comparison {
+    pub(super) system: String,
+    pub(super) baseline: String,
+    pub(super) state: State,
+    pub(super) ratios: Ratios,
 }
 
 /// A system and its floor.
@@ -44,7 +57,7 @@ pub(super) struct Variant {
     pub(super) state: State,
     pub(super) figures: Figures,
     /// The ratios to the floor.
-    pub(super) ratios: Vec<(&'static str, Option<Spread>)>,
+    pub(super) ratios: Ratios,
 }
 
 /// The statistics of several rounds.
@@ -65,6 +78,14 @@ impl Figures {
             messages,
         })
     }
+
+    fn ratios_to(&self, other: &Self) -> Ratios {
+        let ratio = |figure: Figure| {
+            let ratio = Spread::of_ratio(&self.summary, &other.summary, figure);
+            (figure.name(), ratio)
+        };
+        Figure::SHOWN.map(ratio).into()
+    }
 }
 
 impl Row {
@@ -78,13 +99,9 @@ impl Row {
         let floor = Figures::of(floor)?;
         let variants = variants.into_iter().map(|(state, rounds)| {
             let figures = Figures::of(rounds)?;
-            let ratio = |figure: Figure| {
-                let ratio = Spread::of_ratio(&figures.summary, &floor.summary, figure);
-                (figure.name(), ratio)
-            };
             Some(Variant {
                 state,
-                ratios: Figure::SHOWN.map(ratio).into(),
+                ratios: figures.ratios_to(&floor),
                 figures,
             })
         });
@@ -93,6 +110,20 @@ impl Row {
             variants: variants.collect::<Option<_>>()?,
             rounds,
             floor,
+        })
+    }
+
+    /// Compares the systems in each storage mode that both have.
+    pub(super) fn compare(&self, baseline: &Self) -> impl Iterator<Item = Comparison> {
+        self.variants.iter().filter_map(|ours| {
+            let mut variants = baseline.variants.iter();
+            let theirs = variants.find(|variant| variant.state == ours.state)?;
+            Some(Comparison {
+                system: self.system.clone(),
+                baseline: baseline.system.clone(),
+                state: ours.state,
+                ratios: ours.figures.ratios_to(&theirs.figures),
+            })
         })
     }
 }

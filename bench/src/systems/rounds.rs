@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 /// The message pattern of a command in the absence of failures. Each round waits for a quorum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Rounds {
     /// The client asks a majority for a value.

@@ -2,8 +2,9 @@
 
 use std::fmt::Write as _;
 
-use super::results::{Cell, Figures, Results, Row};
+use super::results::{Cell, Figures, Ratios, Results, Row};
 use super::rounds::Rounds;
+use crate::args::State;
 use crate::metrics::Requests;
 use crate::stats::{Figure, Spread};
 
@@ -71,6 +72,7 @@ fn add_cell(text: &mut String, cell: &Cell) {
         add_figures(text, "", "floor", &row.floor);
     }
     add_ratios(text, &cell.rows);
+    add_comparisons(text, cell);
     for row in &cell.rows {
         let figures = row.variants.iter().map(|variant| &variant.figures);
         let mut errors = figures.filter_map(|it| it.summary.median.error.as_ref());
@@ -104,13 +106,31 @@ fn add_ratios(text: &mut String, rows: &[Row]) {
     text.push('\n');
     for row in rows {
         for variant in &row.variants {
-            let _ = write!(text, "{:<24} {:<7}", row.system, variant.state.name());
-            for (_, ratio) in &variant.ratios {
-                let _ = write!(text, " {:>20}", spread(*ratio));
-            }
-            text.push('\n');
+            add_ratio_line(text, &row.system, variant.state, &variant.ratios);
         }
     }
+}
+
+fn add_comparisons(text: &mut String, cell: &Cell) {
+    for comparisons in cell.comparisons.chunk_by(|a, b| a.baseline == b.baseline) {
+        let _ = writeln!(text, "ratio to {}", comparisons[0].baseline);
+        for comparison in comparisons {
+            add_ratio_line(
+                text,
+                &comparison.system,
+                comparison.state,
+                &comparison.ratios,
+            );
+        }
+    }
+}
+
+fn add_ratio_line(text: &mut String, system: &str, state: State, ratios: &Ratios) {
+    let _ = write!(text, "{system:<24} {:<7}", state.name());
+    for (_, ratio) in ratios {
+        let _ = write!(text, " {:>20}", spread(*ratio));
+    }
+    text.push('\n');
 }
 
 /// Returns the column heading of a statistic.
