@@ -53,6 +53,14 @@ pub(crate) enum Error {
     /// The replicas of a system do not connect to each other.
     #[error("the {0} replicas did not all connect to each other within {1:?}")]
     Apart(usize, Duration),
+    /// The system has no groups.
+    #[error("--groups applies only to openraft, not to {0}; omit --groups or --systems")]
+    NoGroups(String),
+    /// The groups have no store on disk.
+    #[error(
+        "--groups applies only to openraft, whose state is in memory; omit --groups or --state"
+    )]
+    GroupsOnDisk,
     /// A directory for the replicas' files cannot be made.
     #[error("cannot create a directory in {}: {source}; choose another with --dir", path.display())]
     Directory { path: PathBuf, source: io::Error },

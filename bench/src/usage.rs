@@ -38,16 +38,21 @@ pub(crate) fn wake_on_time() {
 
 /// Returns this process's resident memory in bytes, or `None` without `/proc`.
 pub(crate) fn memory() -> Option<u64> {
-    status("VmRSS:")
+    status("self", "VmRSS:")
 }
 
 /// Returns this process's peak memory in bytes, or `None` without `/proc`.
 pub(crate) fn peak_memory() -> Option<u64> {
-    status("VmHWM:")
+    status("self", "VmHWM:")
 }
 
-fn status(name: &str) -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+/// Returns another process's resident memory in bytes, without its code, or `None` without `/proc`.
+pub(crate) fn anonymous_memory_of(process: u32) -> Option<u64> {
+    status(&process.to_string(), "RssAnon:")
+}
+
+fn status(process: &str, name: &str) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
     let line = status.lines().find(|line| line.starts_with(name))?;
     let kibibytes: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
     Some(kibibytes * 1024)

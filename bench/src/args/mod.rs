@@ -5,6 +5,7 @@ pub(crate) mod links;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::ArgPredicate;
 use clap::{Args as ClapArgs, Parser, Subcommand, ValueEnum};
 use harness::peer::Peer;
 use serde::Serialize;
@@ -53,6 +54,7 @@ pub(crate) enum Mode {
 pub(crate) struct Systems {
     /// Systems to measure
     #[arg(long, value_enum, value_name = "SYSTEM,...", value_delimiter = ',', default_values_t = Replicated::BUILT_IN)]
+    #[arg(default_value_if("groups", ArgPredicate::IsPresent, "openraft"))]
     pub(crate) systems: Vec<Replicated>,
 
     /// Replica counts
@@ -72,6 +74,11 @@ pub(crate) struct Systems {
     /// [default: one key for each client]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) keys: Option<u64>,
+
+    /// Raft group counts; measures only openraft, with every replica in each group, and adds the
+    /// costs of the idle cluster
+    #[arg(long, value_name = "N,...", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "keys")]
+    pub(crate) groups: Vec<u32>,
 
     /// Percentages of EPaxos commands that write a shared key; the rest write a per-client key
     #[arg(long, value_name = "PERCENT,...", value_delimiter = ',', default_values_t = [0, 2, 100], value_parser = clap::value_parser!(u8).range(..=100))]
@@ -166,6 +173,19 @@ pub(crate) struct Replica {
         required = true
     )]
     pub(crate) peers: Vec<Peer>,
+
+    /// Number of openraft groups, with their leaders spread over the replicas
+    #[arg(long, value_name = "N")]
+    pub(crate) groups: Option<u32>,
+
+    /// The ids and addresses at which the replicas run tonic's own server
+    #[arg(
+        long,
+        value_name = "ID=HOST:PORT,...",
+        value_delimiter = ',',
+        requires = "groups"
+    )]
+    pub(crate) tonic_peers: Vec<Peer>,
 
     /// The state file [default: keep the state in memory]
     #[arg(long, value_name = "FILE")]

@@ -19,13 +19,17 @@ pub(crate) fn endpoint(address: &str) -> Result<Endpoint, Error> {
         .http2_max_concurrent_reset_streams(16_384))
 }
 
-/// Connects to the [`endpoint`] of a server, with the window and frame sizes of a node stream.
-pub(super) async fn channel(address: &str) -> Result<Channel, Error> {
-    let endpoint = endpoint(address)?
+/// Returns the [`endpoint`] of a server, with the window and frame sizes of a node stream.
+pub(crate) fn tuned_endpoint(address: &str) -> Result<Endpoint, Error> {
+    Ok(endpoint(address)?
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(24 * STREAM_WINDOW_BYTES)
-        .max_frame_size(MAX_FRAME_BYTES);
-    let channel = endpoint.connect().await;
+        .max_frame_size(MAX_FRAME_BYTES))
+}
+
+/// Connects to the [`tuned_endpoint`] of a server.
+pub(super) async fn channel(address: &str) -> Result<Channel, Error> {
+    let channel = tuned_endpoint(address)?.connect().await;
     channel.map_err(|source| connect_error(address, source))
 }
 

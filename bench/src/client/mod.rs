@@ -13,7 +13,7 @@ use crate::tcp::TcpClient;
 
 use bare::Bare;
 use by_hand::ByHand;
-pub(crate) use channel::endpoint;
+pub(crate) use channel::{endpoint, tuned_endpoint};
 pub(crate) use load::Load;
 use ours::Ours;
 

@@ -14,6 +14,7 @@ use tokio::runtime::Builder;
 use tokio::task::JoinSet;
 
 use super::candidate::{Candidate, Client};
+use super::groups::{Idle, Sharding};
 use super::replicas::Replicas;
 use crate::args::{self, Serves};
 use crate::error::Error;
@@ -29,13 +30,15 @@ const FILLING_CLIENTS: u64 = 256;
 /// The time allowed for requests to arrive after their command has completed.
 const ARRIVAL: Duration = Duration::from_millis(20);
 
-/// The replica count, client count, value size and key count.
+/// The replica count, client count, value size, key count and group count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Setting {
     pub(super) n: u16,
     pub(super) payload: usize,
     pub(super) clients: u32,
     pub(super) keys: Option<u64>,
+    #[serde(flatten)]
+    pub(super) sharding: Option<Sharding>,
 }
 
 impl fmt::Display for Setting {
@@ -45,9 +48,13 @@ impl fmt::Display for Setting {
             payload,
             clients,
             keys,
+            sharding,
         } = self;
         let s = if *clients == 1 { "" } else { "s" };
         write!(f, "n = {n}, {payload} B, {clients} client{s}")?;
+        if let Some(sharding) = sharding {
+            write!(f, ", {sharding}")?;
+        }
         keys.map_or(Ok(()), |keys| write!(f, ", {keys} keys"))
     }
 }
@@ -58,6 +65,7 @@ pub(super) struct Measurement {
     pub(super) measured: Measured,
     /// Requests received by the replicas per command, if counted.
     pub(super) messages: Option<f64>,
+    pub(super) idle: Option<Idle>,
 }
 
 /// Flags that tell clients when to record commands and when to stop.
@@ -74,7 +82,21 @@ pub(super) fn measure(
     setting: Setting,
     dir: Option<&Path>,
 ) -> Result<Measurement, Error> {
-    let mut replicas = Replicas::start(candidate.serves(), setting.n, dir)?;
+    let serves = candidate.serves();
+    let sharding = setting.sharding.filter(|_| serves != Serves::Floor);
+    let mut replicas = Replicas::start(serves, setting.n, sharding, dir)?;
+
+    let mut idle = None;
+    let mut idle_requests = 0;
+    if let Some(sharding) = sharding {
+        idle = Some(Idle::measure(
+            &replicas,
+            sharding,
+            args.duration.div_ceil(2),
+        )?);
+        idle_requests = replicas.requests()?.unwrap_or(0);
+    }
+
     let runtime = Builder::new_multi_thread()
         .worker_threads(args.threads.into())
         .enable_all()
@@ -95,7 +117,8 @@ pub(super) fn measure(
     }
     Ok(Measurement {
         measured: Measured::new(calls, used),
-        messages: requests.map(|requests| requests as f64 / commands as f64),
+        messages: requests.map(|requests| (requests - idle_requests) as f64 / commands as f64),
+        idle,
     })
 }
 

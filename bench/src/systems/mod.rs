@@ -9,6 +9,7 @@ mod candidate;
 mod epaxos;
 mod etcd;
 mod floor;
+mod groups;
 mod measure;
 mod openraft;
 mod raft;
@@ -30,6 +31,7 @@ use crate::progress::Progress;
 use crate::{report, usage};
 use candidate::Candidate;
 use floor::Floor;
+use groups::Sharding;
 use measure::{Measurement, Setting, measure};
 pub(crate) use replica::serve;
 use results::{Cell, Comparison, Results, Row};
@@ -42,12 +44,20 @@ pub(crate) fn run(args: &Systems) -> Result<(), Error> {
     let mut plan = Vec::new();
     let mut measurements = 0;
     for setting in settings(args) {
-        let candidates = candidates(args)?;
+        let candidates = match setting.sharding {
+            Some(sharding) => groups::candidates(args, sharding, setting.clients)?,
+            None => candidates(args)?,
+        };
         measurements += turns(args, &candidates, setting) * usize::from(args.rounds);
         plan.push((setting, candidates));
     }
 
-    let each = Duration::from_millis(args.warmup + args.duration) + START;
+    let idle_ms = if args.groups.is_empty() {
+        0
+    } else {
+        args.duration / 2
+    };
+    let each = Duration::from_millis(idle_ms + args.warmup + args.duration) + START;
     let session = Session {
         args,
         dir: args.dir.clone().unwrap_or_else(std::env::temp_dir),
@@ -138,18 +148,29 @@ fn comparisons(candidates: &[Box<dyn Candidate>], rows: &[Row]) -> Vec<Compariso
     comparisons
 }
 
-/// Returns every combination of replica count, value size and client count.
+/// Returns every combination of replica count, value size, client count and group count.
 fn settings(args: &Systems) -> Vec<Setting> {
     let mut settings = Vec::new();
     for &n in &args.n {
         for &payload in &args.payload {
             for &clients in &args.clients {
-                settings.push(Setting {
+                let setting = Setting {
                     n,
                     payload,
                     clients,
                     keys: args.keys,
-                });
+                    sharding: None,
+                };
+                if args.groups.is_empty() {
+                    settings.push(setting);
+                }
+                for &groups in &args.groups {
+                    let sharding = Some(Sharding::new(groups));
+                    settings.push(Setting {
+                        sharding,
+                        ..setting
+                    });
+                }
             }
         }
     }

@@ -6,7 +6,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use gorums_openraft::Encoding;
 use gorums_runtime::server::Groups;
-use gorums_runtime::{CallOptions, Configuration, Server, System};
+use gorums_runtime::{CallOptions, Configuration, Node, Server, System};
 use openraft_kv::proto::store::Pair;
 use openraft_kv::proto::store::store_gorums::StoreNode;
 use tonic::transport::Channel;
@@ -74,31 +74,49 @@ impl Candidate for Puts {
     }
 
     fn rounds(&self, n: usize) -> Rounds {
-        // The leader counts toward the quorum. Followers learn of a commit in the next round.
-        Rounds::Led {
-            leaders: 1,
-            quorum: majority(n) - 1,
-            itself: false,
-            commit: false,
-        }
+        rounds(n, 1)
     }
 
     fn client(&self, _: u64, replicas: Configuration) -> Box<dyn Client> {
         // The first node initializes the cluster and becomes its first leader.
         let leader = replicas.nodes().next().cloned();
         let leader = leader.unwrap_or_else(|| unreachable!("there is at least one replica"));
-        let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
-        Box::new(match self {
-            Self::All | Self::AllInMessagePack => {
-                Writer::NodeStreams(StoreNode::new(leader).with_options(options.group(GROUP)))
-            }
-            Self::Clients => Writer::Inside(WritesNode::new(leader).with_options(options)),
-            Self::Nothing => Writer::Tonic(TonicRaftClient::new(channel(&leader.address()))),
-        })
+        Box::new(self.writer(leader, None))
     }
 }
 
-enum Writer {
+impl Puts {
+    /// Returns a client of `group`, or of a replica that was started without `--groups`.
+    pub(super) fn writer(self, leader: Node, group: Option<u64>) -> Writer {
+        let mut options = CallOptions::new().with_timeout(CALL_TIMEOUT);
+        match self {
+            Self::All | Self::AllInMessagePack => {
+                options = options.group(group.unwrap_or(GROUP));
+                Writer::NodeStreams(StoreNode::new(leader).with_options(options))
+            }
+            Self::Clients => {
+                if let Some(group) = group {
+                    options = options.group(group);
+                }
+                Writer::Inside(WritesNode::new(leader).with_options(options))
+            }
+            Self::Nothing => Writer::Tonic(TonicRaftClient::new(channel(&leader.address()))),
+        }
+    }
+}
+
+/// Returns the message pattern of a write.
+pub(super) fn rounds(n: usize, leaders: usize) -> Rounds {
+    // The leader counts toward the quorum. Followers learn of a commit in the next round.
+    Rounds::Led {
+        leaders,
+        quorum: majority(n) - 1,
+        itself: false,
+        commit: false,
+    }
+}
+
+pub(super) enum Writer {
     NodeStreams(StoreNode),
     Inside(WritesNode),
     Tonic(TonicRaftClient<Channel>),

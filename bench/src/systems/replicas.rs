@@ -11,6 +11,7 @@ use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
 use super::etcd;
+use super::groups::Sharding;
 use super::replica::READY;
 use crate::args::{Serves, name};
 use crate::error::Error;
@@ -34,7 +35,12 @@ struct Process {
 impl Replicas {
     /// Starts empty replicas and waits until they are connected. They keep their state in a new
     /// directory under `dir`, or else in memory.
-    pub(super) fn start(serves: Serves, n: u16, dir: Option<&Path>) -> Result<Self, Error> {
+    pub(super) fn start(
+        serves: Serves,
+        n: u16,
+        sharding: Option<Sharding>,
+        dir: Option<&Path>,
+    ) -> Result<Self, Error> {
         let files = dir.map(|dir| {
             let made = tempfile::Builder::new()
                 .prefix("gorums-bench-")
@@ -54,7 +60,7 @@ impl Replicas {
         };
         let started = match serves {
             Serves::Etcd => replicas.start_etcd(n),
-            _ => replicas.start_all(),
+            _ => replicas.start_all(n, sharding),
         };
         started.map_err(Error::Process)?;
         Ok(replicas)
@@ -71,17 +77,19 @@ impl Replicas {
         Ok(())
     }
 
-    fn start_all(&mut self) -> io::Result<()> {
-        let peers = self.peers.iter();
-        let peers: Vec<_> = peers
-            .map(|it| format!("{}={}", it.id, it.address))
-            .collect();
+    fn start_all(&mut self, n: u16, sharding: Option<Sharding>) -> io::Result<()> {
+        let (tonic_peers, _reserved) = reserve_peers(n)?;
         for peer in &self.peers {
             let mut command = Command::new(std::env::current_exe()?);
             command
                 .args(["replica", "--serves", &name(self.serves)])
                 .args(["--id", &peer.id.to_string()])
-                .args(["--peers", &peers.join(",")]);
+                .args(["--peers", &peer_list(&self.peers)]);
+            if let Some(sharding) = sharding {
+                command
+                    .args(["--groups", &sharding.groups.to_string()])
+                    .args(["--tonic-peers", &peer_list(&tonic_peers)]);
+            }
             if let Some(files) = &self.files {
                 let file = files.path().join(format!("{}.redb", peer.id));
                 command.arg("--file").arg(file);
@@ -96,6 +104,10 @@ impl Replicas {
         Ok(())
     }
 
+    pub(super) fn serves(&self) -> Serves {
+        self.serves
+    }
+
     pub(super) fn peers(&self) -> &[Peer] {
         &self.peers
     }
@@ -105,6 +117,14 @@ impl Replicas {
         let processes = self.processes.iter();
         processes
             .map(|process| usage::cpu_of(process.child.id()))
+            .sum()
+    }
+
+    /// Returns the replicas' total anonymous resident memory in bytes, if available.
+    pub(super) fn memory(&self) -> Option<u64> {
+        let processes = self.processes.iter();
+        processes
+            .map(|process| usage::anonymous_memory_of(process.child.id()))
             .sum()
     }
 
@@ -149,6 +169,12 @@ impl Drop for Process {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// Formats peers as a command-line argument.
+fn peer_list(peers: &[Peer]) -> String {
+    let entry = |peer: &Peer| format!("{}={}", peer.id, peer.address);
+    peers.iter().map(entry).collect::<Vec<_>>().join(",")
 }
 
 /// Returns `n` peers on free ports, and the sockets to keep until those peers listen.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
+use super::groups::IdleFigures;
 use super::measure::{Measurement, Setting};
 use super::rounds::Rounds;
 use crate::args::State;
@@ -66,16 +67,20 @@ pub(super) struct Figures {
     pub(super) summary: Summary,
     /// Requests received by the replicas per command, if counted.
     pub(super) messages: Option<Spread>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) idle: Option<IdleFigures>,
 }
 
 impl Figures {
     /// Returns `None` if there are no rounds.
     pub(super) fn of(rounds: Vec<Measurement>) -> Option<Self> {
         let messages = Spread::of(rounds.iter().filter_map(|round| round.messages));
+        let idle: Vec<_> = rounds.iter().filter_map(|round| round.idle).collect();
         let rounds = rounds.into_iter().map(|round| round.measured);
         Some(Self {
             summary: Summary::of(rounds.collect())?,
             messages,
+            idle: IdleFigures::of(&idle),
         })
     }
 

@@ -27,6 +27,13 @@ pub(super) fn of(results: &Results) -> String {
     if !Requests::COUNTED {
         text.push_str("They are counted with --features metrics.\n");
     }
+    let has_groups = |cell: &Cell| cell.setting.sharding.is_some();
+    if results.cells.iter().any(has_groups) {
+        text.push_str(
+            "An idle cluster has leaders, and no writes yet. Its CPU time is that of all replicas together. A member's memory is\n\
+             the growth of a replica's anonymous resident memory over a replica without groups, divided by the groups.\n",
+        );
+    }
     add_floors(&mut text, results);
     for cell in &results.cells {
         add_cell(&mut text, cell);
@@ -73,6 +80,9 @@ fn add_cell(text: &mut String, cell: &Cell) {
     }
     add_ratios(text, &cell.rows);
     add_comparisons(text, cell);
+    if cell.setting.sharding.is_some() {
+        add_idle(text, &cell.rows);
+    }
     for row in &cell.rows {
         let figures = row.variants.iter().map(|variant| &variant.figures);
         let mut errors = figures.filter_map(|it| it.summary.median.error.as_ref());
@@ -131,6 +141,26 @@ fn add_ratio_line(text: &mut String, system: &str, state: State, ratios: &Ratios
         let _ = write!(text, " {:>20}", spread(*ratio));
     }
     text.push('\n');
+}
+
+fn add_idle(text: &mut String, rows: &[Row]) {
+    let mut add_line = |system: &str, cpu: &str, memory: &str| {
+        let _ = writeln!(text, "{system:<24} {cpu:>28} {memory:>28}");
+    };
+    let kibibytes = |bytes: Spread| Spread {
+        median: bytes.median / 1024.0,
+        min: bytes.min / 1024.0,
+        max: bytes.max / 1024.0,
+    };
+
+    add_line("idle cluster", "CPU ms/s", "KiB per member");
+    for row in rows {
+        let variants = row.variants.iter();
+        for idle in variants.filter_map(|variant| variant.figures.idle.as_ref()) {
+            let memory = spread(idle.bytes_per_member.map(kibibytes));
+            add_line(&row.system, &spread(idle.cpu_ms_per_second), &memory);
+        }
+    }
 }
 
 /// Returns the column heading of a statistic.
