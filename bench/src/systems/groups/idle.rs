@@ -57,7 +57,7 @@ fn cpu_ms_per_second(replicas: &Replicas, window: Duration) -> Option<f64> {
 pub(crate) struct IdleFigures {
     /// The CPU time of all replicas together.
     pub(crate) cpu_ms_per_second: Option<Spread>,
-    /// The growth of a replica's anonymous resident memory over a replica without groups, per group.
+    /// The growth of a replica's anonymous resident memory over one without groups, per group.
     pub(crate) bytes_per_member: Option<Spread>,
 }
 
