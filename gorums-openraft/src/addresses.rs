@@ -20,14 +20,19 @@ use crate::wire::aborted;
 /// How long a member has to connect at one of two addresses, before the other gets its turn.
 const TRIAL_PERIOD: Duration = Duration::from_secs(2);
 
+/// The number of addresses that take turns while a member does not connect.
+const MAX_CANDIDATES: usize = 8;
+
 /// The possible addresses of one member.
 struct Candidates {
     /// The log's address.
     logged: String,
     /// The latest address that has passed a trial, or else the first that the list had.
     trusted: String,
-    /// The latest other address in the list, which the user or another group may have set.
-    untested: Option<String>,
+    /// The addresses in the order of their next trials: the two above, and those that the user or
+    /// other groups have listed since the last success. An address moves to the end when it is
+    /// listed, so that all groups agree on the order.
+    turns: Vec<String>,
     /// The listed address, as last seen.
     on_trial: String,
     trial_start: Instant,
@@ -36,19 +41,40 @@ struct Candidates {
 impl Candidates {
     fn new(logged: String, listed: String) -> Self {
         Self {
+            turns: vec![listed.clone(), logged.clone()],
             logged,
             trusted: listed.clone(),
-            untested: None,
             on_trial: listed,
             trial_start: Instant::now(),
         }
     }
 
-    /// Returns the address to try instead of the `listed` one.
+    fn set_logged(&mut self, logged: &str) {
+        if self.logged != self.trusted {
+            self.turns.retain(|address| *address != self.logged);
+        }
+        self.logged = logged.to_owned();
+        self.enqueue(logged);
+    }
+
+    /// Gives `address` the last turn.
+    fn enqueue(&mut self, address: &str) {
+        self.turns.retain(|other| other != address);
+        self.turns.push(address.to_owned());
+
+        let is_dispensable = |other: &String| *other != self.trusted && *other != self.logged;
+        if self.turns.len() > MAX_CANDIDATES
+            && let Some(index) = self.turns.iter().position(is_dispensable)
+        {
+            self.turns.remove(index);
+        }
+    }
+
+    /// Returns the likeliest address, if another process answers at the `listed` one.
     fn alternative(&self, listed: &str) -> Option<String> {
         [&self.trusted, &self.logged]
             .into_iter()
-            .chain(&self.untested)
+            .chain(&self.turns)
             .find(|address| *address != listed)
             .cloned()
     }
@@ -58,21 +84,26 @@ impl Candidates {
         if listed != self.on_trial {
             self.on_trial = listed.to_owned();
             self.trial_start = Instant::now();
-        }
-        if listed != self.trusted {
-            self.untested = Some(listed.to_owned());
+            self.enqueue(listed);
         }
         if self.trial_start.elapsed() < TRIAL_PERIOD {
             return None;
         }
 
-        self.trial_start = Instant::now();
         if is_connected {
-            self.trusted = listed.to_owned();
-            self.untested = None;
+            *self = Self::new(self.logged.clone(), listed.to_owned());
             return None;
         }
-        self.alternative(listed)
+
+        // An address that the list refuses must also use up its turn.
+        self.trial_start = Instant::now();
+        let next = self
+            .turns
+            .iter()
+            .find(|address| *address != listed)?
+            .clone();
+        self.enqueue(&next);
+        Some(next)
     }
 }
 
@@ -104,7 +135,7 @@ impl Addresses {
     }
 
     /// Adds the member `id` to the list, or moves it if the log has changed its address. While the
-    /// member does not connect, later calls alternate between the log's address and the list's.
+    /// member does not connect, later calls try its possible addresses in turn.
     pub(crate) fn follow_log(&self, id: NodeId, node: &impl Address) {
         let Some(logged) = node.address() else {
             return;
@@ -125,7 +156,7 @@ impl Addresses {
             .or_insert_with(|| Candidates::new(logged.clone(), listed.clone()));
 
         let next = if candidates.logged != logged {
-            candidates.logged.clone_from(&logged);
+            candidates.set_logged(&logged);
             // A typing error must not block another member's return to its trusted address.
             let is_taken = members
                 .iter()
