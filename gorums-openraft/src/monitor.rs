@@ -1,10 +1,11 @@
 //! The task that keeps the system's member list and status in step with a group.
 
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gorums_runtime::status::Problem;
+use futures::FutureExt;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::Fatal;
 use openraft::membership::RaftMembership;
@@ -13,6 +14,7 @@ use openraft::{LogIdOptionExt, Raft, RaftMetrics};
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::network::Network;
+use crate::stall::CANNOT_FOLLOW;
 use crate::types::TypeConfig;
 
 /// How often a member looks for changed members, and for a failure of openraft.
@@ -42,25 +44,45 @@ async fn follow<C: TypeConfig, M: RaftStateMachine<C>>(
     let mut ticks = interval(MONITOR_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
 
-    // Dropping a problem withdraws it, so each tick's problems are kept until the next.
-    let mut _problems = Vec::new();
+    let mut receiver = raft.metrics();
+    let mut problems = BTreeMap::new();
     loop {
         ticks.tick().await;
-        if let Err(fatal) = raft.is_initialized().await {
+
+        // A request to openraft hangs with its storage, so ask only once its task has ended.
+        let has_ended = matches!(receiver.changed().now_or_never(), Some(Err(_)));
+        if has_ended && let Err(fatal) = raft.is_initialized().await {
             return fatal;
         }
 
-        let metrics = raft.metrics().borrow_watched().clone();
+        let metrics = receiver.borrow_watched().clone();
+        if let Err(fatal) = metrics.running_state {
+            return fatal;
+        }
+
         network.own_stall.advance(metrics.last_applied.index());
-        _problems = update_members(network, &metrics);
+        let mut descriptions = update_members(network, &metrics);
+        descriptions.extend(hung_storage(network));
+
+        // Report a problem only once, because each report visits the problems of all groups.
+        problems.retain(|description, _| descriptions.contains(description));
+        for description in descriptions {
+            let entry = problems.entry(description);
+            entry.or_insert_with_key(|description| network.system.report_problem(description));
+        }
     }
 }
 
-/// Puts the group's members in the system's list, and reports those that the list cannot take.
-fn update_members<C: TypeConfig, D>(
-    network: &Network<D>,
-    metrics: &RaftMetrics<C>,
-) -> Vec<Problem> {
+fn hung_storage<D>(network: &Network<D>) -> Option<String> {
+    let cause = network.unanswered.as_ref()?.check()?;
+    Some(format!(
+        "Raft group {} {CANNOT_FOLLOW}: {cause}",
+        network.group
+    ))
+}
+
+/// Puts the group's members in the system's list, and describes those that the list cannot take.
+fn update_members<C: TypeConfig, D>(network: &Network<D>, metrics: &RaftMetrics<C>) -> Vec<String> {
     // An old part of the log lists members that have left.
     if metrics.last_log_index < metrics.cluster_committed.index() {
         return Vec::new();
@@ -89,7 +111,7 @@ fn update_members<C: TypeConfig, D>(
 
         if let Err(status) = network.client::<C>(&id, node) {
             let description = format!("{}: {}", network.stall_subject(id), status.message());
-            problems.push(network.system.report_problem(&description));
+            problems.push(description);
         }
     }
     problems

@@ -9,6 +9,12 @@ use gorums_runtime::tonic::{Code, Status};
 /// The words in the error of a follower that reports its own stall.
 pub(crate) const CANNOT_FOLLOW: &str = "cannot follow its leader";
 
+/// Marks a failure that this member reports itself, so that its leader does not.
+pub(crate) fn cannot_follow(status: &Status) -> Status {
+    let message = format!("the member {CANNOT_FOLLOW}: {}", status.message());
+    Status::new(status.code(), message)
+}
+
 /// The reason, if any, why one member's log does not advance.
 ///
 /// Heartbeats succeed while a member refuses an entry, so a successful call does not end a stall.
@@ -38,10 +44,16 @@ impl Stall {
 
     /// Reports the failure of a message that would have brought the log up to `index`.
     pub(crate) fn report(&self, index: Option<u64>, status: &Status) {
-        // The system reports lost connections itself. A second report of a follower's stall would
-        // count against the majority in the cluster's status.
+        // The system reports lost connections itself.
+        if status.code() == Code::Unavailable {
+            return;
+        }
+
+        // A second report of a follower's stall would count against the majority in the cluster's
+        // status.
         let cause = status.message();
-        if status.code() == Code::Unavailable || cause.contains(CANNOT_FOLLOW) {
+        if cause.contains(CANNOT_FOLLOW) {
+            self.clear();
             return;
         }
 
