@@ -6,7 +6,7 @@ use openraft::ChangeMembers;
 use tokio::time::{sleep, timeout};
 
 use crate::access::credentials;
-use crate::cluster::{Cluster, Setup, TIMEOUT, site, sites};
+use crate::cluster::{Cluster, GROUP, Setup, TIMEOUT, site, sites};
 use crate::network::address;
 use crate::types::{Command, Site};
 use crate::{Result, SECOND};
@@ -356,6 +356,43 @@ async fn members_stay_reachable_whatever_addresses_two_groups_give_them() -> Res
 
         sleep(10 * SECOND).await;
         futures::future::join_all(configurations.iter().map(assert_reachable)).await;
+    }
+    Ok(())
+}
+
+/// Each move is in the log of one group, or only in the other members' lists.
+#[tokio::test(start_paused = true)]
+async fn member_that_keeps_moving_and_listens_late_is_reached() -> Result {
+    for seed in 0..6 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let mut cluster = Cluster::new().rare_heartbeats();
+        cluster.group_ids = Vec::from_iter(GROUP..=GROUP + seed % 4);
+        let cluster = cluster.three_voters(Setup::default()).await?;
+        for &group in &cluster.group_ids[1..] {
+            cluster.group(group).found(1).await?;
+            cluster.group(group).grow().await?;
+        }
+        sleep(SECOND).await;
+
+        for host in 10..15 {
+            cluster.kill(3).await?;
+            let group = rng.choice(&cluster.group_ids).filter(|_| rng.bool());
+            if let Some(&group) = group {
+                cluster.group(group).set_hosts([(3, host)]).await?;
+            } else {
+                cluster.system(1).replace_address(3, &address(host))?;
+                cluster.system(2).replace_address(3, &address(host))?;
+            }
+            sleep(rng.u32(3..10) * SECOND).await;
+
+            let setup = Setup::listing([(1, 1), (2, 2), (3, host)]);
+            cluster.start(3, &setup).await?;
+            sleep(16 * SECOND).await;
+            for id in [1, 2] {
+                let connected = cluster.system(id).connectivity().connected();
+                assert_eq!(connected.len(), 3, "seed {seed}, host {host}, at {id}");
+            }
+        }
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use openraft::{ChangeMembers, Config, SnapshotPolicy};
 use tokio::time::{sleep, timeout};
 
 use crate::network::{Host, Network, address};
-use crate::storage::{Storage, Version};
+use crate::storage::{Health, Storage, Version};
 use crate::types::{Command, OldTypes, Response, Site, Types};
 use crate::{Result, SECOND};
 
@@ -37,6 +38,7 @@ pub(crate) struct Setup {
     pub(crate) list: BTreeMap<u64, Host>,
     pub(crate) encoding: Encoding,
     pub(crate) has_old_types: bool,
+    pub(crate) append_timeout: Option<Duration>,
 }
 
 impl Setup {
@@ -52,6 +54,7 @@ impl Setup {
             list: list.into(),
             encoding: Encoding::Postcard,
             has_old_types: false,
+            append_timeout: None,
         }
     }
 }
@@ -91,14 +94,19 @@ macro_rules! with_member {
     };
 }
 
+/// A handle of all processes. Its methods act on one group, by default [`GROUP`].
+#[derive(Clone)]
 pub(crate) struct Cluster<S = InMemory> {
     pub(crate) network: Network,
     pub(crate) config: Config,
+    /// The groups that each process starts.
+    pub(crate) group_ids: Vec<u64>,
+    group: u64,
     codec: S,
-    configure: Box<dyn Fn(u64, SystemBuilder) -> SystemBuilder>,
-    processes: RefCell<BTreeMap<u64, Process>>,
+    configure: Rc<dyn Fn(u64, SystemBuilder) -> SystemBuilder>,
+    processes: Rc<RefCell<BTreeMap<u64, Process>>>,
     /// Keyed by the node id, then the group.
-    disks: RefCell<BTreeMap<(u64, u64), Storage>>,
+    disks: Rc<RefCell<BTreeMap<(u64, u64), Storage>>>,
 }
 
 impl Cluster {
@@ -116,10 +124,20 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
                 enable_pre_vote: Some(true),
                 ..Config::default()
             },
+            group_ids: vec![GROUP, OTHER_GROUP],
+            group: GROUP,
             codec,
-            configure: Box::new(|_, builder| builder),
-            processes: RefCell::default(),
-            disks: RefCell::default(),
+            configure: Rc::new(|_, builder| builder),
+            processes: Rc::default(),
+            disks: Rc::default(),
+        }
+    }
+
+    /// Returns a handle that acts on `group`.
+    pub(crate) fn group(&self, group: u64) -> Self {
+        Self {
+            group,
+            ..self.clone()
         }
     }
 
@@ -127,7 +145,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         mut self,
         configure: impl Fn(u64, SystemBuilder) -> SystemBuilder + 'static,
     ) -> Self {
-        self.configure = Box::new(configure);
+        self.configure = Rc::new(configure);
         self
     }
 
@@ -142,19 +160,32 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         self
     }
 
+    /// Saves the CPU time that a long test would spend on openraft's default heartbeats.
+    pub(crate) fn rare_heartbeats(mut self) -> Self {
+        self.config.heartbeat_interval = 200;
+        self.config.election_timeout_min = 400;
+        self.config.election_timeout_max = 700;
+        self
+    }
+
     /// Starts the listed processes. The first leads a group of its own.
     pub(crate) async fn one_voter(self, setup: Setup) -> Result<Self> {
         for &id in setup.list.keys() {
             self.start(id, &setup).await?;
         }
 
-        let founders = sites([(1, 1)]);
-        with_member!(self.any_groups(1), GROUP, |member| member
+        self.found(1).await?;
+        Ok(self)
+    }
+
+    /// Initializes the group, with `leader` as its only voter.
+    pub(crate) async fn found(&self, leader: u64) -> Result {
+        let founders = sites([(leader, leader as Host)]);
+        with_member!(self.any_groups(leader), self.group, |member| member
             .raft
             .initialize(founders)
             .await?);
-        self.put(1, "first").await?;
-        Ok(self)
+        self.put(leader, "first").await
     }
 
     /// Starts a group of three processes, which the first leads.
@@ -207,14 +238,16 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         setup: &Setup,
     ) -> Result<Groups<Member<C, Storage>>> {
         let groups = Groups::new();
-        for group in [GROUP, OTHER_GROUP] {
+        for &group in &self.group_ids {
             let key = (system.id().get().into(), group);
             let disk = self.disks.borrow_mut().entry(key).or_default().clone();
-            let member = Member::builder(system, group, self.config.clone())
+            let mut builder = Member::builder(system, group, self.config.clone())
                 .encoding(setup.encoding)
-                .snapshot_codec(self.codec.clone())
-                .start(disk.clone(), disk);
-            groups.insert(group, member.await?);
+                .snapshot_codec(self.codec.clone());
+            if let Some(limit) = setup.append_timeout {
+                builder = builder.append_timeout(limit);
+            }
+            groups.insert(group, builder.start(disk.clone(), disk).await?);
         }
         Ok(groups)
     }
@@ -226,7 +259,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         self.network.disconnect(process.host);
         process.system.manager().close();
 
-        for group in [GROUP, OTHER_GROUP] {
+        for &group in &self.group_ids {
             with_member!(&process.groups, group, |member| member
                 .raft
                 .shutdown()
@@ -250,7 +283,14 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
     }
 
     pub(crate) fn disk(&self, id: u64) -> Storage {
-        self.disks.borrow()[&(id, GROUP)].clone()
+        self.disks.borrow()[&(id, self.group)].clone()
+    }
+
+    /// Sets the health of a process's disks in all groups.
+    pub(crate) fn set_health(&self, id: u64, health: Health) {
+        for &group in &self.group_ids {
+            self.group(group).disk(id).set_health(health);
+        }
     }
 
     /// Returns a cluster without processes on the same network, with copies of the disks.
@@ -258,8 +298,9 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         let mut copy = Self::with_codec(self.codec.clone());
         copy.network = self.network.clone();
         for (key, disk) in self.disks.borrow().iter() {
-            let copied = copy.disks.get_mut().entry(*key).or_default();
+            let copied = Storage::default();
             *copied.state() = disk.state().clone();
+            copy.disks.borrow_mut().insert(*key, copied);
         }
         copy
     }
@@ -276,7 +317,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
     }
 
     pub(crate) fn member(&self, id: u64) -> Arc<Member<Types, Storage>> {
-        self.groups(id).get(GROUP).expect("a member")
+        self.groups(id).get(self.group).expect("a member")
     }
 
     pub(crate) fn other_member(&self, id: u64) -> Arc<Member<Types, Storage>> {
@@ -293,7 +334,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
     /// Changes the members through each process in turn, until the leader has committed the change.
     pub(crate) async fn change(&self, change: ChangeMembers<u64, Site>) -> Result {
         for id in self.running().into_iter().cycle().take(200) {
-            let is_committed = with_member!(self.any_groups(id), GROUP, |member| {
+            let is_committed = with_member!(self.any_groups(id), self.group, |member| {
                 let changed = member.raft.change_membership(change.clone(), false);
                 timeout(TIMEOUT, changed).await?.is_ok()
             });
@@ -321,14 +362,14 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
 
     /// Makes voters of the first three processes.
     pub(crate) async fn grow(&self) -> Result {
-        self.add_learner(2, 2).await?;
-        self.add_learner(3, 3).await?;
+        self.change(ChangeMembers::AddNodes(sites(Setup::default().list)))
+            .await?;
         self.set_voters([1, 2, 3]).await
     }
 
     /// Replaces a member's log by a snapshot.
     pub(crate) async fn compact(&self, id: u64) -> Result {
-        with_member!(self.any_groups(id), GROUP, |member| {
+        with_member!(self.any_groups(id), self.group, |member| {
             member.raft.trigger().snapshot().await?;
             sleep(SECOND).await;
             member.raft.trigger().purge_log(u64::MAX - 1).await?;
@@ -352,7 +393,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         let written = match self.any_groups(id) {
             AnyGroups::Current(_) => timeout(TIMEOUT, self.member(id).client_write(command)).await,
             AnyGroups::Old(groups) => {
-                let member = groups.get(GROUP).expect("a member");
+                let member = groups.get(self.group).expect("a member");
                 timeout(TIMEOUT, member.client_write(command.into())).await
             }
         };
@@ -366,7 +407,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
 
     /// Returns a member's records, after a linearizable read.
     pub(crate) async fn records(&self, id: u64) -> Result<Vec<String>> {
-        with_member!(self.any_groups(id), GROUP, |member| {
+        with_member!(self.any_groups(id), self.group, |member| {
             timeout(TIMEOUT, member.ensure_linearizable()).await??
         });
         Ok(self.disk(id).state().records.clone())
@@ -392,6 +433,17 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         let operator = self.client().connect_lazy().await?;
         let status = ClusterStatus::query(&operator.configuration(), SECOND).await;
         Ok(status.problems().join("\n"))
+    }
+
+    /// Returns the members that cannot serve, according to the cluster's status.
+    pub(crate) async fn impaired(&self) -> Result<Vec<u64>> {
+        let problems = self.problems().await?;
+        let mut ids = self.running();
+        ids.retain(|id| {
+            let start = format!("{id} cannot serve");
+            problems.lines().any(|line| line.starts_with(&start))
+        });
+        Ok(ids)
     }
 
     /// Lets the cluster settle, and checks that its status is healthy.

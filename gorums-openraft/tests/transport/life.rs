@@ -1,4 +1,5 @@
-//! A seeded life of a cluster: outages, moves, replacements and upgrades, all under writes.
+//! A seeded life of a cluster with several groups: outages, failing disks, moves, replacements and
+//! upgrades, all under writes.
 //!
 //! `SEEDS=1000` runs more seeds, and `SEED=7` one. A seed fixes the steps, but openraft draws its
 //! own election timeouts.
@@ -9,17 +10,25 @@ use std::env;
 use std::time::Duration;
 
 use fastrand::Rng;
+use futures::future::{join_all, try_join_all};
+use futures::{StreamExt, stream};
 use gorums_openraft::Encoding;
 use gorums_runtime::tonic::Code;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
-use crate::cluster::{Cluster, ENCODINGS, Setup};
+use crate::cluster::{Cluster, ENCODINGS, GROUP, Setup};
 use crate::network::{Host, Network};
+use crate::storage::Health;
 use crate::types::{Account, Command};
 use crate::{Result, SECOND};
 
 const STEPS: usize = 8;
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Longer than a few elections, but shorter than the detection of a silent connection.
+const MAX_FAILOVER_TIME: Duration = Duration::from_secs(7);
 
 /// The entries that a member keeps by its policy, and those of a few seconds.
 const MAX_LOG_ENTRIES: usize = 50;
@@ -34,6 +43,8 @@ const SETTLING_TIME: Duration = Duration::from_secs(10);
 enum Step {
     Crash,
     Partition,
+    FullDisk,
+    HungDisk,
     RestartWithOldList,
     Move,
     Replace,
@@ -43,9 +54,11 @@ enum Step {
 }
 
 impl Step {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 10] = [
         Self::Crash,
         Self::Partition,
+        Self::FullDisk,
+        Self::HungDisk,
         Self::RestartWithOldList,
         Self::Move,
         Self::Replace,
@@ -55,25 +68,43 @@ impl Step {
     ];
 }
 
-/// A client that writes at random members, and remembers the outcomes.
-#[derive(Default)]
+/// A client that writes at random members of one group, and remembers the outcomes.
 struct Writer {
+    group: Cluster,
     /// The code of each write, by its record. `DeadlineExceeded` until the write ends.
     outcomes: RefCell<BTreeMap<String, Code>>,
+    /// For each member, the start of the latest write that outlasted a failover.
+    slow_writes: RefCell<BTreeMap<u64, Instant>>,
     note: RefCell<Option<String>>,
 }
 
 impl Writer {
-    async fn run(&self, cluster: &Cluster, mut rng: Rng) {
-        loop {
-            let id = rng.choice(cluster.running()).expect("a majority runs");
-            self.write(cluster, id, SECOND / 2).await;
-            sleep(WRITE_INTERVAL).await;
+    fn new(group: Cluster) -> Self {
+        Self {
+            group,
+            outcomes: RefCell::default(),
+            slow_writes: RefCell::default(),
+            note: RefCell::default(),
         }
     }
 
+    /// Starts writes at a steady rate, even while earlier ones hang.
+    async fn run(&self, mut rng: Rng) {
+        let ticks = stream::repeat(WRITE_INTERVAL).then(sleep);
+        let rngs = ticks.map(|()| rng.fork());
+        let writes = rngs.for_each_concurrent(None, async |mut rng| {
+            let id = rng.choice(self.group.running()).expect("a majority runs");
+            let start = Instant::now();
+            self.write(id, WRITE_TIMEOUT).await;
+            if start.elapsed() > MAX_FAILOVER_TIME {
+                self.slow_writes.borrow_mut().insert(id, start);
+            }
+        });
+        writes.await;
+    }
+
     /// Writes a unique deposit, and returns its record.
-    async fn write(&self, cluster: &Cluster, id: u64, limit: Duration) -> String {
+    async fn write(&self, id: u64, limit: Duration) -> String {
         let note = self.note.borrow().clone();
         let amount = self.outcomes.borrow().len() as u64 + 500;
         let command = Command::Deposit {
@@ -84,7 +115,7 @@ impl Writer {
         let record = command.to_string();
         let set_outcome = |code| self.outcomes.borrow_mut().insert(record.clone(), code);
         set_outcome(Code::DeadlineExceeded);
-        if let Ok(written) = timeout(limit, cluster.write(id, command)).await {
+        if let Ok(written) = timeout(limit, self.group.write(id, command)).await {
             set_outcome(written.map_or_else(|error| error.code(), |_| Code::Ok));
         }
         record
@@ -93,7 +124,8 @@ impl Writer {
 
 struct Operator<'a> {
     cluster: &'a Cluster,
-    writer: &'a Writer,
+    /// One for each group.
+    writers: &'a [Writer],
     rng: Rng,
     /// The settings of each member. Only its own move updates a member's list.
     setups: BTreeMap<u64, Setup>,
@@ -117,19 +149,27 @@ impl Operator<'_> {
         match step {
             Step::Crash => {
                 self.cluster.kill(id).await?;
-                self.endure_outage().await?;
+                self.endure_outage(id).await?;
                 self.restart(id, |_| {}).await
             }
             Step::Partition => {
                 self.cluster.network.set_silent(&[self.hosts()[&id]]);
-                self.endure_outage().await?;
+                self.endure_outage(id).await?;
                 self.cluster.network.set_silent(&[]);
                 Ok(())
             }
+            Step::FullDisk => {
+                self.endure_disk_fault(id, Health::Full).await?;
+                self.restart(id, |_| {}).await
+            }
+            Step::HungDisk => self.endure_disk_fault(id, Health::Hung).await,
             Step::RestartWithOldList => self.restart(id, |_| {}).await,
             Step::Move => self.move_member(id).await,
             Step::Replace => self.replace(id).await,
-            Step::Snapshot => self.cluster.compact(id).await,
+            Step::Snapshot => {
+                self.in_each_group(async |group| group.compact(id).await)
+                    .await
+            }
             Step::SwitchEncoding => {
                 let other = match self.setups[&id].encoding {
                     Encoding::Postcard => Encoding::MessagePack,
@@ -141,10 +181,38 @@ impl Operator<'_> {
         }
     }
 
-    async fn endure_outage(&self) -> Result {
+    async fn in_each_group(&self, action: impl AsyncFn(&Cluster) -> Result) -> Result {
+        for writer in self.writers {
+            action(&writer.group).await?;
+        }
+        Ok(())
+    }
+
+    async fn endure_outage(&self, id: u64) -> Result {
+        let start = Instant::now();
         sleep(OUTAGE).await;
         assert_eq!(self.check().await?, 2);
+
+        for writer in self.writers {
+            for (&other, &slow_start) in writer.slow_writes.borrow().iter() {
+                assert!(other == id || slow_start < start, "a write hung at {other}");
+            }
+        }
         Ok(())
+    }
+
+    async fn endure_disk_fault(&self, id: u64, health: Health) -> Result {
+        self.cluster.set_health(id, health);
+        self.endure_outage(id).await?;
+        assert_eq!(self.cluster.impaired().await?, [id]);
+
+        self.cluster.set_health(id, Health::Working);
+        Ok(())
+    }
+
+    async fn update_voters(&self) -> Result {
+        self.in_each_group(async |group| group.set_voters(self.hosts().into_keys()).await)
+            .await
     }
 
     async fn move_member(&mut self, id: u64) -> Result {
@@ -153,7 +221,8 @@ impl Operator<'_> {
         list.insert(id, self.last_host);
 
         self.restart(id, |setup| setup.list = list).await?;
-        self.cluster.set_hosts([(id, self.last_host)]).await
+        self.in_each_group(async |group| group.set_hosts([(id, self.last_host)]).await)
+            .await
     }
 
     async fn replace(&mut self, old: u64) -> Result {
@@ -161,7 +230,7 @@ impl Operator<'_> {
         let mut setup = self.setups.remove(&old).ok_or("no member")?;
         self.cluster.kill(old).await?;
         if self.rng.bool() {
-            self.cluster.set_voters(self.hosts().into_keys()).await?;
+            self.update_voters().await?;
         }
 
         let host = setup.list[&old];
@@ -170,8 +239,9 @@ impl Operator<'_> {
         self.cluster.start(new, &setup).await?;
         self.setups.insert(new, setup);
 
-        self.cluster.add_learner(new, host).await?;
-        self.cluster.set_voters(self.hosts().into_keys()).await
+        self.in_each_group(async |group| group.add_learner(new, host).await)
+            .await?;
+        self.update_voters().await
     }
 
     /// Upgrades the types in a rolling restart, and then uses the new field.
@@ -190,7 +260,9 @@ impl Operator<'_> {
             assert!(self.check().await? == 3 || may_stall);
         }
 
-        self.writer.note.replace(Some("new".to_owned()));
+        for writer in self.writers {
+            writer.note.replace(Some("new".to_owned()));
+        }
         Ok(())
     }
 
@@ -209,11 +281,17 @@ impl Operator<'_> {
         }
     }
 
-    /// Checks all invariants, and returns the number of members that replicate.
+    /// Checks all invariants, and returns the lowest number of members that replicate in a group.
     async fn check(&self) -> Result<usize> {
+        let checks = self.writers.iter().map(|writer| self.check_group(writer));
+        let counts = try_join_all(checks).await?;
+        Ok(counts.into_iter().min().ok_or("no group")?)
+    }
+
+    async fn check_group(&self, writer: &Writer) -> Result<usize> {
         let mut probes = Vec::new();
         for id in self.cluster.running() {
-            probes.push(self.writer.write(self.cluster, id, SECOND).await);
+            probes.push(writer.write(id, SECOND).await);
         }
 
         // A snapshot ends a stall until the next entry, so one look at the status is not enough.
@@ -222,11 +300,11 @@ impl Operator<'_> {
             sleep(SECOND).await;
             problems += &self.cluster.problems().await?;
         }
-        self.check_records();
+        self.check_records(writer);
 
         let mut replicating = 0;
         for &id in self.setups.keys() {
-            let disk = self.cluster.disk(id);
+            let disk = writer.group.disk(id);
             let disk = disk.state();
             let from_log = &disk.records[disk.installed_records..];
             if probes.iter().any(|probe| from_log.contains(probe)) {
@@ -244,8 +322,8 @@ impl Operator<'_> {
         Ok(replicating)
     }
 
-    fn check_records(&self) {
-        let disks = self.setups.keys().map(|&id| self.cluster.disk(id));
+    fn check_records(&self, writer: &Writer) {
+        let disks = self.setups.keys().map(|&id| writer.group.disk(id));
         let replicas = Vec::from_iter(disks.map(|disk| disk.state().records.clone()));
         let longest = replicas.iter().max_by_key(|records| records.len());
         let longest = longest.expect("three members");
@@ -254,7 +332,7 @@ impl Operator<'_> {
         }
 
         // The first record is from the cluster's start.
-        let outcomes = self.writer.outcomes.borrow();
+        let outcomes = writer.outcomes.borrow();
         let mut applied = BTreeSet::new();
         for record in &longest[1..] {
             assert!(outcomes.contains_key(record), "{record} was never sent");
@@ -271,8 +349,14 @@ impl Operator<'_> {
     }
 
     async fn run(&mut self) -> Result {
+        // Without the timeout, a hung disk goes unnoticed.
+        let has_timeout = self.setups[&1].append_timeout.is_some();
+        let mut steps = Step::ALL.to_vec();
+        steps.retain(|step| has_timeout || !matches!(step, Step::HungDisk));
+
+        self.settle().await;
         for _ in 0..STEPS {
-            let step = self.rng.choice(Step::ALL).ok_or("no step")?;
+            let step = *self.rng.choice(&steps).ok_or("no step")?;
             let id = self.rng.choice(self.cluster.running()).ok_or("no member")?;
             println!("  {step:?} at member {id}");
 
@@ -288,27 +372,33 @@ async fn live(seed: u64) -> Result {
     let mut rng = Rng::with_seed(seed);
     let mut setup = Setup::encoding(rng.choice(ENCODINGS).ok_or("no encoding")?);
     setup.has_old_types = true;
-    println!("SEED={seed} starts with {:?}", setup.encoding);
+    setup.append_timeout = (rng.u8(..4) > 0).then_some(APPEND_TIMEOUT);
+    println!("SEED={seed} starts with {setup:?}");
 
-    // Most of the test's CPU time would go to openraft's default heartbeats.
-    let mut cluster = Cluster::new().short_logs();
-    cluster.config.heartbeat_interval = 200;
-    cluster.config.election_timeout_min = 400;
-    cluster.config.election_timeout_max = 700;
+    let mut cluster = Cluster::new().short_logs().rare_heartbeats();
+    cluster.group_ids = Vec::from_iter(GROUP..GROUP + rng.u64(1..=3));
     cluster.network = Network::with_round_trip(Duration::from_millis(rng.u64(..40)));
     let cluster = cluster.three_voters(setup.clone()).await?;
 
-    let writer = Writer::default();
+    let mut writers = vec![Writer::new(cluster.clone())];
+    for (leader, &group) in (2..).zip(&cluster.group_ids[1..]) {
+        let group = cluster.group(group);
+        group.found(leader).await?;
+        group.grow().await?;
+        writers.push(Writer::new(group));
+    }
+    let writes = join_all(writers.iter().map(|writer| writer.run(rng.fork())));
+
     let mut operator = Operator {
         cluster: &cluster,
-        writer: &writer,
+        writers: &writers,
         rng: rng.fork(),
         setups: (1..=3).map(|id| (id, setup.clone())).collect(),
         last_host: 3,
     };
     tokio::select! {
         result = operator.run() => result,
-        () = writer.run(&cluster, rng) => unreachable!("the writer never stops"),
+        _ = writes => unreachable!("the writers never stop"),
     }
 }
 

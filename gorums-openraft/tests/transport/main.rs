@@ -3,6 +3,7 @@
 mod access;
 mod addresses;
 mod cluster;
+mod disks;
 mod encodings;
 mod life;
 mod messages;

@@ -60,6 +60,12 @@ impl Network {
         }
     }
 
+    /// Limits the rate of the connections that `from` will open.
+    pub(crate) fn limit_rate(&self, from: Host, to: Host, bits_per_second: u64) {
+        let link = Link::new().with_rate(bits_per_second);
+        self.state().links.insert([from, to], link);
+    }
+
     /// Holds back the traffic of exactly these hosts.
     pub(crate) fn set_silent(&self, silent: &[Host]) {
         let mut state = self.state();

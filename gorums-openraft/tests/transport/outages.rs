@@ -4,7 +4,7 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use futures::stream::{FuturesUnordered, TryStreamExt};
 use gorums_runtime::NodeId;
 use gorums_runtime::tonic::Code;
@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::cluster::{Cluster, ENCODINGS, GROUP, Setup, sites};
 use crate::network::Network;
+use crate::storage::Health;
 use crate::types::Command;
 use crate::{Result, SECOND};
 
@@ -103,6 +104,30 @@ async fn forwarded_write_fails_soon_after_a_silent_leader_is_replaced() -> Resul
     let error = written.expect_err("the outcome is unknown");
     assert_eq!(error.code(), Code::Unavailable);
     assert!(error.message().contains("may still take effect"), "{error}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn steady_forwarded_writes_end_soon_after_a_silent_leader_is_replaced() -> Result {
+    for has_hung_disk in [false, true] {
+        let cluster = Cluster::new().three_voters(Setup::default()).await?;
+        cluster.put(2, "second").await?;
+        cluster.put(3, "third").await?;
+        if has_hung_disk {
+            cluster.set_health(1, Health::Hung);
+        } else {
+            cluster.network.set_silent(&[1]);
+        }
+
+        // One of the two members goes on to forward to the other.
+        let write = async |amount: u64| {
+            sleep(Duration::from_millis(5 * amount)).await;
+            let written = cluster.write(2 + amount % 2, Command::deposit(amount));
+            timeout(4 * SECOND, written).await
+        };
+        let outcomes = try_join_all((0..600).map(write)).await?;
+        assert!(outcomes[0].is_err() && outcomes[599].is_ok());
+    }
     Ok(())
 }
 

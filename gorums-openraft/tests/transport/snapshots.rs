@@ -2,8 +2,8 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::time::Duration;
 
 use gorums_openraft::{InMemory, SnapshotCodec};
@@ -105,6 +105,7 @@ async fn failed_or_stalled_snapshot_is_sent_again() -> Result {
     cluster.compact(1).await?;
     cluster.add_learner(2, 2).await?;
     cluster.assert_problem("a bad sector").await?;
+    assert_eq!(cluster.impaired().await?, [1]);
 
     assert_eq!(cluster.get(2).await?, "first");
     assert_eq!(codec.1.load(Relaxed), 3);
@@ -121,4 +122,41 @@ async fn status_shows_a_failed_state_machine() -> Result {
     cluster
         .assert_problem("2 cannot serve: Raft group 7 has failed")
         .await
+}
+
+/// A codec that stores the snapshots that it receives on a disk.
+#[derive(Clone, Default)]
+struct Spooling {
+    has_room: Arc<AtomicBool>,
+}
+
+impl SnapshotCodec<Vec<u8>> for Spooling {
+    async fn encode(&self, data: Vec<u8>, to: impl AsyncWrite + Send + Unpin) -> io::Result<()> {
+        InMemory.encode(data, to).await
+    }
+
+    async fn decode(&self, from: impl AsyncRead + Send + Unpin) -> io::Result<Vec<u8>> {
+        if !self.has_room.load(Relaxed) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        SnapshotCodec::<Vec<u8>>::decode(&InMemory, from).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_blames_only_the_follower_that_cannot_store_a_snapshot() -> Result {
+    let codec = Spooling::default();
+    let cluster = Cluster::with_codec(codec.clone())
+        .one_voter(Setup::default())
+        .await?;
+    cluster.compact(1).await?;
+    cluster.add_learner(2, 2).await?;
+    cluster
+        .assert_problem("cannot receive the snapshot")
+        .await?;
+    assert_eq!(cluster.impaired().await?, [2]);
+
+    codec.has_room.store(true, Relaxed);
+    assert_eq!(cluster.get(2).await?, "first");
+    cluster.assert_healthy().await
 }

@@ -16,6 +16,7 @@ use openraft::type_config::alias::{
     StoredMembershipOf, VoteOf,
 };
 use openraft::{AppData, EntryPayload, LogIdOptionExt, RaftTypeConfig, StoredMembership};
+use tokio::sync::watch;
 
 use crate::types::{Command, Flat, OldTypes, Response, Site, Types};
 
@@ -41,9 +42,28 @@ pub(crate) trait Version:
 impl Version for Types {}
 impl Version for OldTypes {}
 
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Health {
+    #[default]
+    Working,
+    Full,
+    /// Writes block openraft's task.
+    Hung,
+    /// Appends return, but are not flushed. The member still answers heartbeats.
+    FlushHung,
+    /// Writes panic.
+    Panicking,
+}
+
+type FlushCallback = Box<dyn FnOnce() + Send>;
+
 /// One member's disk, which outlives restarts and upgrades.
 #[derive(Clone, Default)]
-pub(crate) struct Storage(Arc<Mutex<State>>);
+pub(crate) struct Storage {
+    state: Arc<Mutex<State>>,
+    health: watch::Sender<Health>,
+    unflushed: Arc<Mutex<Vec<FlushCallback>>>,
+}
 
 #[derive(Clone, Default)]
 pub(crate) struct State {
@@ -60,7 +80,33 @@ pub(crate) struct State {
 
 impl Storage {
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().expect("no holder has panicked")
+        self.state.lock().expect("no holder has panicked")
+    }
+
+    pub(crate) fn set_health(&self, health: Health) {
+        self.health.send_replace(health);
+        self.flush();
+    }
+
+    fn unflushed(&self) -> MutexGuard<'_, Vec<FlushCallback>> {
+        self.unflushed.lock().expect("no holder has panicked")
+    }
+
+    fn flush(&self) {
+        if *self.health.borrow() == Health::Working {
+            self.unflushed().drain(..).for_each(|callback| callback());
+        }
+    }
+
+    async fn start_write(&self) -> io::Result<()> {
+        let mut changes = self.health.subscribe();
+        let responsive = changes.wait_for(|health| *health != Health::Hung);
+        let health = *responsive.await.map_err(io::Error::other)?;
+        match health {
+            Health::Full => Err(io::ErrorKind::StorageFull.into()),
+            Health::Panicking => panic!("the storage has a bug"),
+            _ => Ok(()),
+        }
     }
 }
 
@@ -129,6 +175,7 @@ impl<C: Version> RaftLogStorage<C> for Storage {
     }
 
     async fn save_vote(&mut self, vote: &VoteOf<C>) -> io::Result<()> {
+        self.start_write().await?;
         self.state().vote = Some(*vote);
         Ok(())
     }
@@ -137,11 +184,15 @@ impl<C: Version> RaftLogStorage<C> for Storage {
     where
         I: IntoIterator<Item = C::Entry> + Send,
     {
+        self.start_write().await?;
         let mut state = self.state();
         for entry in entries {
             state.entries.insert(entry.log_id.index, convert(entry));
         }
-        flushed.io_completed(Ok(()));
+
+        let callback = Box::new(move || flushed.io_completed(Ok(())));
+        self.unflushed().push(callback);
+        self.flush();
         Ok(())
     }
 
@@ -194,6 +245,7 @@ impl<C: Version> RaftStateMachine<C> for Storage {
         meta: &SnapshotMetaOf<C>,
         snapshot: Vec<u8>,
     ) -> io::Result<()> {
+        self.start_write().await?;
         let mut state = self.state();
         state.records = postcard::from_bytes(&snapshot).map_err(io::Error::other)?;
         state.installed_records = state.records.len();

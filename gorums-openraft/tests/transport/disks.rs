@@ -1,0 +1,163 @@
+//! Disks that are full or hang, and the append timeout.
+
+use std::time::Duration;
+
+use futures::future::try_join_all;
+use gorums_runtime::tonic::Code;
+use tokio::time::{sleep, timeout};
+
+use crate::cluster::{Cluster, OTHER_GROUP, Setup};
+use crate::storage::Health;
+use crate::types::Command;
+use crate::{Result, SECOND};
+
+const APPEND_TIMEOUT: Duration = Duration::from_secs(3);
+
+fn with_timeout(limit: Duration) -> Setup {
+    Setup {
+        append_timeout: Some(limit),
+        ..Setup::default()
+    }
+}
+
+/// Writes ten times a second.
+async fn write_steadily(cluster: &Cluster, id: u64, seconds: u64) -> Result {
+    for amount in 0..10 * seconds {
+        cluster.write(id, Command::deposit(amount)).await?;
+        sleep(SECOND / 10).await;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_blames_only_the_follower_whose_storage_has_failed() -> Result {
+    for health in [Health::Full, Health::Panicking] {
+        let cluster = Cluster::new().short_logs();
+        let cluster = cluster.three_voters(Setup::default()).await?;
+        cluster.set_health(3, health);
+
+        // The leader sends entries at first, and later snapshots.
+        for _ in 0..6 {
+            write_steadily(&cluster, 1, 1).await?;
+            assert_eq!(cluster.impaired().await?, [3], "{health:?}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn leaders_purge_while_a_disk_hangs_and_the_member_catches_up_at_once() -> Result {
+    for health in [Health::Hung, Health::FlushHung] {
+        let mut cluster = Cluster::new().short_logs();
+        cluster.config.backoff = Some("7s".to_owned());
+        let cluster = cluster.three_voters(with_timeout(APPEND_TIMEOUT)).await?;
+        cluster.found_other_group(2).await?;
+        let other = cluster.group(OTHER_GROUP);
+        sleep(SECOND).await;
+
+        let leader_disks = [cluster.disk(1), other.disk(2)];
+        for disk in &leader_disks {
+            disk.state().snapshot_loads = 0;
+        }
+
+        cluster.set_health(3, health);
+        for second in 1..=12 {
+            tokio::try_join!(write_steadily(&cluster, 1, 1), write_steadily(&other, 2, 1))?;
+            let impaired = cluster.impaired().await?;
+            match second {
+                ..=2 => assert!(impaired.is_empty(), "{impaired:?}"),
+                3 => assert!(impaired.iter().all(|id| *id == 3), "{impaired:?}"),
+                4.. => assert_eq!(impaired, [3], "{health:?}"),
+            }
+        }
+
+        for disk in &leader_disks {
+            let state = disk.state();
+            assert!(state.entries.len() <= 30, "{} entries", state.entries.len());
+            assert_eq!(state.snapshot_loads, 1);
+        }
+
+        cluster.set_health(3, Health::Working);
+        sleep(SECOND / 10).await;
+        for group in [&cluster, &other] {
+            assert_eq!(group.disk(3).state().records, group.disk(1).state().records);
+        }
+        cluster.assert_healthy().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_reports_a_hung_member_that_has_no_append_timeout() -> Result {
+    let cluster = Cluster::new()
+        .three_voters(with_timeout(APPEND_TIMEOUT))
+        .await?;
+    cluster.start(3, &Setup::default()).await?;
+    cluster.assert_healthy().await?;
+
+    cluster.set_health(3, Health::FlushHung);
+    write_steadily(&cluster, 1, 2).await?;
+    cluster.assert_problem("cannot replicate to node 3").await?;
+
+    cluster.set_health(3, Health::Working);
+    cluster.assert_healthy().await
+}
+
+#[tokio::test(start_paused = true)]
+async fn hung_group_does_not_use_up_the_handlers_of_another() -> Result {
+    let cluster = Cluster::new()
+        .three_voters(with_timeout(SECOND / 100))
+        .await?;
+    cluster.found_other_group(1).await?;
+
+    // A leader that resent after each timeout would start more than 1,024 handlers.
+    cluster.disk(3).set_health(Health::Hung);
+    write_steadily(&cluster, 1, 20).await?;
+
+    let other = cluster.group(OTHER_GROUP);
+    other.put(1, "second").await?;
+    assert_eq!(timeout(SECOND, other.get(3)).await??, "second");
+    Ok(())
+}
+
+/// Returns a cluster with a backlog of eight appends for member 3, which take a second each.
+async fn cluster_with_backlog(setup: Setup) -> Result<Cluster> {
+    let cluster = Cluster::new();
+    cluster.network.limit_rate(1, 3, 8 * 300_000);
+    let cluster = cluster.three_voters(setup).await?;
+
+    let text = "x".repeat(300_000);
+    try_join_all((0..8).map(|_| cluster.put(1, &text))).await?;
+    Ok(cluster)
+}
+
+#[tokio::test(start_paused = true)]
+async fn append_timeout_spares_a_slow_link_that_makes_progress() -> Result {
+    for limit in [APPEND_TIMEOUT, Duration::MAX] {
+        let cluster = cluster_with_backlog(with_timeout(limit)).await?;
+        for _ in 0..10 {
+            sleep(SECOND).await;
+            assert_eq!(cluster.problems().await?, "");
+        }
+        assert_eq!(cluster.disk(3).state().records.len(), 9);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_shows_an_append_timeout_that_is_too_short_for_the_link() -> Result {
+    let cluster = cluster_with_backlog(with_timeout(SECOND / 2)).await?;
+    cluster.assert_problem("raise append_timeout").await
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_forwarded_write_fails_soon_after_a_hung_leader_is_replaced() -> Result {
+    let cluster = Cluster::new().three_voters(Setup::default()).await?;
+    sleep(SECOND).await;
+    cluster.set_health(1, Health::Hung);
+
+    let written = timeout(4 * SECOND, cluster.write(2, Command::deposit(1))).await?;
+    let error = written.expect_err("the outcome is unknown");
+    assert_eq!(error.code(), Code::Unavailable);
+    Ok(())
+}
