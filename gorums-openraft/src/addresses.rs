@@ -175,6 +175,14 @@ impl Addresses {
         }
     }
 
+    /// Returns whether each other member has only one possible address.
+    pub(crate) fn are_settled(&self) -> bool {
+        self.members().iter().all(|(id, candidates)| {
+            let mut turns = candidates.turns.iter();
+            *id == self.system.id() || turns.all(|address| *address == candidates.trusted)
+        })
+    }
+
     /// Forgets the members that have left the group. They stay in the list, for other groups.
     pub(crate) fn retain(&self, is_member: impl Fn(NodeId) -> bool) {
         self.members().retain(|id, _| is_member(*id));

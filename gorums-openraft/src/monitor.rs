@@ -1,6 +1,7 @@
 //! The task that keeps the system's member list and status in step with a group.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,13 +12,13 @@ use openraft::errors::Fatal;
 use openraft::membership::RaftMembership;
 use openraft::storage::RaftStateMachine;
 use openraft::{LogIdOptionExt, Raft, RaftMetrics};
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::sleep;
 
 use crate::network::Network;
 use crate::stall::CANNOT_FOLLOW;
-use crate::types::TypeConfig;
+use crate::types::{TypeConfig, system_id};
 
-/// How often a member looks for changed members, and for a failure of openraft.
+/// How often a member checks its group, while something is changing or wrong.
 const MONITOR_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Updates the system while openraft runs, and then reports openraft's failure.
@@ -25,7 +26,11 @@ pub(crate) async fn monitor<C: TypeConfig, M: RaftStateMachine<C>>(
     raft: Raft<C, M>,
     network: Arc<Network<M::SnapshotData>>,
 ) {
-    let fatal = follow(&raft, &network).await;
+    let fatal = tokio::select! {
+        biased;
+        fatal = follow(&raft, &network) => fatal,
+        never = report_hung_storage(&network) => match never {},
+    };
     network.own_stall.clear();
 
     if !matches!(fatal, Fatal::Stopped) {
@@ -40,15 +45,9 @@ async fn follow<C: TypeConfig, M: RaftStateMachine<C>>(
     raft: &Raft<C, M>,
     network: &Network<M::SnapshotData>,
 ) -> Fatal<C> {
-    // The metrics change with each entry, so waiting for changes would slow every write down.
-    let mut ticks = interval(MONITOR_INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-
     let mut receiver = raft.metrics();
     let mut problems = BTreeMap::new();
     loop {
-        ticks.tick().await;
-
         // A request to openraft hangs with its storage, so ask only once its task has ended.
         let has_ended = matches!(receiver.changed().now_or_never(), Some(Err(_)));
         if has_ended && let Err(fatal) = raft.is_initialized().await {
@@ -61,8 +60,7 @@ async fn follow<C: TypeConfig, M: RaftStateMachine<C>>(
         }
 
         network.own_stall.advance(metrics.last_applied.index());
-        let mut descriptions = update_members(network, &metrics);
-        descriptions.extend(hung_storage(network));
+        let descriptions = update_members(network, &metrics);
 
         // Report a problem only once, because each report visits the problems of all groups.
         problems.retain(|description, _| descriptions.contains(description));
@@ -70,21 +68,72 @@ async fn follow<C: TypeConfig, M: RaftStateMachine<C>>(
             let entry = problems.entry(description);
             entry.or_insert_with_key(|description| network.system.report_problem(description));
         }
+
+        // With many groups, regular checks would cost more than the heartbeats.
+        if problems.is_empty() && !is_catching_up(&metrics) && network.addresses.are_settled() {
+            disturbed(raft, network, &metrics).await;
+        }
+        sleep(MONITOR_INTERVAL).await;
     }
 }
 
-fn hung_storage<D>(network: &Network<D>) -> Option<String> {
-    let cause = network.unanswered.as_ref()?.check()?;
-    Some(format!(
-        "Raft group {} {CANNOT_FOLLOW}: {cause}",
-        network.group
-    ))
+/// Waits until the members differ from those in `metrics`, a member is disconnected, this member
+/// stalls, or openraft ends.
+async fn disturbed<C: TypeConfig, M: RaftStateMachine<C>>(
+    raft: &Raft<C, M>,
+    network: &Network<M::SnapshotData>,
+    metrics: &RaftMetrics<C>,
+) {
+    let members = &metrics.membership_config;
+
+    // Unlike the full metrics, these do not change with each entry.
+    let mut server = raft.server_metrics();
+    let changed = server.wait_until(|server| server.membership_config != *members);
+
+    let connectivity = network.system.connectivity();
+    let disconnected = connectivity.wait_until(|connected| {
+        let mut ids = members.membership().node_ids();
+        !ids.all(|id| system_id::<C>(&id).is_ok_and(|id| connected.contains(&id)))
+    });
+
+    tokio::select! {
+        biased;
+        _ = changed => {}
+        _ = disconnected => {}
+        () = network.own_stall.started() => {}
+    }
+}
+
+/// Reports a problem whenever this member's oldest append exceeds the append timeout.
+async fn report_hung_storage<D>(network: &Network<D>) -> Infallible {
+    let Some(limit) = network.append_timeout else {
+        return pending().await;
+    };
+
+    let mut problem = None;
+    loop {
+        let remaining = limit.saturating_sub(network.unanswered.oldest_wait());
+        if !remaining.is_zero() {
+            problem = None;
+        } else if problem.is_none() {
+            let description = format!(
+                "Raft group {} {CANNOT_FOLLOW}: an append has waited for {limit:?}; check the storage",
+                network.group
+            );
+            problem = Some(network.system.report_problem(&description));
+        }
+        sleep(remaining.max(MONITOR_INTERVAL)).await;
+    }
+}
+
+fn is_catching_up<C: TypeConfig>(metrics: &RaftMetrics<C>) -> bool {
+    metrics.last_log_index < metrics.cluster_committed.index()
 }
 
 /// Puts the group's members in the system's list, and describes those that the list cannot take.
 fn update_members<C: TypeConfig, D>(network: &Network<D>, metrics: &RaftMetrics<C>) -> Vec<String> {
     // An old part of the log lists members that have left.
-    if metrics.last_log_index < metrics.cluster_committed.index() {
+    if is_catching_up(metrics) {
         return Vec::new();
     }
 

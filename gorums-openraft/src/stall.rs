@@ -5,6 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use gorums_runtime::System;
 use gorums_runtime::status::Problem;
 use gorums_runtime::tonic::{Code, Status};
+use tokio::sync::Notify;
 
 /// The words in the error of a follower that reports its own stall.
 pub(crate) const CANNOT_FOLLOW: &str = "cannot follow its leader";
@@ -24,6 +25,7 @@ pub(crate) struct Stall {
     /// The start of the problem's description.
     subject: String,
     failure: Mutex<Option<Failure>>,
+    has_started: Notify,
 }
 
 struct Failure {
@@ -39,6 +41,7 @@ impl Stall {
             system,
             subject,
             failure: Mutex::default(),
+            has_started: Notify::new(),
         }
     }
 
@@ -68,7 +71,15 @@ impl Stall {
                     cause: cause.to_owned(),
                     _problem: self.system.report_problem(&description),
                 });
+                self.has_started.notify_one();
             }
+        }
+    }
+
+    /// Waits until there is a stall. Only one task may wait.
+    pub(crate) async fn started(&self) {
+        while self.failure().is_none() {
+            self.has_started.notified().await;
         }
     }
 

@@ -7,31 +7,23 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The appends that this member has received, and not yet answered.
-pub(crate) struct Unanswered {
-    limit: Duration,
-    state: Mutex<State>,
-}
+#[derive(Default)]
+pub(crate) struct Unanswered(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     /// The appends' numbers, in the order of arrival.
     numbers: BTreeSet<u64>,
     last_number: u64,
-    /// The oldest append at the latest check, and the time of the first check that found it.
-    oldest: Option<(u64, Instant)>,
+    /// When the oldest append became the oldest.
+    oldest_since: Option<Instant>,
 }
 
 impl Unanswered {
-    pub(crate) fn new(limit: Duration) -> Self {
-        Self {
-            limit,
-            state: Mutex::default(),
-        }
-    }
-
     /// Counts an append as unanswered, until the guard is dropped.
     pub(crate) fn insert(&self) -> Guard<'_> {
         let mut state = self.state();
+        state.oldest_since.get_or_insert_with(Instant::now);
         state.last_number += 1;
 
         let number = state.last_number;
@@ -39,21 +31,14 @@ impl Unanswered {
         Guard { set: self, number }
     }
 
-    /// Describes the problem if one append has been the oldest for too long. The monitor calls this
-    /// regularly, which saves a timer for each append.
-    pub(crate) fn check(&self) -> Option<String> {
-        let mut state = self.state();
-        let oldest = *state.numbers.first()?;
-        state.oldest.take_if(|(number, _)| *number != oldest);
-        let (_, since) = state.oldest.get_or_insert((oldest, Instant::now()));
-
-        let limit = self.limit;
-        let is_overdue = since.elapsed() >= limit;
-        is_overdue.then(|| format!("an append has waited for over {limit:?}; check the storage"))
+    /// Returns for how long the oldest append has been the oldest.
+    pub(crate) fn oldest_wait(&self) -> Duration {
+        let since = self.state().oldest_since;
+        since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -64,6 +49,10 @@ pub(crate) struct Guard<'a> {
 
 impl Drop for Guard<'_> {
     fn drop(&mut self) {
-        self.set.state().numbers.remove(&self.number);
+        let mut state = self.set.state();
+        if state.numbers.first() == Some(&self.number) {
+            state.oldest_since = (state.numbers.len() > 1).then(Instant::now);
+        }
+        state.numbers.remove(&self.number);
     }
 }

@@ -228,3 +228,22 @@ async fn status_shows_a_process_without_the_group_until_it_returns_or_leaves() -
     cluster.set_voters([1, 2]).await?;
     cluster.assert_healthy().await
 }
+
+#[tokio::test(start_paused = true)]
+async fn idle_groups_are_not_polled() -> Result {
+    let mut cluster = Cluster::new();
+    cluster.config.heartbeat_interval = 100_000;
+    cluster.config.election_timeout_min = 300_000;
+    cluster.config.election_timeout_max = 400_000;
+    let _cluster = cluster.three_voters(Setup::default()).await?;
+    sleep(SECOND).await;
+
+    let runtime = tokio::runtime::Handle::current().metrics();
+    let earlier_wakes = runtime.worker_park_count(0);
+    sleep(60 * SECOND).await;
+
+    // The connections' keepalive remains. Five checks a second would add 300 wakes.
+    let wakes = runtime.worker_park_count(0) - earlier_wakes;
+    assert!(wakes < 300, "{wakes} wakes");
+    Ok(())
+}
