@@ -1,6 +1,6 @@
 //! The example in the README.
 
-use std::{error::Error, sync::Arc};
+use std::{error::Error, sync::Arc, time::Duration};
 
 use gorums_openraft::{Encoding, Member, TypeConfig};
 use gorums_runtime::server::{Groups, Router};
@@ -19,7 +19,9 @@ async fn start<C: TypeConfig, M: RaftStateMachine<C, SnapshotData = Vec<u8>>>(
         enable_pre_vote: Some(true),
         ..Default::default()
     };
-    let builder = Member::builder(&system, GROUP, config).encoding(Encoding::MessagePack);
+    let builder = Member::builder(&system, GROUP, config)
+        .encoding(Encoding::MessagePack)
+        .append_timeout(Duration::from_secs(60));
     let member = Arc::new(builder.start(log, machine).await?);
 
     let groups = Groups::new();
