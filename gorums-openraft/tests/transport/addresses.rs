@@ -363,10 +363,10 @@ async fn members_stay_reachable_whatever_addresses_two_groups_give_them() -> Res
 /// Each move is in the log of one group, or only in the other members' lists.
 #[tokio::test(start_paused = true)]
 async fn member_that_keeps_moving_and_listens_late_is_reached() -> Result {
-    for seed in 0..6 {
+    for seed in 0..4 {
         let mut rng = fastrand::Rng::with_seed(seed);
         let mut cluster = Cluster::new().rare_heartbeats();
-        cluster.group_ids = Vec::from_iter(GROUP..=GROUP + seed % 4);
+        cluster.group_ids = Vec::from_iter(GROUP..=GROUP + seed);
         let cluster = cluster.three_voters(Setup::default()).await?;
         for &group in &cluster.group_ids[1..] {
             cluster.group(group).found(1).await?;

@@ -22,7 +22,9 @@ use crate::storage::Health;
 use crate::types::{Account, Command};
 use crate::{Result, SECOND};
 
-const STEPS: usize = 8;
+/// A life has each step once, and this many of them twice.
+const REPEATED_STEPS: usize = 2;
+
 const WRITE_INTERVAL: Duration = Duration::from_millis(200);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
@@ -353,10 +355,11 @@ impl Operator<'_> {
         let has_timeout = self.setups[&1].append_timeout.is_some();
         let mut steps = Step::ALL.to_vec();
         steps.retain(|step| has_timeout || !matches!(step, Step::HungDisk));
+        steps.extend(self.rng.choose_multiple(steps.clone(), REPEATED_STEPS));
+        self.rng.shuffle(&mut steps);
 
         self.settle().await;
-        for _ in 0..STEPS {
-            let step = *self.rng.choice(&steps).ok_or("no step")?;
+        for step in steps {
             let id = self.rng.choice(self.cluster.running()).ok_or("no member")?;
             println!("  {step:?} at member {id}");
 
@@ -372,11 +375,11 @@ async fn live(seed: u64) -> Result {
     let mut rng = Rng::with_seed(seed);
     let mut setup = Setup::encoding(rng.choice(ENCODINGS).ok_or("no encoding")?);
     setup.has_old_types = true;
-    setup.append_timeout = (rng.u8(..4) > 0).then_some(APPEND_TIMEOUT);
+    setup.append_timeout = (!seed.is_multiple_of(4)).then_some(APPEND_TIMEOUT);
     println!("SEED={seed} starts with {setup:?}");
 
     let mut cluster = Cluster::new().short_logs().rare_heartbeats();
-    cluster.group_ids = Vec::from_iter(GROUP..GROUP + rng.u64(1..=3));
+    cluster.group_ids = Vec::from_iter(GROUP..=GROUP + seed % 3);
     cluster.network = Network::with_round_trip(Duration::from_millis(rng.u64(..40)));
     let cluster = cluster.three_voters(setup.clone()).await?;
 
@@ -407,7 +410,7 @@ fn cluster_keeps_its_invariants_through_its_life() -> Result {
     let seeds = match (env::var("SEED"), env::var("SEEDS")) {
         (Ok(seed), _) => vec![seed.parse()?],
         (_, Ok(count)) => (0..count.parse()?).collect(),
-        _ => (0..6).collect(),
+        _ => (0..3).collect(),
     };
 
     for seed in seeds {
