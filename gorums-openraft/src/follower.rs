@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::{BoxFuture, Shared, maybe_done};
+use futures::future::{BoxFuture, Shared};
 use gorums_runtime::status::ClusterStatus;
-use gorums_runtime::tonic::Status;
+use gorums_runtime::tonic::{Code, Status};
 use gorums_runtime::{NodeId, System};
 use tokio::time::timeout;
 
@@ -16,12 +16,13 @@ use crate::stall::Stall;
 /// How often a leader asks a hung member for its status, until the member reports a problem.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
-type Pause = Shared<BoxFuture<'static, ()>>;
+/// The wait for late answers. Its output is the highest index that they acknowledge.
+type Pause = Shared<BoxFuture<'static, Option<u64>>>;
 
 /// The state that the clients of one member share. It ends when openraft drops them.
 pub(crate) struct Follower {
     pub(crate) stall: Arc<Stall>,
-    /// The wait for the latest append that has timed out.
+    /// The pause after the latest timeout.
     pause: Mutex<Option<Pause>>,
 }
 
@@ -42,15 +43,26 @@ impl Follower {
         }
     }
 
-    /// Pauses replication until the overdue `call` ends. Resent entries and snapshots would pile up
-    /// in a hung member's memory, and use up the handlers of its other groups.
+    /// Pauses replication until the `answers` arrive. Resent entries and snapshots would pile up in
+    /// a hung member's memory, and use up the handlers of its other groups.
     pub(crate) fn pause_for(
         &self,
         overdue: Overdue,
-        call: impl Future<Output = ()> + Send + 'static,
+        answers: impl Future<Output = Option<u64>> + Send + 'static,
     ) {
-        let pause = overdue.report_until(call, Arc::clone(&self.stall));
+        let earlier_index = self.late_index();
+        let pause = overdue.report_until(answers, Arc::clone(&self.stall));
+        let pause = pause.map(move |index| index.max(earlier_index));
         *self.pause() = Some(pause.boxed().shared());
+    }
+
+    /// Returns the highest index that the member has acknowledged too late for openraft.
+    pub(crate) fn late_index(&self) -> Option<u64> {
+        *self.pause().as_ref()?.peek()?
+    }
+
+    pub(crate) fn forget_late_index(&self) {
+        *self.pause() = None;
     }
 
     /// Waits while replication is paused.
@@ -69,35 +81,43 @@ impl Follower {
 impl Overdue {
     pub(crate) fn status(&self) -> Status {
         Status::deadline_exceeded(format!(
-            "an append got no answer for {:?}; check the member's storage, or raise append_timeout",
+            "an append got no answer for {:?}; check the member's storage and link, or raise append_timeout",
             self.limit
         ))
     }
 
-    /// Waits for `call`, and reports the timeout unless the member has a problem in its own status.
-    /// A leader's report counts against the majority in the cluster's status.
-    async fn report_until(self, call: impl Future<Output = ()>, stall: Arc<Stall>) {
-        let mut call = pin!(maybe_done(call));
-        let mut has_ended = false;
-
-        while !has_ended {
-            has_ended = timeout(STATUS_INTERVAL, &mut call).await.is_ok();
-            if self.member_has_problem().await {
+    /// Waits for the `answers`, and reports the timeout unless the cluster's status explains it. A
+    /// leader's report counts against the majority there.
+    async fn report_until<T>(self, answers: impl Future<Output = T>, stall: Arc<Stall>) -> T {
+        let mut answers = pin!(answers);
+        loop {
+            let arrived = timeout(STATUS_INTERVAL, &mut answers).await;
+            let is_explained = self.is_explained().await;
+            if is_explained {
                 stall.clear();
-                break;
+            } else {
+                stall.report(self.index, &self.status());
             }
-            stall.report(self.index, &self.status());
+
+            match arrived {
+                Ok(output) => return output,
+                Err(_) if is_explained => return answers.await,
+                Err(_) => {}
+            }
         }
-        call.await;
     }
 
-    async fn member_has_problem(&self) -> bool {
+    /// Returns whether the member reports a problem itself, or is unreachable.
+    async fn is_explained(&self) -> bool {
         let Ok(member) = self.system.manager().configuration_of([self.member]) else {
-            return false;
+            return true;
         };
 
-        let status = ClusterStatus::query(&member, self.limit).await;
-        let mut snapshots = status.answers().values().flatten();
-        snapshots.any(|snapshot| !snapshot.problems.is_empty())
+        // The connection's keepalive ends the query of a silent member.
+        let status = ClusterStatus::query(&member, Duration::MAX).await;
+        status.answers().values().any(|answer| match answer {
+            Ok(snapshot) => !snapshot.problems.is_empty(),
+            Err(error) => error.code() == Code::Unavailable,
+        })
     }
 }

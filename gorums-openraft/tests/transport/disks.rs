@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::future::try_join_all;
+use gorums_runtime::testing::Link;
 use gorums_runtime::tonic::Code;
 use tokio::time::{sleep, timeout};
 
@@ -123,7 +124,9 @@ async fn hung_group_does_not_use_up_the_handlers_of_another() -> Result {
 /// Returns a cluster with a backlog of eight appends for member 3, which take a second each.
 async fn cluster_with_backlog(setup: Setup) -> Result<Cluster> {
     let cluster = Cluster::new();
-    cluster.network.limit_rate(1, 3, 8 * 300_000);
+    cluster
+        .network
+        .set_link(1, 3, Link::new().with_rate(8 * 300_000));
     let cluster = cluster.three_voters(setup).await?;
 
     let text = "x".repeat(300_000);
@@ -145,9 +148,39 @@ async fn append_timeout_spares_a_slow_link_that_makes_progress() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
-async fn status_shows_an_append_timeout_that_is_too_short_for_the_link() -> Result {
+async fn entries_that_are_answered_late_are_not_resent() -> Result {
     let cluster = cluster_with_backlog(with_timeout(SECOND / 2)).await?;
+    sleep(10 * SECOND).await;
+    assert_eq!(cluster.disk(3).state().records.len(), 9);
+
+    cluster.kill(2).await?;
+    timeout(SECOND, cluster.put(1, "last")).await?
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_shows_an_append_timeout_below_the_round_trip() -> Result {
+    let cluster = Cluster::new();
+    cluster
+        .network
+        .set_link(1, 3, Link::new().with_delay(SECOND / 20));
+    let cluster = cluster.one_voter(with_timeout(SECOND / 50)).await?;
+    cluster.add_learner(3, 3).await?;
     cluster.assert_problem("raise append_timeout").await
+}
+
+#[tokio::test(start_paused = true)]
+async fn append_timeout_does_not_blame_the_leader_for_a_partition() -> Result {
+    let cluster = Cluster::new()
+        .three_voters(with_timeout(APPEND_TIMEOUT))
+        .await?;
+    cluster.network.set_silent(&[3]);
+    cluster.put(1, "second").await?;
+
+    // Each query waits a second for the silent member.
+    for _ in 0..20 {
+        assert_eq!(cluster.impaired().await?, Vec::<u64>::new());
+    }
+    Ok(())
 }
 
 #[tokio::test(start_paused = true)]

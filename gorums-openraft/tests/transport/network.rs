@@ -60,9 +60,8 @@ impl Network {
         }
     }
 
-    /// Limits the rate of the connections that `from` will open.
-    pub(crate) fn limit_rate(&self, from: Host, to: Host, bits_per_second: u64) {
-        let link = Link::new().with_rate(bits_per_second);
+    /// Sets the link of the connections that `from` will open.
+    pub(crate) fn set_link(&self, from: Host, to: Host, link: Link) {
         self.state().links.insert([from, to], link);
     }
 
