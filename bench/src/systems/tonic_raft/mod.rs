@@ -1,4 +1,4 @@
-//! A plain tonic transport for openraft: a stream of entries to each follower, and unary calls for
+//! A plain tonic transport for openraft: streams for entries and heartbeats, and unary calls for
 //! everything else. It merges, encodes and appends requests as `gorums-openraft` does, so that only
 //! the RPC layer differs.
 
