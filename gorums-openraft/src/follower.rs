@@ -19,7 +19,7 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// The wait for late answers. Its output is the highest index that they acknowledge.
 type Pause = Shared<BoxFuture<'static, Option<u64>>>;
 
-/// The state that the clients of one member share. It ends when openraft drops them.
+/// The state that the clients of one member share, except for its heartbeat client.
 pub(crate) struct Follower {
     pub(crate) stall: Arc<Stall>,
     /// The pause after the latest timeout.
@@ -36,9 +36,9 @@ pub(crate) struct Overdue {
 }
 
 impl Follower {
-    pub(crate) fn new(stall: Stall) -> Self {
+    pub(crate) fn new(stall: Arc<Stall>) -> Self {
         Self {
-            stall: Arc::new(stall),
+            stall,
             pause: Mutex::default(),
         }
     }
@@ -75,6 +75,13 @@ impl Follower {
 
     fn pause(&self) -> MutexGuard<'_, Option<Pause>> {
         self.pause.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        // Replication has ended, but a heartbeat to a hung member can keep the stall alive.
+        self.stall.clear();
     }
 }
 

@@ -101,6 +101,14 @@ async fn leader_reports_a_hung_member_that_has_no_append_timeout() -> Result {
     cluster.assert_problem("cannot replicate to node 3").await?;
 
     cluster.set_health(3, Health::Working);
+    cluster.assert_healthy().await?;
+
+    // The report also ends with the member's removal, although a heartbeat still waits.
+    cluster.set_health(3, Health::Hung);
+    write_steadily(&cluster, 1, 2).await?;
+    cluster.assert_problem("cannot replicate to node 3").await?;
+
+    cluster.set_voters([1, 2]).await?;
     cluster.assert_healthy().await
 }
 
