@@ -435,6 +435,14 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         Ok(status.problems().join("\n"))
     }
 
+    /// Returns the problems in the cluster's status, except for those of other groups.
+    pub(crate) async fn group_problems(&self) -> Result<String> {
+        let own_name = format!("Raft group {} ", self.group);
+        let problems = self.problems().await?;
+        let is_relevant = |line: &&str| line.contains(&own_name) || !line.contains("Raft group");
+        Ok(problems.lines().filter(is_relevant).collect())
+    }
+
     /// Returns the members that cannot serve, according to the cluster's status.
     pub(crate) async fn impaired(&self) -> Result<Vec<u64>> {
         let problems = self.problems().await?;

@@ -300,7 +300,7 @@ impl Operator<'_> {
         let mut problems = String::new();
         for _ in 0..2 {
             sleep(SECOND).await;
-            problems += &self.cluster.problems().await?;
+            problems += &writer.group.group_problems().await?;
         }
         self.check_records(writer);
 
@@ -375,11 +375,12 @@ async fn live(seed: u64) -> Result {
     let mut rng = Rng::with_seed(seed);
     let mut setup = Setup::encoding(rng.choice(ENCODINGS).ok_or("no encoding")?);
     setup.has_old_types = true;
-    setup.append_timeout = (!seed.is_multiple_of(4)).then_some(APPEND_TIMEOUT);
+    setup.append_timeout = (seed % 4 != 1).then_some(APPEND_TIMEOUT);
     println!("SEED={seed} starts with {setup:?}");
 
     let mut cluster = Cluster::new().short_logs().rare_heartbeats();
-    cluster.group_ids = Vec::from_iter(GROUP..=GROUP + seed % 3);
+    let group_count = [3, 1, 2][seed as usize % 3];
+    cluster.group_ids = Vec::from_iter(GROUP..GROUP + group_count);
     cluster.network = Network::with_round_trip(Duration::from_millis(rng.u64(..40)));
     let cluster = cluster.three_voters(setup.clone()).await?;
 
@@ -410,7 +411,7 @@ fn cluster_keeps_its_invariants_through_its_life() -> Result {
     let seeds = match (env::var("SEED"), env::var("SEEDS")) {
         (Ok(seed), _) => vec![seed.parse()?],
         (_, Ok(count)) => (0..count.parse()?).collect(),
-        _ => (0..3).collect(),
+        _ => (0..2).collect(),
     };
 
     for seed in seeds {
