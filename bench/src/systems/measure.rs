@@ -14,7 +14,8 @@ use tokio::runtime::Builder;
 use tokio::task::JoinSet;
 
 use super::candidate::{Candidate, Client};
-use super::groups::{Idle, Sharding};
+use super::groups::Sharding;
+use super::idle::Idle;
 use super::replicas::Replicas;
 use crate::args::{self, Serves};
 use crate::error::Error;

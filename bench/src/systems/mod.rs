@@ -10,6 +10,7 @@ mod epaxos;
 mod etcd;
 mod floor;
 mod groups;
+mod idle;
 mod measure;
 mod openraft;
 mod raft;
@@ -17,6 +18,7 @@ mod replica;
 mod replicas;
 mod results;
 mod rounds;
+mod sharded;
 mod table;
 mod tonic_raft;
 
@@ -45,7 +47,7 @@ pub(crate) fn run(args: &Systems) -> Result<(), Error> {
     let mut measurements = 0;
     for setting in settings(args) {
         let candidates = match setting.sharding {
-            Some(sharding) => groups::candidates(args, sharding, setting.clients)?,
+            Some(sharding) => sharded::candidates(args, sharding, setting.clients)?,
             None => candidates(args)?,
         };
         measurements += turns(args, &candidates, setting) * usize::from(args.rounds);

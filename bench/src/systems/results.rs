@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
-use super::groups::IdleFigures;
+use super::idle::IdleFigures;
 use super::measure::{Measurement, Setting};
 use super::rounds::Rounds;
 use crate::args::State;

@@ -30,7 +30,7 @@ impl Sharding {
     }
 
     /// Returns the groups of the client `id`. Each group has a client, and each client a group.
-    pub(super) fn groups_of_client(self, id: u64, clients: u32) -> impl Iterator<Item = u64> {
+    pub(crate) fn groups_of_client(self, id: u64, clients: u32) -> impl Iterator<Item = u64> {
         let first = (id - 1) % u64::from(self.groups);
         self.ids().skip(first as usize).step_by(clients as usize)
     }
@@ -60,7 +60,7 @@ impl fmt::Display for Sharding {
 }
 
 /// Returns the replica that leads `group`.
-pub(super) fn leader<T>(group: u64, replicas: &[T]) -> &T {
+pub(crate) fn leader<T>(group: u64, replicas: &[T]) -> &T {
     &replicas[(group - 1) as usize % replicas.len()]
 }
 

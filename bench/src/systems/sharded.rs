@@ -5,15 +5,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures::future::BoxFuture;
 use gorums_runtime::Configuration;
 
-use super::sharding::{Sharding, leader};
+use super::candidate::{Candidate, Client, Role};
+use super::groups::{Sharding, leader};
+use super::openraft::{self, Puts, Writer};
+use super::rounds::Rounds;
 use crate::args::{Replicated, Serves, State, Systems, name};
 use crate::error::Error;
-use crate::systems::candidate::{Candidate, Client, Role};
-use crate::systems::openraft::{self, Puts, Writer};
-use crate::systems::rounds::Rounds;
 
 /// Returns the workloads, which differ only in the transport between the replicas.
-pub(crate) fn candidates(
+pub(super) fn candidates(
     args: &Systems,
     sharding: Sharding,
     clients: u32,

@@ -5,21 +5,21 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::sharding::Sharding;
+use super::groups::Sharding;
+use super::replicas::Replicas;
 use crate::error::Error;
 use crate::stats::Spread;
-use crate::systems::replicas::Replicas;
 
 /// The costs of an idle cluster in one round, if the OS reports them.
 #[derive(Clone, Copy)]
-pub(crate) struct Idle {
+pub(super) struct Idle {
     cpu_ms_per_second: Option<f64>,
     bytes_per_member: Option<f64>,
 }
 
 impl Idle {
     /// Watches the replicas for `duration_ms`, rounded up to whole heartbeat intervals.
-    pub(crate) fn measure(
+    pub(super) fn measure(
         replicas: &Replicas,
         sharding: Sharding,
         duration_ms: u64,
@@ -54,16 +54,16 @@ fn cpu_ms_per_second(replicas: &Replicas, window: Duration) -> Option<f64> {
 
 /// The costs of an idle cluster in several rounds.
 #[derive(Debug, Serialize)]
-pub(crate) struct IdleFigures {
+pub(super) struct IdleFigures {
     /// The CPU time of all replicas together.
-    pub(crate) cpu_ms_per_second: Option<Spread>,
+    pub(super) cpu_ms_per_second: Option<Spread>,
     /// The growth of a replica's anonymous resident memory over one without groups, per group.
-    pub(crate) bytes_per_member: Option<Spread>,
+    pub(super) bytes_per_member: Option<Spread>,
 }
 
 impl IdleFigures {
     /// Returns `None` if there are no rounds.
-    pub(crate) fn of(rounds: &[Idle]) -> Option<Self> {
+    pub(super) fn of(rounds: &[Idle]) -> Option<Self> {
         let cpu = rounds.iter().filter_map(|round| round.cpu_ms_per_second);
         let memory = rounds.iter().filter_map(|round| round.bytes_per_member);
         (!rounds.is_empty()).then(|| Self {
