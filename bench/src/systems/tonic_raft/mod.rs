@@ -36,7 +36,8 @@ pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Sen
         enable_elect: leads,
         ..config()
     };
-    let (log, machine) = (Log::default(), StateMachine::with_scaled_snapshots());
+    let log = Log::default();
+    let machine = StateMachine::with_scaled_snapshots();
     let raft = Raft::new(id, config.into(), Network::Single, log, machine).await?;
     if leads {
         raft.initialize(nodes).await?;

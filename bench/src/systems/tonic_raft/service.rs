@@ -34,8 +34,9 @@ impl Replica {
 
     async fn write(&self, pair: Pair) -> Result<(), Status> {
         let Self(raft) = self;
-        let may_write =
-            |it: &RaftMetrics<Types>| it.state.is_leader() && it.last_quorum_acked.is_some();
+        let may_write = |metrics: &RaftMetrics<Types>| {
+            metrics.state.is_leader() && metrics.last_quorum_acked.is_some()
+        };
         if !may_write(&raft.metrics().borrow_watched()) {
             // The first writes arrive before the election. A leader accepts writes once a majority
             // has acknowledged it.
