@@ -6,6 +6,7 @@ use std::path::{Component, Path, PathBuf};
 
 use pulldown_cmark::{BrokenLink, Event, Options, Parser, Tag, TagEnd};
 
+use crate::packages::PUBLISHED;
 use crate::root;
 
 /// The path without `..`.
@@ -118,16 +119,37 @@ fn every_link_leads_to_a_file_and_a_heading() {
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
 
+/// Checks that no link of a page needs rustdoc, because Markdown viewers would show its brackets.
+fn assert_links_are_defined(path: &Path, text: &str) {
+    let undefined =
+        |link: BrokenLink<'_>| panic!("{}: [{}] is not defined", path.display(), link.reference);
+    Parser::new_with_broken_link_callback(text, Options::ENABLE_TABLES, Some(undefined))
+        .for_each(drop);
+}
+
+#[test]
+fn published_readmes_link_only_within_their_packages() {
+    for package in PUBLISHED {
+        let folder = root().join(package);
+        let manifest = fs::read_to_string(folder.join("Cargo.toml")).expect("a manifest");
+        assert!(manifest.contains("\nreadme = \"README.md\"\n"), "{package}");
+
+        let path = folder.join("README.md");
+        let text = fs::read_to_string(&path).expect("a page");
+        assert_links_are_defined(&path, &text);
+        for link in Page::of(&text).links {
+            let is_inside = normalised(&folder.join(&link)).starts_with(&folder);
+            assert!(is_inside, "{package}: {link} leaves the package");
+        }
+    }
+}
+
 #[test]
 fn guide_needs_no_rustdoc_to_render() {
     let mut texts = BTreeMap::new();
     read(&root().join("gorums-runtime/guide"), &mut texts);
     for (path, text) in &texts {
-        let undefined = |link: BrokenLink<'_>| {
-            panic!("{}: [{}] is not defined", path.display(), link.reference)
-        };
-        Parser::new_with_broken_link_callback(text, Options::ENABLE_TABLES, Some(undefined))
-            .for_each(drop);
+        assert_links_are_defined(path, text);
 
         let examples = text.split("```").filter(|part| part.starts_with("rust"));
         let hidden = examples

@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::root;
 
-const PUBLISHED: [&str; 8] = [
+pub(crate) const PUBLISHED: [&str; 8] = [
     "gorums-build",
     "gorums-faults",
     "gorums-openraft",
