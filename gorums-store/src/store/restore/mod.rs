@@ -33,11 +33,15 @@ const CHUNK_BYTES: u64 = 1 << 20;
 ///
 /// Format 1 files do not name their member, so this function only counts them. For example, if no
 /// format 2 file has met founders 2 and 3, it takes any two format 1 files as theirs, even two
-/// copies of one file.
+/// copies of one file. So take a new backup after all members are upgraded.
+///
+/// This function notices a missing file only if another file has met that member, or lists it in
+/// [`Owner::founders`](super::Owner::founders). Check the members in the result.
 ///
 /// # Errors
 ///
-/// See [`RestoreError`]. All files are verified before the first is changed.
+/// See [`RestoreError`]. All files are verified before the first is changed. Some outdated copies
+/// are refused even with [`RestoreOptions::accept_outdated`]; see [`RestoreError::NotABackup`].
 pub fn restore(
     system: &str,
     paths: impl IntoIterator<Item = impl AsRef<Path>>,
