@@ -59,7 +59,7 @@ pub enum RestoreError {
     #[error(
         "the copies were made at different times: others have seen a later state of {}. Consensus can then commit conflicting \
          commands, and a register can lose even writes that follow the restore. Use another backup, or read \"Copies from \
-         different times\" in gorums-store's README and pass --accept-outdated",
+         different times\" in docs/backup.md of gorums-rs and pass --accept-outdated",
         list(members)
     )]
     #[non_exhaustive]

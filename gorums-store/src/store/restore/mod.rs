@@ -108,7 +108,7 @@ pub struct RestoreOptions {
     /// Whether to accept copies that others would reject as [lost state](crate#lost-state).
     ///
     /// **An accepted member forgets what it did after its copy was made.** That is
-    /// [unsafe](crate#backup-and-restore).
+    /// unsafe; see "Copies from different times" in the repository's `docs/backup.md`.
     pub accept_outdated: bool,
 }
 
