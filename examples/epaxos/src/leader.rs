@@ -97,7 +97,7 @@ impl Node {
     ) -> Result<Option<Attributes>, Stopped> {
         let mut replies = PreAccepted::new(pre_accept, &self.quorums, self.flaw);
         let call = self.members.pre_accept(pre_accept.clone().into());
-        let mut responses = call.timeout(TIMEOUT).responses();
+        let mut responses = call.with_timeout(TIMEOUT).responses();
         let mut impatience = pin!(sleep(PATIENCE));
         let mut impatient = false;
         let decision = loop {

@@ -170,7 +170,7 @@ async fn responses_fail_pending_nodes_at_the_deadline() {
         let silent = Behaviour::AnswerAfter(Gate::closed());
         let cluster = Cluster::start(transport, [Behaviour::Answer, silent.clone(), silent]);
         let caller = caller(&cluster, 3).await;
-        let call = read(&caller).timeout(Duration::from_millis(50));
+        let call = read(&caller).with_timeout(Duration::from_millis(50));
         let responses: Vec<_> = call.responses().collect().await;
         assert_eq!(responses.len(), 3);
         assert!(responses[0].1.is_ok());
@@ -236,7 +236,7 @@ async fn async_call_starts_when_its_aggregation_is_chosen() {
         let mut cluster = Cluster::answering(transport, 3);
         let caller = caller(&cluster, 3).await;
         let call = AsyncCall::<Write>::new(&caller, state("new", 1));
-        let call = call.timeout(Duration::from_secs(1));
+        let call = call.with_timeout(Duration::from_secs(1));
         settle().await;
         assert_eq!(cluster.past_events(), []);
         let handle = call.majority();

@@ -87,7 +87,7 @@ async fn deadline_applies_to_stragglers() {
         let register = cluster.register(3, Count(2)).await;
         let call = register
             .read(ReadRequest {})
-            .timeout(Duration::from_secs(1));
+            .with_timeout(Duration::from_secs(1));
         call.await.expect("a quorum");
         cluster.wait_for(&[3], arrived).await;
         assert_eq!(cluster.past_events().iter().find_map(cancelled), None);

@@ -199,7 +199,7 @@ async fn the_levels_of_an_aggregate_call_count_its_replies() {
         let (value, level) = call.done().await.expect("two replies");
         assert_eq!((&*value, level), (&State::default(), 2));
         let call = AggregateCall::<Read>::new(&caller, ReadRequest {});
-        let call = call.timeout(Duration::from_secs(1)).correctable(4);
+        let call = call.with_timeout(Duration::from_secs(1)).correctable(4);
         let error = call.done().await.expect_err("three nodes");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
         assert_eq!(call.level(), Some(3));
@@ -331,7 +331,7 @@ async fn streaming_nodes_count_once_and_the_call_ends_with_their_streams() {
         assert_eq!(replies.distinct_nodes(), 2);
 
         let start = tokio::time::Instant::now();
-        let call = download(&caller, 3).timeout(Duration::from_secs(1));
+        let call = download(&caller, 3).with_timeout(Duration::from_secs(1));
         let error = call.quorum(|replies| (replies.len() > 6).then_some(()));
         let error = error.await.expect_err("there are six replies");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);

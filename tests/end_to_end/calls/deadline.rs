@@ -34,7 +34,7 @@ async fn a_call_ends_at_its_deadline_and_names_the_nodes_that_did_not_answer() {
         );
         let register = cluster.register(3, Count(2)).await;
         let start = Instant::now();
-        let error = register.read(ReadRequest {}).timeout(TIMEOUT).await;
+        let error = register.read(ReadRequest {}).with_timeout(TIMEOUT).await;
         let error = error.expect_err("no quorum");
         // tokio's timers round up to the next millisecond.
         let late = start.elapsed() - TIMEOUT;
@@ -59,7 +59,7 @@ async fn the_deadline_reaches_every_server_as_grpc_timeout() {
         let register = cluster.register(3, Count(3)).await;
         register
             .read(ReadRequest {})
-            .timeout(Duration::from_secs(2))
+            .with_timeout(Duration::from_secs(2))
             .await
             .expect("a quorum");
         cluster
@@ -95,7 +95,7 @@ async fn expired_deadline_is_deadline_exceeded_whichever_side_notices() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
         let register = cluster.register(3, Count(2)).await;
-        let error = register.read(ReadRequest {}).timeout(TIMEOUT).await;
+        let error = register.read(ReadRequest {}).with_timeout(TIMEOUT).await;
         let error = error.expect_err("no quorum");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
         assert_eq!(error.errors().len(), 3);
@@ -114,7 +114,7 @@ async fn cancelled_status_at_the_deadline_becomes_deadline_exceeded() {
             vec![Behaviour::FailAfter(TIMEOUT, Status::cancelled("Timeout expired")); 3],
         );
         let register = cluster.register(3, Count(2)).await;
-        let error = register.read(ReadRequest {}).timeout(TIMEOUT).await;
+        let error = register.read(ReadRequest {}).with_timeout(TIMEOUT).await;
         let error = error.expect_err("no quorum");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
         assert_eq!(error.errors().len(), 3);
@@ -133,7 +133,7 @@ async fn cancelled_status_before_the_deadline_is_preserved() {
             vec![Behaviour::Fail(Status::cancelled("shutting down")); 3],
         );
         let register = cluster.register(3, Count(2)).await;
-        let error = register.read(ReadRequest {}).timeout(TIMEOUT).await;
+        let error = register.read(ReadRequest {}).with_timeout(TIMEOUT).await;
         let error = error.expect_err("no quorum");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
         assert_eq!(error.errors().len(), 3);
@@ -152,7 +152,7 @@ async fn the_deadline_holds_while_connecting() {
         cluster.network.silence(2);
         let register = cluster.register(3, Count(2)).await;
         let start = Instant::now();
-        let error = register.read(ReadRequest {}).timeout(TIMEOUT).await;
+        let error = register.read(ReadRequest {}).with_timeout(TIMEOUT).await;
         let error = error.expect_err("no quorum");
         assert!(start.elapsed() < 2 * TIMEOUT);
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
@@ -167,7 +167,7 @@ async fn deadline_cancels_the_call_at_the_servers() {
         let mut cluster =
             Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
         let register = cluster.register(3, Count(2)).await;
-        let error = register.read(ReadRequest {}).timeout(TIMEOUT).await;
+        let error = register.read(ReadRequest {}).with_timeout(TIMEOUT).await;
         error.expect_err("no quorum");
         cluster.wait_for(&[1, 2, 3], cancelled).await;
     })
@@ -182,7 +182,7 @@ async fn a_reply_that_is_ready_when_the_deadline_passes_still_counts() {
         let register = cluster.register(3, Count(3)).await;
         let mut call = register
             .write(state("new", 1))
-            .timeout(TIMEOUT)
+            .with_timeout(TIMEOUT)
             .into_future();
         assert!(poll!(&mut call).is_pending());
         cluster.wait_for(&[1, 2, 3], arrived).await;
@@ -199,14 +199,17 @@ async fn a_call_whose_deadline_has_passed_when_it_starts_sends_nothing() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, Count(2)).await;
-        let error = register.read(ReadRequest {}).timeout(Duration::ZERO).await;
+        let error = register
+            .read(ReadRequest {})
+            .with_timeout(Duration::ZERO)
+            .await;
         let error = error.expect_err("no time");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
         assert_eq!((error.replies(), error.errors().len()), (0, 0));
         let node = register.node(Network::id(1)).expect("a node");
         let error = node
             .read_no_qc(ReadRequest {})
-            .timeout(Duration::ZERO)
+            .with_timeout(Duration::ZERO)
             .await;
         assert_eq!(error.expect_err("no time").code(), Code::DeadlineExceeded);
         register.read(ReadRequest {}).await.expect("a quorum");
@@ -226,7 +229,10 @@ async fn overflowing_timeout_means_no_deadline() {
     on_both(async |transport| {
         let cluster = Cluster::answering(transport, 3);
         let register = cluster.register(3, Count(2)).await;
-        let read = register.read(ReadRequest {}).timeout(Duration::MAX).await;
+        let read = register
+            .read(ReadRequest {})
+            .with_timeout(Duration::MAX)
+            .await;
         assert!(read.is_ok());
     })
     .await;
@@ -238,7 +244,7 @@ async fn node_call_is_cancelled_at_its_deadline() {
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(Gate::closed())]);
         let register = cluster.register(1, ()).await;
         let node = register.node(Network::id(1)).expect("a node");
-        let error = node.read_no_qc(ReadRequest {}).timeout(TIMEOUT).await;
+        let error = node.read_no_qc(ReadRequest {}).with_timeout(TIMEOUT).await;
         assert_eq!(error.expect_err("late").code(), Code::DeadlineExceeded);
         cluster.wait_for(&[1], cancelled).await;
     })
@@ -253,7 +259,7 @@ async fn calls_to_unresponsive_nodes_each_end_at_their_deadline() {
         let start = Instant::now();
         for _ in 0..100 {
             let call = register.write(state("new", 1));
-            let error = call.timeout(Duration::from_millis(10)).await;
+            let error = call.with_timeout(Duration::from_millis(10)).await;
             let error = error.expect_err("nobody answers");
             assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
         }
@@ -268,19 +274,22 @@ async fn timeout_from_head_of_line_blocking_names_the_blocking_method() {
     let cluster = numbered_replica::Cluster::start(2);
     let numbered = cluster.numbered(2).await;
     let node = numbered.nodes().next().expect("a node");
-    let holding = node.call(wish(1, Wish::Wait)).timeout(10 * second).start();
+    let holding = node
+        .call(wish(1, Wish::Wait))
+        .with_timeout(10 * second)
+        .start();
     tests::settle().await;
     let ahead =
         "the handler of an earlier call of numbered.Numbered/Call blocked the node's stream";
     // Only one of the two nodes replies.
-    let error = numbered.quorum(request(2)).timeout(second).await;
+    let error = numbered.quorum(request(2)).with_timeout(second).await;
     let error = error.expect_err("it waits behind the other");
     let [late] = error.errors() else {
         panic!("{error}");
     };
     assert_eq!(late.code(), Code::DeadlineExceeded);
     assert!(late.status().message().contains(ahead), "{late}");
-    let late = node.call(request(3)).timeout(second).await;
+    let late = node.call(request(3)).with_timeout(second).await;
     let late = late.expect_err("it waits behind the other");
     assert!(late.status().message().contains(ahead), "{late}");
     // The call that holds the dispatch slot was not blocked by another call.
@@ -290,10 +299,13 @@ async fn timeout_from_head_of_line_blocking_names_the_blocking_method() {
     // Once that handler has finished, timeouts no longer mention blocking.
     cluster.gate.open();
     node.call(request(4))
-        .timeout(second)
+        .with_timeout(second)
         .await
         .expect("a reply");
-    let late = node.call(wish(5, Wish::Cancelled)).timeout(second).await;
+    let late = node
+        .call(wish(5, Wish::Cancelled))
+        .with_timeout(second)
+        .await;
     let late = late.expect_err("it waits for its own deadline");
     assert_eq!(late.status().message(), plain);
 }
@@ -307,7 +319,7 @@ async fn timeout_from_the_handler_limit_names_the_limit() {
     let node = numbered.nodes().next().expect("a node");
     let running = [1, 2].map(|number| node.call(wish(number, Wish::Release)).start());
     tests::settle().await;
-    let late = node.call(request(3)).timeout(second).await;
+    let late = node.call(request(3)).with_timeout(second).await;
     let late = late.expect_err("two handlers run");
     assert_eq!(late.code(), Code::DeadlineExceeded);
     let text = late.status().message();
@@ -332,10 +344,10 @@ async fn timeout_from_max_concurrent_streams_names_the_limit() {
     node.call(request(0)).await.expect("a reply");
     let running = [1, 2].map(|number| node.call(wish(number, Wish::Wait)).start());
     let timeout = Duration::from_millis(100);
-    let late = node.call(request(3)).timeout(timeout).await;
+    let late = node.call(request(3)).with_timeout(timeout).await;
     let late = late.expect_err("two calls are in flight").to_string();
     assert!(late.contains("2 other calls were in flight"), "{late}");
-    let late = numbered.quorum(request(4)).timeout(timeout).await;
+    let late = numbered.quorum(request(4)).with_timeout(timeout).await;
     let late = late.expect_err("two calls are in flight").to_string();
     assert!(late.contains("2 other calls were in flight"), "{late}");
     cluster.gate.open();
@@ -362,7 +374,7 @@ async fn closed_manager_leaves_no_timer_running() {
     let task = Arc::new(Task);
     let mut call = register
         .read(ReadRequest {})
-        .timeout(Duration::from_secs(3600))
+        .with_timeout(Duration::from_secs(3600))
         .into_future();
     while call
         .poll_unpin(&mut Context::from_waker(&Arc::clone(&task).into()))

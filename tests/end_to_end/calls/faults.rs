@@ -40,7 +40,7 @@ async fn with_too_many_nodes_down_a_call_is_incomplete_at_once() {
         let cluster = Cluster::answering(transport, 1);
         let register = cluster.register(3, Count(2)).await;
         let call = register.write(state("new", 1));
-        let error = call.timeout(Duration::from_secs(1)).await;
+        let error = call.with_timeout(Duration::from_secs(1)).await;
         let error = error.expect_err("no quorum");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
         assert_eq!(error.replies(), 1);
@@ -259,7 +259,7 @@ async fn a_node_that_reads_nothing_delays_neither_a_quorum_nor_a_deadline() {
 
         let all = RegisterConfiguration::new(register.configuration().clone()).with_spec(Count(3));
         let timeout = Duration::from_millis(50);
-        let error = all.write(state(&large, 11)).timeout(timeout).await;
+        let error = all.write(state(&large, 11)).with_timeout(timeout).await;
         let error = error.expect_err("one is stuck");
         assert!(start.elapsed() < 2 * timeout);
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);

@@ -126,7 +126,7 @@ async fn started_call_fails_when_its_node_crashes() {
         .await
         .expect_err("the node is gone");
     assert_eq!(error.code(), Code::Unavailable);
-    let late = node.call(request(2)).timeout(Duration::ZERO).start();
+    let late = node.call(request(2)).with_timeout(Duration::ZERO).start();
     let error = tests::soon("the end", late)
         .await
         .expect_err("it is too late");

@@ -301,7 +301,9 @@ async fn quorum_call_error_converts_to_a_status() {
         let broken = Behaviour::Fail(Status::not_found("no such key"));
         let cluster = Cluster::start(transport, [broken, Behaviour::AnswerAfter(Gate::closed())]);
         let both = cluster.register(2, Count(2)).await;
-        let late = both.read(ReadRequest {}).timeout(Duration::from_secs(1));
+        let late = both
+            .read(ReadRequest {})
+            .with_timeout(Duration::from_secs(1));
         let late = Status::from(late.await.expect_err("one never answers"));
         assert_eq!(late.code(), Code::DeadlineExceeded);
         let first = both.configuration().first(1).expect("a node");

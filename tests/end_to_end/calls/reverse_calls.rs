@@ -201,7 +201,7 @@ async fn a_call_that_is_dropped_is_cancelled_at_the_client() {
 async fn the_deadline_of_a_call_travels_to_the_client() {
     let mut fixture = Fixture::start(1).await;
     let call = fixture.first().call(wish(1, Wish::Cancelled));
-    let error = call.timeout(Duration::from_secs(1)).await;
+    let error = call.with_timeout(Duration::from_secs(1)).await;
     let error = error.expect_err("the client waits for the deadline");
     assert_eq!(error.status().code(), Code::DeadlineExceeded);
     let (_began, ended) = (fixture.cluster.event().await, fixture.cluster.event().await);

@@ -94,17 +94,17 @@ async fn repeated_replies_from_one_node_are_not_a_majority() {
         let manager = network.manager(3).connect().await.expect("all up");
         let second = Duration::from_secs(1);
         let calls = [
-            download(&manager).timeout(second).majority(),
-            download(&manager).timeout(second).threshold(2),
+            download(&manager).with_timeout(second).majority(),
+            download(&manager).with_timeout(second).threshold(2),
         ];
         for call in calls {
             let error = call.await.expect_err("one node");
             assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
             assert_eq!(error.replies(), 50);
         }
-        let all = download(&manager).timeout(second).all().await;
+        let all = download(&manager).with_timeout(second).all().await;
         assert_eq!(all.expect_err("one node").replies(), 50);
-        let correctable = download(&manager).timeout(second).correctable(2);
+        let correctable = download(&manager).with_timeout(second).correctable(2);
         correctable.done().await.expect_err("one node");
         assert_eq!(correctable.level(), Some(1));
     })
@@ -132,7 +132,7 @@ async fn exceeding_the_reply_limit_fails_only_that_node() {
             });
             assert!(honest.await.expect("two honest nodes") <= 102);
 
-            let never = download(&manager).timeout(Duration::from_secs(1));
+            let never = download(&manager).with_timeout(Duration::from_secs(1));
             let error = never.quorum(|_| None::<()>).await.expect_err("never");
             assert!(error.replies() <= 102, "{error}");
             let expected = [
@@ -154,7 +154,7 @@ async fn taking_replies_frees_capacity() {
         // The limit exceeds the number of replies that arrive in one batch.
         let builder = network.manager(1).reply_limit(1000, 1_000_000);
         let manager = builder.connect().await.expect("up");
-        let call = download(&manager).timeout(Duration::from_secs(1));
+        let call = download(&manager).with_timeout(Duration::from_secs(1));
         let error = call.quorum(|replies| {
             replies.take_all();
             None::<()>
@@ -195,7 +195,7 @@ async fn a_deadline_holds_while_a_node_streams_without_end() {
         let manager = network.manager(1).connect().await.expect("up");
         let timeout = Duration::from_millis(300);
 
-        let call = download(&manager).timeout(timeout).quorum(|replies| {
+        let call = download(&manager).with_timeout(timeout).quorum(|replies| {
             replies.take_all();
             None::<()>
         });
@@ -204,7 +204,7 @@ async fn a_deadline_holds_while_a_node_streams_without_end() {
             .expect_err("never");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
 
-        let responses = download(&manager).timeout(timeout).responses();
+        let responses = download(&manager).with_timeout(timeout).responses();
         let last = responses.fold(None, async |_, (_, outcome)| Some(outcome));
         let last = soon("the deadline", last).await;
         let error = last.expect("an outcome").expect_err("late");

@@ -99,7 +99,7 @@ async fn an_upload_takes_options_and_fails_as_other_calls_do() {
             assert_eq!(events.next().await, event);
         }
         let unfinished = || stream::iter([chunk("one")]).chain(stream::pending());
-        let late = node.upload(unfinished()).timeout(SECOND).await;
+        let late = node.upload(unfinished()).with_timeout(SECOND).await;
         assert_eq!(late.expect_err("it ends").code(), Code::DeadlineExceeded);
         let dropped = node.upload(unfinished()).start();
         for event in ["one", "Cancelled", "one"] {

@@ -94,7 +94,7 @@ async fn stale_connection_failure_does_not_fail_new_calls() {
         cluster.network.silence(1);
         let node = node(cluster.network.manager(1).connect_timeout(SECOND)).await;
         let call = node.read_no_qc(ReadRequest {});
-        let error = call.timeout(SECOND / 10).await.expect_err("silent");
+        let error = call.with_timeout(SECOND / 10).await.expect_err("silent");
         assert_eq!(error.code(), Code::DeadlineExceeded);
         cluster.start_replica(1, Behaviour::Answer);
         tokio::time::sleep(10 * SECOND).await;

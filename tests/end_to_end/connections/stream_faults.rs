@@ -87,13 +87,16 @@ async fn check_full_queue(numbered: &NumberedConfiguration<Count>) {
     );
 
     // Node calls and awaited multicasts wait for capacity.
-    let error = node(numbered, 1).call(request(0)).timeout(SECOND).await;
+    let error = node(numbered, 1)
+        .call(request(0))
+        .with_timeout(SECOND)
+        .await;
     assert_eq!(
         error.expect_err("the queue is full").code(),
         Code::DeadlineExceeded
     );
     assert_eq!(start.elapsed().as_secs(), 1);
-    let in_time = numbered.with_options(gorums_runtime::CallOptions::new().timeout(SECOND));
+    let in_time = numbered.with_options(gorums_runtime::CallOptions::new().with_timeout(SECOND));
     let error = in_time
         .multicast(request(0))
         .await

@@ -162,7 +162,7 @@ async fn dispatched_request_may_be_handled() {
             let register = cluster.register(1, Count(1)).await;
             let call = register
                 .read(ReadRequest {})
-                .timeout(Duration::from_secs(1));
+                .with_timeout(Duration::from_secs(1));
             let error = call.await.expect_err("it is not answered");
             assert!(error.may_be_handled(), "{error}");
         }

@@ -236,7 +236,7 @@ async fn values_of_alice(values: &impl AggregatesCalls) -> Result<Replies<Value>
     let mut tenant = MetadataMap::new();
     tenant.insert("tenant", MetadataValue::from_static("alice"));
     let options = CallOptions::new()
-        .timeout(Duration::from_secs(1))
+        .with_timeout(Duration::from_secs(1))
         .metadata(tenant)
         .cancel_rest();
     let values = values.with_options(options);

@@ -82,7 +82,7 @@ async fn slow_and_failing_replicas_cause_a_timeout() {
     .await;
     let start = Instant::now();
     let timeout = Duration::from_millis(25);
-    let error = register.read(ReadRequest {}).timeout(timeout).await;
+    let error = register.read(ReadRequest {}).with_timeout(timeout).await;
     let error = error.expect_err("no quorum in time");
     assert_eq!(start.elapsed(), timeout);
     assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
@@ -100,7 +100,7 @@ async fn slow_and_failing_replicas_cause_a_timeout() {
 #[tokio::test(start_paused = true)]
 async fn call_with_an_expired_deadline_has_no_replies() {
     let (_replicas, register) = serve(|_| Replica::default()).await;
-    let late = register.with_options(CallOptions::new().timeout(Duration::ZERO));
+    let late = register.with_options(CallOptions::new().with_timeout(Duration::ZERO));
     let error = late.read(ReadRequest {}).await.expect_err("too late");
     assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
     assert_eq!(error.replies(), 0);

@@ -169,7 +169,9 @@ async fn failed_and_undecided_calls_are_observed() {
         };
         let (cluster, numbered) = numbered(transport, 2, recording).await;
         let waiting = wish(1, Wish::Wait);
-        let late = numbered.quorum(waiting).timeout(Duration::from_secs(1));
+        let late = numbered
+            .quorum(waiting)
+            .with_timeout(Duration::from_secs(1));
         let error = late.await.expect_err("they wait");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
         let expected = [

@@ -407,6 +407,9 @@ async fn waiting_interceptor_preserves_stream_order() {
     }
     assert_eq!(cluster.began_at(1), [1, 2, 3]);
     let timeout = std::time::Duration::from_secs(1);
-    let late = node.call(wish(4, Wish::Cancelled)).timeout(timeout).await;
+    let late = node
+        .call(wish(4, Wish::Cancelled))
+        .with_timeout(timeout)
+        .await;
     assert_eq!(late.expect_err("it waits").code(), Code::DeadlineExceeded);
 }

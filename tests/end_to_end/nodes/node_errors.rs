@@ -46,7 +46,7 @@ async fn every_subscriber_receives_each_node_error() {
         let mut listeners = [manager.node_errors(), manager.node_errors()];
         let register = RegisterConfiguration::new(manager.configuration()).with_spec(Count(3));
         let call = register.read(ReadRequest {});
-        let error = call.timeout(Duration::from_millis(50)).await;
+        let error = call.with_timeout(Duration::from_millis(50)).await;
         error.expect_err("one of three");
         let node = RegisterNode::new(manager.node(Network::id(2)).expect("a node"));
         node.read_no_qc(ReadRequest {}).await.expect_err("broken");
@@ -84,8 +84,9 @@ async fn cancelled_calls_are_not_reported() {
         let manager = manager(&cluster, 3).await;
         let mut errors = manager.node_errors();
         let caller = Caller::new(manager.configuration(), ());
-        let read =
-            || AggregateCall::<Read>::new(&caller, ReadRequest {}).timeout(Duration::from_secs(1));
+        let read = || {
+            AggregateCall::<Read>::new(&caller, ReadRequest {}).with_timeout(Duration::from_secs(1))
+        };
         read().cancel_rest().first().await.expect("a reply");
         let mut undecided = read().all().into_future();
         assert!((&mut undecided).now_or_never().is_none());
@@ -106,7 +107,7 @@ async fn straggler_failures_are_reported() {
         let mut errors = manager.node_errors();
         let caller = Caller::new(manager.configuration(), ());
         let read = AggregateCall::<Read>::new(&caller, ReadRequest {});
-        let read = read.timeout(Duration::from_secs(1));
+        let read = read.with_timeout(Duration::from_secs(1));
         read.first().await.expect("a reply");
         tokio::time::sleep(Duration::from_secs(2)).await;
         let failed = [(2, Code::Internal), (3, Code::DeadlineExceeded)];
@@ -122,7 +123,7 @@ async fn a_one_way_call_that_cannot_be_sent_or_is_refused_is_reported() {
         cluster.network.silence(3);
         let manager = manager(&cluster, 3).await;
         let mut errors = manager.node_errors();
-        let options = CallOptions::new().timeout(Duration::from_millis(50));
+        let options = CallOptions::new().with_timeout(Duration::from_millis(50));
         let caller = Caller::new(manager.configuration(), ()).with_options(options);
         MulticastCall::<Write>::new(&caller, state("new", 1))
             .start()

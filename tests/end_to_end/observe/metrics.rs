@@ -193,7 +193,7 @@ async fn stragglers_are_counted_until_they_end() {
         settle().await;
         assert_eq!(total(&fixture.client, STRAGGLERS, &[]), 0);
         fixture.cluster.network.hang(2);
-        let call = numbered.quorum(request(2)).timeout(3 * SECOND);
+        let call = numbered.quorum(request(2)).with_timeout(3 * SECOND);
         call.await.expect("a reply");
         assert_eq!(total(&fixture.client, STRAGGLERS, &[]), 1);
         tokio::time::sleep(4 * SECOND).await;
@@ -374,7 +374,7 @@ async fn prometheus_text_has_the_names_units_and_labels() {
     let fixture = Fixture::start(Transport::NodeStream, 1);
     let manager = fixture.manager(1);
     let numbered = connect(manager, Count(1)).await;
-    let numbered = numbered.with_options(CallOptions::new().timeout(SECOND));
+    let numbered = numbered.with_options(CallOptions::new().with_timeout(SECOND));
     numbered.quorum(request(1)).await.expect("a reply");
     numbered
         .quorum(wish(2, Wish::Panic))

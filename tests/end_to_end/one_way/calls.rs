@@ -84,7 +84,7 @@ async fn the_deadline_of_a_multicast_holds_while_connecting() {
         cluster.network.silence(3);
         let caller = caller(&cluster, 3).await;
         let with_timeout =
-            caller.with_options(CallOptions::new().timeout(Duration::from_millis(50)));
+            caller.with_options(CallOptions::new().with_timeout(Duration::from_millis(50)));
         let error = multicast(&with_timeout, state("new", 1))
             .await
             .expect_err("one is silent");
@@ -169,7 +169,7 @@ async fn the_deadline_of_a_one_way_call_holds_at_the_replica() {
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(Gate::closed())]);
         let caller = caller(&cluster, 1).await;
         let with_timeout =
-            caller.with_options(CallOptions::new().timeout(Duration::from_millis(50)));
+            caller.with_options(CallOptions::new().with_timeout(Duration::from_millis(50)));
         multicast(&with_timeout, state("new", 1))
             .await
             .expect("sent");

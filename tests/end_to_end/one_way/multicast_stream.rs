@@ -34,7 +34,7 @@ fn at(number: u8, text: &str) -> (u8, String) {
 }
 
 fn within(milliseconds: u64) -> CallOptions {
-    CallOptions::new().timeout(Duration::from_millis(milliseconds))
+    CallOptions::new().with_timeout(Duration::from_millis(milliseconds))
 }
 
 #[tokio::test(start_paused = true)]

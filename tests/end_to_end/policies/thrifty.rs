@@ -139,7 +139,11 @@ async fn uncontacted_nodes_are_not_errors() {
     on_both(async |transport| {
         let mut setup = Setup::new(transport, [silent(), silent(), silent()]).await;
         let call = setup.read().thrifty(&setup.first_nodes());
-        let error = call.timeout(10 * MS).majority().await.expect_err("silent");
+        let error = call
+            .with_timeout(10 * MS)
+            .majority()
+            .await
+            .expect_err("silent");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
         assert_eq!(error.errors().len(), 2);
         assert_eq!(setup.contacted().await, [1, 2]);
@@ -208,7 +212,7 @@ async fn remaining_nodes_are_contacted_at_half_the_timeout() {
         let mut setup =
             Setup::new(transport, [Behaviour::Answer, silent(), Behaviour::Answer]).await;
         let hedged = setup.first_nodes().hedge_after(20 * MS);
-        let call = setup.read().thrifty(&hedged).timeout(10 * MS);
+        let call = setup.read().thrifty(&hedged).with_timeout(10 * MS);
         let start = Instant::now();
         call.majority().await.expect("nodes 1 and 3");
         assert_eq!(start.elapsed(), 5 * MS);
@@ -339,7 +343,10 @@ async fn dead_node_is_replaced_without_other_effects() {
         setup.cluster.network.kill(1);
         settle().await;
         for _ in 0..10 {
-            let call = setup.read().thrifty(&setup.first_nodes()).timeout(100 * MS);
+            let call = setup
+                .read()
+                .thrifty(&setup.first_nodes())
+                .with_timeout(100 * MS);
             call.majority().await.expect("the others");
             assert_eq!(setup.contacted().await, [2, 3, 4]);
         }

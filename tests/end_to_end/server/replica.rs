@@ -94,7 +94,7 @@ async fn context_exposes_method_metadata_and_remaining_time() {
         fixture.send("remaining").await.expect("a receipt");
         assert_eq!(fixture.event().await, "None");
         let call = fixture.node.send(chunk("remaining"));
-        let call = call.timeout(Duration::from_millis(50));
+        let call = call.with_timeout(Duration::from_millis(50));
         call.await.expect("a receipt");
         assert_eq!(fixture.event().await, "Some(50ms)");
     })
@@ -164,7 +164,7 @@ async fn context_is_cancelled_at_the_deadline() {
     on_both(async |transport| {
         let mut fixture = Fixture::start(transport).await;
         let call = fixture.node.send(chunk("wait for the caller"));
-        let call = call.timeout(Duration::from_millis(50));
+        let call = call.with_timeout(Duration::from_millis(50));
         call.await.expect_err("it is late");
         assert_eq!(fixture.event().await, "waiting");
         assert_eq!(fixture.event().await, "the caller cancelled");
@@ -269,7 +269,7 @@ async fn one_way_method_returns_an_empty_reply() {
 async fn one_way_handler_runs_to_completion_after_its_deadline() {
     on_both(async |transport| {
         let mut fixture = Fixture::start(transport).await;
-        let options = CallOptions::new().timeout(Duration::from_millis(10));
+        let options = CallOptions::new().with_timeout(Duration::from_millis(10));
         let configuration = fixture.manager.configuration();
         let one_way = OneWayConfiguration::new(configuration).with_options(options);
         one_way.append(entry("wait")).await.expect("sent");

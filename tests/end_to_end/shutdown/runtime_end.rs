@@ -116,13 +116,13 @@ fn in_flight_operations_fail() {
         let correctable = CorrectableCall::<ReadCorrectable, _>::new(&caller, ReadRequest {});
         let correctable = correctable.start();
         let updates = correctable.updates();
-        let handle = register.read(ReadRequest {}).timeout(LONG).start();
+        let handle = register.read(ReadRequest {}).with_timeout(LONG).start();
         let call = tokio::spawn(register.read(ReadRequest {}).into_future());
         let node_call = register
             .node(node.id())
             .expect("a node")
             .read_no_qc(ReadRequest {});
-        let node_call = tokio::spawn(node_call.timeout(LONG).into_future());
+        let node_call = tokio::spawn(node_call.with_timeout(LONG).into_future());
         let mut responses = AggregateCall::<Read>::new(&caller, ReadRequest {}).responses();
         assert!(futures::poll!(responses.next()).is_pending());
         let in_order = one_way.append_in_order(Entry::default());
@@ -166,7 +166,7 @@ fn later_operations_fail_immediately() {
     each(async |manager, ends| {
         let configuration = manager.configuration();
         ends();
-        let options = || CallOptions::new().timeout(LONG);
+        let options = || CallOptions::new().with_timeout(LONG);
         let caller = caller(configuration.clone()).with_options(options());
         let register = RegisterConfiguration::new(configuration.clone()).with_spec(Count(1));
         let register = register.with_options(options());
@@ -211,7 +211,7 @@ fn deadline_survives_shutdown_of_the_runtime_that_started_the_call() {
         let manager = own.block_on(builder.connect_lazy()).expect("an address");
         let configuration = manager.configuration();
         let short = Duration::from_millis(200);
-        let options = CallOptions::new().timeout(short);
+        let options = CallOptions::new().with_timeout(short);
         let register = RegisterConfiguration::new(configuration.clone()).with_spec(Count(1));
         let register = register.with_options(options.clone());
         let node = register.node(manager.nodes().next().expect("a node").id());

@@ -49,7 +49,7 @@ fn courier(manager: &Manager, id: u32) -> CourierNode {
 
 async fn call(node: &CourierNode) -> Result<(), NodeError> {
     let call = node.call(parcel(Task::default(), 10));
-    call.timeout(100 * MS).await.map(drop)
+    call.with_timeout(100 * MS).await.map(drop)
 }
 
 /// Calls a tonic service of `node`.
@@ -173,7 +173,7 @@ async fn names_that_resolve_to_valid_addresses_in_turn_break_no_connection() {
             let lane = node.with_options(CallOptions::new().with_lane("bulk"));
             let polls = [node, lane].map(|node| {
                 let poll = node.call(parcel(Task::Release, 10));
-                poll.timeout(60 * SECOND).into_future()
+                poll.with_timeout(60 * SECOND).into_future()
             });
             for result in join_all(polls).await {
                 let error = result.expect_err("it is never answered");

@@ -36,7 +36,7 @@ async fn local_call_cancels_its_handler_at_the_deadline() {
         let systems = systems.await.expect("it starts");
         let node = register(&systems.system(NodeId::new(1)));
         let node = node.nodes().next().expect("itself");
-        let call = node.read_no_qc(ReadRequest {}).timeout(SECOND);
+        let call = node.read_no_qc(ReadRequest {}).with_timeout(SECOND);
         let error = call.await.expect_err("the gate is closed");
         assert_eq!(error.code(), Code::DeadlineExceeded);
         let cancelled = |event: &_| match event {

@@ -62,7 +62,10 @@ async fn isolated_member_cannot_form_a_majority() {
         let [one, two, _] = ids([1, 2, 3]);
         systems.cut_off(one);
         let alone = register(&systems.system(one));
-        let error = alone.read_agreed(ReadRequest {}).timeout(60 * SECOND).await;
+        let error = alone
+            .read_agreed(ReadRequest {})
+            .with_timeout(60 * SECOND)
+            .await;
         let error = error.expect_err("there is no majority");
         assert!(matches!(
             error.kind(),

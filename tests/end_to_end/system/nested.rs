@@ -140,7 +140,7 @@ where
     let caller = gorums_runtime::codegen::NodeCaller::new(node);
     let call = gorums_runtime::NodeCall::<M>::new(&caller, ReadRequest {});
     let call = match timeout {
-        Some(timeout) => call.timeout(timeout),
+        Some(timeout) => call.with_timeout(timeout),
         None => call,
     };
     call.await.map_err(|error| error.code())
@@ -241,7 +241,7 @@ async fn nested_responses_and_one_way_calls_end_with_their_parent() {
         let front = NodeCaller::new(manager.nodes().next().expect("a node"));
 
         let late = NodeCall::<pings::Ping>::new(&front, Ping {})
-            .timeout(SECOND)
+            .with_timeout(SECOND)
             .await;
         late.expect_err("the gate is closed");
         let late = codes.next().await;
@@ -325,7 +325,7 @@ async fn self_deadlock_error_suggests_release() {
         assert_eq!(kept.code(), Code::Aborted);
         assert!(kept.to_string().contains(ADVICE), "{kept}");
         assert_eq!(start.elapsed().as_secs(), 1);
-        let late = keeps().timeout(SECOND).await;
+        let late = keeps().with_timeout(SECOND).await;
         let late = late.expect_err("it waits for itself");
         assert_eq!(late.code(), Code::DeadlineExceeded);
         assert!(late.to_string().contains(ADVICE), "{late}");
@@ -371,7 +371,7 @@ impl PingerReplica for Delegating {
                 let node = self.own.nodes().next().expect("itself").clone();
                 let own = NodeCall::<pings::PingOne>::new(&NodeCaller::new(node), Ping {});
                 let own = match timeout {
-                    Some(timeout) => own.timeout(timeout),
+                    Some(timeout) => own.with_timeout(timeout),
                     None => own,
                 };
                 own.start().await.map_err(|error| error.into_status())
@@ -410,7 +410,10 @@ async fn timeout_from_a_self_deadlock_suggests_release() {
     for timeout in [60 * SECOND, SECOND / 2] {
         let (_systems, itself) = Delegating::start(CallKind::Node(Some(timeout))).await;
         let call = NodeCall::<pings::Ping>::new(&itself, Ping {});
-        let late = call.timeout(SECOND).await.expect_err("it waits for itself");
+        let late = call
+            .with_timeout(SECOND)
+            .await
+            .expect_err("it waits for itself");
         assert_eq!(late.code(), Code::DeadlineExceeded);
         assert!(late.to_string().contains("call ctx.release()"), "{late}");
     }
@@ -461,7 +464,7 @@ async fn nested_calls_do_not_deadlock_at_the_handler_limit() {
         let second = caller(&systems.system(one), two);
         let ping = |_| {
             let call = NodeCall::<pings::Ping>::new(&second, Ping {});
-            call.timeout(5 * SECOND).start()
+            call.with_timeout(5 * SECOND).start()
         };
         let calls: Vec<_> = (0..CALLS).map(ping).collect();
         for call in calls {

@@ -45,11 +45,14 @@ async fn the_links_of_a_client_are_cut_in_one_direction() {
     register.read(ReadRequest {}).await.expect("it is up");
 
     systems.cut(NodeId::new(1), CLIENT);
-    let written = register.write(state("written", 1)).timeout(SECOND).await;
+    let written = register
+        .write(state("written", 1))
+        .with_timeout(SECOND)
+        .await;
     let error = written.expect_err("no reply arrives");
     assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
     systems.heal();
-    let read = register.read(ReadRequest {}).timeout(SECOND).await;
+    let read = register.read(ReadRequest {}).with_timeout(SECOND).await;
     assert_eq!(read.expect("the link is mended").value, "written");
 }
 

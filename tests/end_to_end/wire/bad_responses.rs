@@ -308,7 +308,7 @@ async fn a_status_with_well_formed_details_keeps_them() {
     let node = register.node(Network::id(1)).expect("the node");
     let call = node
         .read_no_qc(ReadRequest {})
-        .timeout(Duration::from_secs(1));
+        .with_timeout(Duration::from_secs(1));
     let error = call.await.expect_err("it fails");
     assert_eq!(error.code(), Code::NotFound);
     assert_eq!(error.status().details(), b"\x08\x05\x12\x04gone");

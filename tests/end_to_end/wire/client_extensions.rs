@@ -65,7 +65,7 @@ async fn dropped_call_sends_a_cancel_if_the_node_has_extensions() {
 async fn expired_call_sends_a_cancel() {
     let (_network, _node, mut stream, _manager, storage) = negotiated(Kind::Extended).await;
     let call = storage.read_qc(key("k")).first();
-    let reading = tokio::spawn(async { call.timeout(Duration::from_millis(50)).await });
+    let reading = tokio::spawn(async { call.with_timeout(Duration::from_millis(50)).await });
     let request = Message::of(&stream.request().await);
     let cancel = Message {
         message_seq_no: request.message_seq_no,
@@ -82,7 +82,7 @@ async fn no_cancel_is_sent_to_a_go_node() {
     let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Go).await;
     send_and_cancel(&mut stream, &storage).await;
     let call = storage.read_qc(key("k")).first();
-    let call = call.timeout(Duration::from_millis(50));
+    let call = call.with_timeout(Duration::from_millis(50));
     let reading = tokio::spawn(async { call.await });
     stream.request().await;
     let error = reading.await.expect("no panic").expect_err("no reply");
@@ -163,7 +163,7 @@ async fn a_stream_of_replies_ends_with_the_status_in_its_marker() {
 async fn go_reply_stream_ends_at_the_deadline() {
     let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Go).await;
     let call = storage.read_correctable(key("k")).quorum(|_| None::<()>);
-    let call = call.timeout(Duration::from_millis(50));
+    let call = call.with_timeout(Duration::from_millis(50));
     let reading = tokio::spawn(async { call.await });
     let request = stream.request().await;
     stream.reply(&Message::reply_to(&request).with(&value("first")));
@@ -223,7 +223,7 @@ async fn cancelled_calls_free_their_queue_capacity() {
     let storage = StorageConfiguration::new(manager.configuration());
     for _ in 0..10 {
         let call = storage.read_qc(key("k")).first();
-        let error = call.timeout(Duration::from_millis(1)).await;
+        let error = call.with_timeout(Duration::from_millis(1)).await;
         let error = error.expect_err("no connection");
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
     }
