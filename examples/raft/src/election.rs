@@ -64,7 +64,7 @@ impl Raft {
         from: NodeId,
         request: RequestVoteRequest,
     ) -> RequestVoteResponse {
-        let vote_granted = self.grants(from, request);
+        let vote_granted = self.consider_candidate(from, request);
         if vote_granted && !request.pre_vote {
             self.restart_timer();
             if self.voted_for != Some(from) {
@@ -78,7 +78,9 @@ impl Raft {
         }
     }
 
-    fn grants(&mut self, from: NodeId, request: RequestVoteRequest) -> bool {
+    /// Returns whether to grant the vote. Follows a newer term of the candidate, unless the request
+    /// is a pre-vote or this server still has a leader.
+    fn consider_candidate(&mut self, from: NodeId, request: RequestVoteRequest) -> bool {
         let last = EntryId {
             index: request.last_log_index,
             term: request.last_log_term,
