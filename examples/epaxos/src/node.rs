@@ -105,7 +105,7 @@ impl Member {
         let replica = Replica::new(system.id(), records, flaw);
         let mut execution = Execution::new(flaw);
         let instances = replica.instances().map(|(instance, _)| instance);
-        let committed = instances.filter_map(|it| Some((it, replica.committed(it)?.clone())));
+        let committed = instances.filter_map(|id| Some((id, replica.committed(id)?.clone())));
         let mut committed: Vec<(InstanceId, Value)> = committed.collect();
         // Most dependencies have a lower `seq`, so that few have to wait.
         committed.sort_unstable_by_key(|(instance, value)| (value.attributes.seq, *instance));

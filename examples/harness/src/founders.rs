@@ -17,7 +17,7 @@ impl SameFounders {
     pub(crate) fn of(store: &Store) -> Option<Self> {
         let name = store
             .founders_name()
-            .filter(|it| Some(it) != store.cluster().as_ref())?;
+            .filter(|name| Some(name) != store.cluster().as_ref())?;
         name.parse().ok().map(Self)
     }
 

@@ -182,7 +182,10 @@ impl Processes {
         let seed = fastrand::u64(..);
         let history = clients.run(seed, manager, faults, RECOVERY_TIMEOUT).await?;
         let entries = history.entries();
-        let returned = entries.iter().filter(|it| it.returned.is_some()).count();
+        let returned = entries
+            .iter()
+            .filter(|entry| entry.returned.is_some())
+            .count();
         println!(
             "{seconds} s: {} operations, {returned} returned",
             entries.len()

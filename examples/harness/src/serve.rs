@@ -273,8 +273,9 @@ fn with_current_addresses(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> 
 /// Prints warnings and the recoveries from them to standard error, unless the program has its own
 /// subscriber.
 fn log_warnings() {
-    let filter =
-        filter_fn(|it| *it.level() <= LevelFilter::WARN || it.name().ends_with("_recovered"));
+    let filter = filter_fn(|event| {
+        *event.level() <= LevelFilter::WARN || event.name().ends_with("_recovered")
+    });
     let output = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     let _ = tracing_subscriber::registry()
         .with(filter)

@@ -169,7 +169,9 @@ impl StateMachine {
 
 impl State {
     fn snapshot_bytes(&self) -> usize {
-        self.snapshot.as_ref().map_or(0, |it| it.snapshot.len())
+        self.snapshot
+            .as_ref()
+            .map_or(0, |stored| stored.snapshot.len())
     }
 
     /// Returns whether to grant openraft's request for a snapshot.

@@ -53,7 +53,7 @@ impl Unanswered {
                     }
                 }
                 let request = requests.next().await?;
-                let sent = request.last_log_id().map(|it| it.index());
+                let sent = request.last_log_id().map(|log_id| log_id.index());
                 Some((request, (requests, queue, metrics, sent)))
             },
         )

@@ -181,7 +181,7 @@ async fn leadership_transfer_is_immediate_and_rejoins_keep_the_term() {
     let asked = old.raft.trigger().transfer_leader(next).await;
     asked.expect("it runs");
     let leader = cluster.member(next, GROUP);
-    let leads = |it: &RaftMetrics<Types>| it.current_leader == Some(next);
+    let leads = |metrics: &RaftMetrics<Types>| metrics.current_leader == Some(next);
     let term = until(&leader, "the next leader", leads).await.current_term;
     // Without the transfer, this would take an election timeout.
     let patience = Duration::from_millis(config().election_timeout_min);
@@ -197,11 +197,14 @@ async fn leadership_transfer_is_immediate_and_rejoins_keep_the_term() {
 /// Replaces a member's log by a snapshot.
 async fn compact(member: &Member) -> RaftMetrics<Types> {
     member.raft.trigger().snapshot().await.expect("it runs");
-    let made = until(member, "a snapshot", |it| it.snapshot.is_some()).await;
+    let made = until(member, "a snapshot", |metrics| metrics.snapshot.is_some()).await;
     let snapshot = made.snapshot.expect("it was waited for");
     let purged = member.raft.trigger().purge_log(snapshot.index).await;
     purged.expect("it runs");
-    until(member, "a shorter log", |it| it.purged == Some(snapshot)).await
+    until(member, "a shorter log", |metrics| {
+        metrics.purged == Some(snapshot)
+    })
+    .await
 }
 
 #[tokio::test(start_paused = true)]
@@ -234,7 +237,10 @@ async fn a_committed_write_is_not_retried_when_its_leader_catches_up_by_snapshot
     compact(&cluster.member(next, GROUP)).await;
     let asked = leader.raft.trigger().transfer_leader(next).await;
     asked.expect("it runs");
-    until(&leader, "a handover", |it| it.current_leader == Some(next)).await;
+    until(&leader, "a handover", |metrics| {
+        metrics.current_leader == Some(next)
+    })
+    .await;
 
     cluster.systems.heal();
     let outcome = pending.await;
@@ -332,7 +338,7 @@ async fn leader_stays_while_a_follower_catches_up_over_a_saturated_link() {
     cluster.found(GROUP, &[1, 2, 3]).await;
     let member = cluster.leader(1, GROUP).await;
     let leader = *member.raft.node_id();
-    let [slow, other] = [0, 1].map(|it| (leader + it) % 3 + 1);
+    let [slow, other] = [0, 1].map(|offset| (leader + offset) % 3 + 1);
     let [from, to] = [leader, slow].map(|id| NodeId::new(id as u32));
     let _ = cluster.systems.link(from, to).with_rate(1_000_000);
     for _ in 0..10 {

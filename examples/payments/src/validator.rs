@@ -155,9 +155,8 @@ impl ValidatorReplica for Validator {
         if account.sequence - order.sequence == 1 && account.paid == Some(order.amount) {
             return Ok(Vote::new(&self.key, epoch, &order, account.balance));
         }
-        if order.sequence < account.sequence
-            || account.locked.as_ref().is_some_and(|it| *it != order)
-        {
+        let locked = account.locked.as_ref();
+        if order.sequence < account.sequence || locked.is_some_and(|locked| *locked != order) {
             return Err(Status::already_exists("another order has this number"));
         }
         let balance = account.balance.checked_sub(order.amount);

@@ -68,8 +68,11 @@ impl Wallet {
     ///
     /// If the order gets no certificate.
     pub async fn pay(&mut self, amount: u64) -> Result<Certificate, PaymentError> {
-        let order = self.latest.as_ref().and_then(|it| it.order.as_ref());
-        let order = Order::new(&self.key, order.map_or(0, |it| it.sequence + 1), amount);
+        let latest = self.latest.as_ref();
+        let previous = latest.and_then(|certificate| certificate.order.as_ref());
+        let sequence = previous.map_or(0, |order| order.sequence + 1);
+        let order = Order::new(&self.key, sequence, amount);
+
         let certificate = self
             .certify(order)
             .await

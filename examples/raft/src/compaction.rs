@@ -26,7 +26,10 @@ impl Raft {
         let start = self.log.start().index;
         let applied = self.commit_index.saturating_sub(start);
         let min_entries = self.options.compact_after.max(1);
-        let snapshot_bytes = self.snapshot.as_ref().map_or(0, |it| it.data.len());
+        let snapshot_bytes = self
+            .snapshot
+            .as_ref()
+            .map_or(0, |snapshot| snapshot.data.len());
         if applied < min_entries || self.applied_bytes < snapshot_bytes / 2 {
             return;
         }

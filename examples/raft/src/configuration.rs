@@ -57,7 +57,8 @@ impl Members {
 
     /// Returns whether `id` is a member, of either set.
     pub fn contains(&self, id: NodeId) -> bool {
-        self.members.contains_key(&id) || self.next.as_ref().is_some_and(|it| it.contains_key(&id))
+        let next = self.next.as_ref();
+        self.members.contains_key(&id) || next.is_some_and(|members| members.contains_key(&id))
     }
 
     /// Returns the members of both sets with their addresses. Omits an old member whose address a
@@ -111,8 +112,10 @@ impl Members {
 impl From<Configuration> for Members {
     fn from(configuration: Configuration) -> Self {
         let addresses = |members: Vec<Member>| {
-            let members = members.into_iter();
-            members.map(|it| (NodeId::new(it.id), it.address)).collect()
+            members
+                .into_iter()
+                .map(|member| (NodeId::new(member.id), member.address))
+                .collect()
         };
         let next = configuration.next;
         Self {

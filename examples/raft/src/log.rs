@@ -76,7 +76,7 @@ impl Log {
 
     /// Returns the encoded size of the entries up to an index.
     pub(crate) fn bytes_through(&self, index: u64) -> usize {
-        let entries = self.entries.iter().take_while(|it| it.index <= index);
+        let entries = self.entries.iter().take_while(|entry| entry.index <= index);
         entries.map(Entry::encoded_len).sum()
     }
 

@@ -129,16 +129,20 @@ fn member(manager: &Manager, word: &str) -> Result<(NodeId, String), Failure> {
 async fn status(client: &Client, out: &mut impl Write) -> io::Result<()> {
     for (id, inspected) in client.inspect().await {
         match inspected {
-            Ok(it) => {
-                let role = if it.is_leader { "leader" } else { "follower" };
-                let members = Members::from(it.configuration.unwrap_or_default());
+            Ok(server) => {
+                let role = if server.is_leader {
+                    "leader"
+                } else {
+                    "follower"
+                };
+                let members = Members::from(server.configuration.unwrap_or_default());
                 writeln!(
                     out,
                     "{id}: {role} of term {}, log {}, committed {}, snapshot {}, quorums {}",
-                    it.term,
-                    it.last_index,
-                    it.commit_index,
-                    it.snapshot_index,
+                    server.term,
+                    server.last_index,
+                    server.commit_index,
+                    server.snapshot_index,
                     members.quorums(),
                 )?;
             }
@@ -153,8 +157,8 @@ async fn problems(manager: &Manager) -> Vec<String> {
     let cluster = ClusterStatus::query(&manager.configuration(), STATUS_TIMEOUT).await;
     let mut problems = Vec::new();
     for (id, answer) in cluster.answers() {
-        let reasons = answer.iter().flat_map(|it| &it.problems);
-        problems.extend(reasons.map(|it| format!("{id} cannot serve: {it:?}")));
+        let reasons = answer.iter().flat_map(|status| &status.problems);
+        problems.extend(reasons.map(|reason| format!("{id} cannot serve: {reason:?}")));
     }
     problems
 }

@@ -148,7 +148,9 @@ impl Raft {
         let snapshot = stored
             .snapshot
             .map(|snapshot| Arc::new(snapshot.with_addresses(&listed)));
-        let last_included = snapshot.as_ref().map_or(0, |it| it.last_included_index);
+        let last_included = snapshot
+            .as_ref()
+            .map_or(0, |snapshot| snapshot.last_included_index);
         if stored.start.index > last_included {
             return Err(StoredError::NoSnapshot(stored.start.index));
         }

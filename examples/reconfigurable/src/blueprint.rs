@@ -84,7 +84,7 @@ impl Blueprint {
         let most = replicas.saturating_sub(1) / 2;
         let faults = self
             .threshold
-            .map_or(most, |it| most.min(it.faults as usize));
+            .map_or(most, |threshold| most.min(threshold.faults as usize));
         let writes = Quorums::at_least(replicas - faults, self.members())?;
         Ok(ReadWrite::of_writes(writes))
     }
@@ -111,7 +111,7 @@ impl MaxByEpoch for Option<Threshold> {
     fn max_by_epoch(self, other: Self) -> Self {
         self.into_iter()
             .chain(other)
-            .max_by_key(|it| (it.epoch, it.faults))
+            .max_by_key(|threshold| (threshold.epoch, threshold.faults))
     }
 }
 

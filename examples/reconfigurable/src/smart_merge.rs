@@ -66,7 +66,7 @@ impl<A: Access> SmartMerge<A> {
             let known = merged(self.0.call(request).await?);
             front.learn(&known);
             let ahead = front.iter().chain(&known.la_state);
-            let joined = ahead.fold(proposal.clone(), |all, it| all.merge(it));
+            let joined = ahead.fold(proposal.clone(), |all, blueprint| all.merge(blueprint));
             let joined = self.0.propose(&joined, &Blueprint::default())?;
 
             if joined != proposal {

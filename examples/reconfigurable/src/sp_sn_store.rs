@@ -42,7 +42,7 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
             let this = front.first().clone();
             let mut known = session.read_state(SP_SN_STORE.at(&this)).await?;
             let proposed = known.next.iter().chain([&this]);
-            proposal = proposed.fold(proposal, |all, it| all.merge(it));
+            proposal = proposed.fold(proposal, |all, blueprint| all.merge(blueprint));
             if known.cur.is_none() && proposal != this {
                 session.propose(&this, &proposal)?;
                 self.speculate(&mut front, &this, &mut proposal).await?;
@@ -79,7 +79,10 @@ impl<A: Access> Reconfigurable for SpSnStore<A> {
                 return Ok(newest);
             }
             // The next read may miss them.
-            proposal = known.next.iter().fold(proposal, |all, it| all.merge(it));
+            proposal = known
+                .next
+                .iter()
+                .fold(proposal, |all, blueprint| all.merge(blueprint));
         }
     }
 
@@ -116,7 +119,7 @@ impl<A: Access> SpSnStore<A> {
                 commit = true;
             }
 
-            let collect = proposals().fold(proposal.clone(), |all, it| all.merge(it));
+            let collect = proposals().fold(proposal.clone(), |all, blueprint| all.merge(blueprint));
             let request = Collect {
                 at: Some(SP_SN_STORE.at(this)),
                 round,
@@ -134,7 +137,9 @@ impl<A: Access> SpSnStore<A> {
             }
             let mut is_last = commit;
             for reply in replies {
-                reply.committed.into_iter().for_each(|it| front.insert(it));
+                for blueprint in reply.committed {
+                    front.insert(blueprint);
+                }
                 if let Some(collected) = reply.collected {
                     *proposal = proposal.merge(&collected);
                     is_last = false;

@@ -36,7 +36,13 @@ impl Client for Owner {
     }
 
     async fn perform(&mut self, operation: &Operation) -> Option<usize> {
-        let wallet = |it| Wallet::new(key(100 + it), Arc::clone(&self.committee), &self.manager);
+        let wallet = |account| {
+            Wallet::new(
+                key(100 + account),
+                Arc::clone(&self.committee),
+                &self.manager,
+            )
+        };
         match *operation {
             Operation::PayTwice(account) => {
                 let mut wallet = wallet(account);

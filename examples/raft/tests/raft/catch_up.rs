@@ -23,7 +23,8 @@ async fn catch_up(seed: u64) -> Result<(), Failure> {
     let client = Client::new(servers.clone(), Duration::from_secs(30));
     client.put("k", "a").await?;
     let before = servers.node(NodeId::new(1))?.inspect(()).await?;
-    let [leader, slow, other] = [2, 0, 1].map(|it| NodeId::new((before.leader + it) % 3 + 1));
+    let [leader, slow, other] =
+        [2, 0, 1].map(|offset| NodeId::new((before.leader + offset) % 3 + 1));
     cluster.kill(slow);
     for _ in 0..100 {
         client.put("k", &"x".repeat(5000)).await?;

@@ -76,7 +76,10 @@ fn snapshot_bytes_per_command(keys: u64) -> usize {
             let mut pairs = State::decode(&*snapshot.data).expect("a state").pairs;
             pairs.sort_by(|left, right| left.key.cmp(&right.key));
             assert!(
-                pairs.iter().map(|it| (&it.key, &it.value)).eq(&expected),
+                pairs
+                    .iter()
+                    .map(|pair| (&pair.key, &pair.value))
+                    .eq(&expected),
                 "at {index}"
             );
             bytes += snapshot.data.len();

@@ -42,7 +42,9 @@ async fn cluster(seed: u64) -> Result<Cluster, Failure> {
     let cluster = Cluster::start(6, seed, move |system, disk| {
         let disk = disk.into();
         let nodes = system.configuration();
-        let nodes = nodes.nodes().map(|it| (it.id(), it.address().to_owned()));
+        let nodes = nodes
+            .nodes()
+            .map(|node| (node.id(), node.address().to_owned()));
         let first: Vec<_> = nodes.filter(|(id, _)| id.get() <= 3).collect();
         let replica = if system.id().get() <= 3 {
             let members = Members::new(first.clone());

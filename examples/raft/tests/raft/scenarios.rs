@@ -49,9 +49,10 @@ impl Three {
         loop {
             let output = raft.take_output();
             let sent = output.messages.into_iter();
-            self.messages.extend(sent.map(|it| (NodeId::new(id), it)));
+            self.messages
+                .extend(sent.map(|message| (NodeId::new(id), message)));
             self.answers
-                .extend(output.answers.into_iter().map(|it| it.1));
+                .extend(output.answers.into_iter().map(|(_, answer)| answer));
             if output.writes.is_empty() {
                 return result;
             }

@@ -63,7 +63,9 @@ fn simulation(seed: u64, bug: Option<Bug>) -> Simulation<impl Client + use<>> {
 
 /// Returns `count` random servers.
 fn members(servers: &Configuration, count: usize) -> Members {
-    let servers = servers.nodes().map(|it| (it.id(), it.address().to_owned()));
+    let servers = servers
+        .nodes()
+        .map(|node| (node.id(), node.address().to_owned()));
     Members::new(Rng::new().choose_multiple(servers, count))
 }
 

@@ -204,7 +204,7 @@ fn wake_up(algorithm: Algorithm, seed: u64) -> Result<(), Failure> {
             sleeper
                 .read()
                 .await
-                .map_err(|it| it.to_string())?
+                .map_err(|error| error.to_string())?
                 .as_deref(),
             Some("new")
         );
@@ -226,6 +226,7 @@ fn wake_up(algorithm: Algorithm, seed: u64) -> Result<(), Failure> {
 #[test]
 fn client_ten_configurations_behind_is_redirected() {
     seeds::all_hold(0..20, |seed| {
-        ALL.iter().try_for_each(|it| wake_up(*it, seed))
+        ALL.iter()
+            .try_for_each(|algorithm| wake_up(*algorithm, seed))
     });
 }

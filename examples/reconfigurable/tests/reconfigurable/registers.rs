@@ -72,7 +72,7 @@ impl workload::Client for Registers {
         match operation {
             workload::Operation::Read(_) => {
                 let value = self.client.read().await.ok()?;
-                let value = value.map_or(0, |it| it.parse().expect("only numbers are written"));
+                let value = value.map_or(0, |text| text.parse().expect("only numbers are written"));
                 Some(Outcome::Read(value))
             }
             workload::Operation::Write(_, value) => {

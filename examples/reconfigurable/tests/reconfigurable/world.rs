@@ -192,7 +192,10 @@ impl State {
                     };
                 }
                 if has_changed {
-                    let registers = self.machines.iter().map(|(id, it)| (*id, &it.register));
+                    let registers = self
+                        .machines
+                        .iter()
+                        .map(|(id, machine)| (*id, &machine.register));
                     let changed = &self.machines[&replica].register;
                     self.invariants.check(changed, registers)?;
                 }
@@ -296,7 +299,7 @@ impl Access for World {
             let is_settled = replies
                 .clone()
                 .any(|(_, reply)| request.is_settled_by(reply));
-            let outcome = if is_settled || quorums.is_quorum_of(replies.clone().map(|it| it.0)) {
+            let outcome = if is_settled || quorums.is_quorum_of(replies.clone().map(|(id, _)| id)) {
                 // Keep one reply per replica, dropping duplicates.
                 let replies: BTreeMap<_, _> = replies.collect();
                 Ok(replies.into_values().cloned().collect())
