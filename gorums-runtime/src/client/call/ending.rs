@@ -216,35 +216,13 @@ impl<S: QuorumSystem<Node = NodeId> + Clone, K: Eq, F> MatchingReplies<S, K, F> 
     }
 }
 
-impl<R, S, K, F> Ending<R> for MatchingReplies<S, K, F>
-where
-    S: QuorumSystem<Node = NodeId>,
-    K: Eq,
-    F: FnMut(&R) -> K,
-{
-    type Output = Replies<R>;
-
-    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
-        // Adds the new replies to their groups, which may produce a winner.
-        self.is_complete(replies);
-
-        let state = self.state.lock();
-        let universe = self.system.universe();
-        let winner = state.winner?;
-        let (_, agreeing) = state
-            .groups
-            .groups()
-            .find(|(_, nodes)| nodes.contains(winner))?;
-
-        replies.assess_outage(&self.system);
-        Some(replies.take_from(|node| {
-            universe
-                .position(&node)
-                .is_some_and(|position| agreeing.contains(position))
-        }))
-    }
-
-    fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
+impl<S: QuorumSystem<Node = NodeId>, K: Eq, F> MatchingReplies<S, K, F> {
+    /// Adds the new replies to their groups, and records any disagreement in `replies`. Returns the
+    /// [winner](MatchingState::winner), if there is one.
+    fn count_new_replies<R>(&self, replies: &mut Replies<R>) -> Option<usize>
+    where
+        F: FnMut(&R) -> K,
+    {
         let state = &mut *self.state.lock();
         for (node, reply) in replies.iter().skip(state.counted) {
             if state.winner.is_some() {
@@ -262,7 +240,39 @@ where
 
         let is_complete = state.winner.is_some();
         replies.set_disagreement((!is_complete).then(|| state.groups.groups().count()));
-        Some(is_complete)
+        state.winner
+    }
+}
+
+impl<R, S, K, F> Ending<R> for MatchingReplies<S, K, F>
+where
+    S: QuorumSystem<Node = NodeId>,
+    K: Eq,
+    F: FnMut(&R) -> K,
+{
+    type Output = Replies<R>;
+
+    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+        let winner = self.count_new_replies(replies)?;
+
+        let state = self.state.lock();
+        let universe = self.system.universe();
+        let (_, agreeing) = state
+            .groups
+            .groups()
+            .find(|(_, nodes)| nodes.contains(winner))?;
+
+        replies.assess_outage(&self.system);
+        Some(replies.take_from(|node| {
+            universe
+                .position(&node)
+                .is_some_and(|position| agreeing.contains(position))
+        }))
+    }
+
+    fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
+        let winner = self.count_new_replies(replies);
+        Some(winner.is_some())
     }
 
     fn reachable(&self, _: &Replies<R>, rest: &Outstanding<'_>) -> bool {
