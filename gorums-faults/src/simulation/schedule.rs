@@ -387,8 +387,8 @@ impl Schedule {
         // A quarter of these faults follow the injection of the first, and a quarter its repair.
         let progress = (2.0 * rng.f64() - 0.5).clamp(0.0, 1.0);
 
-        // Squaring favours short lags.
         const MAX_LAG_SCALES: f64 = 0.2;
+        // Squaring favours short lags.
         let lag = MAX_LAG_SCALES * rng.f64().powi(2);
         Some(first.start + first.duration * progress + lag)
     }

@@ -61,8 +61,9 @@ const BASE_WINDOW_DIVISOR: usize = 512;
 const MIN_BASE_WINDOW_BYTES: usize = 128 * 1024;
 const MAX_BASE_WINDOW_BYTES: usize = 1024 * 1024;
 
-/// Charges always succeed, so usage may exceed the limit. Beyond this fraction of the limit, the
-/// server drops large replies sooner, and closes connections that overrun their windows sooner.
+/// Charges always succeed, so usage may exceed the limit. Once the excess is above this fraction of
+/// the limit (at 125 % usage), the server drops large replies sooner, and closes connections that
+/// overrun their windows sooner.
 const TOLERATED_EXCESS_DIVISOR: usize = 4;
 
 /// Unexpectedly large replies are dropped once their client holds this multiple of the free memory.

@@ -361,7 +361,8 @@ impl Streams {
             }
         }
 
-        // Only one SETTINGS frame may be unacknowledged at a time.
+        // HTTP/2 allows several unacknowledged SETTINGS frames, but this filter inserts one only
+        // while there is none. `Inserted` has the reason.
         if output.awaits_ack() {
             return;
         }
