@@ -137,8 +137,8 @@ impl<A: Access> SpSnStore<A> {
             }
             let mut is_last = commit;
             for reply in replies {
-                for blueprint in reply.committed {
-                    front.insert(blueprint);
+                if let Some(committed) = reply.committed {
+                    front.insert(committed);
                 }
                 if let Some(collected) = reply.collected {
                     *proposal = proposal.merge(&collected);
