@@ -404,7 +404,8 @@ impl Server {
     /// port. Clients can connect at once, but their calls wait until the returned server starts
     /// serving.
     ///
-    /// A stale socket at `PATH` is replaced. Any other file there is an error.
+    /// A stale socket at `PATH` is replaced. Any other file there is an error. Java and Python
+    /// clients of a `unix:` address must set their authority to `localhost`.
     ///
     /// # Errors
     ///

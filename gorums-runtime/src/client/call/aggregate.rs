@@ -187,7 +187,8 @@ impl<M: Method> AggregateCall<M> {
     /// level.
     ///
     /// The call finishes when `nodes` nodes have replied (0 is treated as 1). A streaming node
-    /// counts once.
+    /// counts once. The call waits while any node may still reply, even if the level `nodes` is out
+    /// of reach.
     pub fn correctable(self, nodes: usize) -> Correctable<M::Reply> {
         let threshold = Arc::new(Threshold::of(nodes));
         CorrectableCall::<Aggregated<M>, Threshold>::of(self.0, threshold).start()

@@ -110,6 +110,9 @@ impl<T> Correctable<T> {
     /// call.
     ///
     /// A slow reader may miss intermediate values, but never the latest.
+    ///
+    /// The stream does not keep the call running, so calling this on a temporary correctable
+    /// cancels the call.
     pub fn updates(&self) -> impl Stream<Item = (Arc<T>, i32)> + Send + 'static
     where
         T: Send + Sync + 'static,
@@ -316,6 +319,8 @@ impl<T> Correction<T> {
     }
 
     /// Creates the final value, which ends the call.
+    ///
+    /// It cannot lower the level: the value gets the level already reached if that is higher.
     pub fn last(value: T, level: i32) -> Self {
         Self {
             value,

@@ -111,7 +111,8 @@ pub trait Each {
 ///
 /// The deadline, cancellation, stragglers and shutdown are those of a
 /// [`QuorumCall`](crate::QuorumCall). A straggler runs all its remaining steps in a background
-/// task, so bound its loops or give the call a timeout. Metrics and spans name the call
+/// task, so bound its loops or give the call a timeout. The error that a straggler's closure
+/// returns is visible only through `with_rest`. Metrics and spans name the call
 /// `package.Service/each`.
 ///
 /// The node's handle has the call's options and deadline, and does not keep the node connected.

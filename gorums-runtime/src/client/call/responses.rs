@@ -133,7 +133,8 @@ impl<M: Method> Responses<M> {
 
     /// Lets the pending requests continue in the background, as after a decided quorum call.
     ///
-    /// A call that still waits for admission has no requests yet, and is cancelled.
+    /// A call that has not been polled or still waits for admission has no requests yet, so it is
+    /// cancelled and sends nothing.
     #[doc(alias = "detach")]
     pub fn let_go(self) {
         self.call.let_go();

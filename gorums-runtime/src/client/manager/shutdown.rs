@@ -30,7 +30,8 @@ impl Manager {
     /// reports it.
     ///
     /// It also announces the exit to nodes that have received one-way messages, so that their
-    /// handlers are not cancelled. That can take up to a second if a node is silent.
+    /// handlers are not cancelled. A silent node delays that by up to a second, or by the whole
+    /// `timeout` if the last message to it was one-way.
     ///
     /// ```no_run
     /// # async fn example(manager: gorums_runtime::Manager) {

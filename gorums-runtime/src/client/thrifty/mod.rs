@@ -178,6 +178,9 @@ impl Thrifty {
 
     /// Replaces a failed node only if its error has one of these codes. By default, any error
     /// causes a replacement.
+    ///
+    /// After an error with another code, a call that is still undecided contacts all remaining
+    /// nodes once its other requests have ended.
     pub fn hedge_on(self, codes: impl IntoIterator<Item = Code>) -> Self {
         let codes = codes.into_iter().collect();
         self.set(|shared| shared.codes = Some(codes))
