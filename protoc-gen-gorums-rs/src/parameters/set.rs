@@ -140,6 +140,8 @@ parameters! {
     replica: bool = true, Flag,
         "generate the traits that replicas implement, and their servers [default: true]";
     /// Sets whether to generate a `{Service}Calls` trait for mocking. Defaults to `false`.
+    ///
+    /// The trait omits uploads and plain RPCs with a reply stream.
     calls_trait: bool = false, Flag,
         "generate a trait of each service's calls, for mocks [default: false]";
     /// Uses `BTreeMap` for the map fields that match.
@@ -161,6 +163,9 @@ parameters! {
         "omit the proto comments of matching elements";
     /// Uses existing Rust types for a proto package or type instead of generating them. `rust_path`
     /// must start with `::` or `crate`.
+    ///
+    /// Mapping all of `.google.protobuf` replaces the default mappings, so with `::prost_types`,
+    /// `Empty` and the wrappers need paths of their own.
     ///
     /// A message without fields can also map to `()`. A wrapper such as
     /// `google.protobuf.UInt64Value` can map to a primitive type, `String` or `Bytes`: its only
@@ -187,6 +192,8 @@ parameters! {
     extern_traits: Vec<(String, String)> = vec![], Pair(traits, "TRAITS"),
         "declare the traits of extern_path messages: none, Copy, Eq+Hash or Copy+Eq+Hash [default: as prost derives]";
     /// Adds an attribute to the messages, enums and oneofs that match.
+    ///
+    /// Use `crate::` paths in the attribute, because a deprecated type moves into another module.
     ///
     /// In a package without an unconditional tonic client or server, each item without a comment
     /// gets an empty `///`, because an `allow` would not compile in a crate that forbids
@@ -216,7 +223,8 @@ parameters! {
     /// The generator copies a `#[cfg(..)]` to the struct's module.
     server_attribute: Vec<(String, String)> = vec![], Pair(attribute, "ATTR"),
         "add an attribute to tonic's server structs of the services that match";
-    /// Adds an attribute to the modules of tonic's servers in the packages that match.
+    /// Adds an attribute to the modules of tonic's servers in the packages that match. Has no
+    /// effect without [`server`](Self::server).
     server_mod_attribute: Vec<(String, String)> = vec![], Pair(attribute, "ATTR"),
         "add an attribute to tonic's server modules in the packages that match";
     /// Sets the file name, without `.rs`, for protos that have no package. Defaults to `_`.
@@ -228,8 +236,8 @@ parameters! {
         "add a file that includes all others as nested modules; pass all packages in one run";
     /// Sets the path of the prost crate in generated messages. Defaults to the runtime's re-export.
     /// With `::prost`, a crate that only holds messages can depend on a compatible version of prost
-    /// instead of the runtime. Well-known types still come from the runtime unless `extern_path`
-    /// remaps them.
+    /// instead of the runtime. Well-known types still come from the runtime unless
+    /// [`extern_path`](Self::extern_path) remaps them.
     prost_path: String = "::gorums_runtime::prost".to_owned(), RustPath(path),
         "set the path of the prost crate [default: ::gorums_runtime::prost]";
     /// Sets whether to write all files to one directory, as `gorums_runtime::include_proto!`
@@ -266,7 +274,8 @@ parameters! {
     /// Sets whether to implement `prost::Name` for messages. Defaults to `false`.
     enable_type_names: bool = false, Flag,
         "implement prost::Name for messages [default: false]";
-    /// Sets the domain in the type URLs of the messages that match.
+    /// Sets the domain in the type URLs of the messages that match. Has no effect without
+    /// [`enable_type_names`](Self::enable_type_names).
     type_name_domain: Vec<(String, String)> = vec![], Pair(domain, "DOMAIN"),
         "set the domain in the type URLs of the messages that match";
 }
