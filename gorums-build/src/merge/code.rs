@@ -1,11 +1,11 @@
 //! Merges the code of a call with that of earlier calls.
 //!
 //! Build scripts copy, edit and include these files, so more items can break them as well as fewer.
-//! Calls are therefore merged as in 856d98c: only to save an item, and only if one call could
-//! replace both. There are two exceptions:
+//! Calls are therefore merged only to save an item, and only if one call could replace both. There
+//! are two exceptions:
 //!
-//! * That release failed if a service was lost. From such a call on, nothing is merged in its
-//!   directory, as in ab29a1e.
+//! * A call that would lose a service despite merging is not merged, nor is any later call in its
+//!   directory.
 //! * A merge must not change a wire type. Each call keeps its own imports if possible, and the
 //!   files of other calls stay as they are. Any kept item that is still wrong is
 //!   [pruned](super::pruning).
@@ -305,7 +305,7 @@ impl<'a> Output<'a> {
         };
         let is_caused =
             |it: &Conflict| !self.is_own(&it.redeclared.file) && !it.is_among(unmerged.conflicts());
-        // No release merges calls with their own imports, so scripts rely on the calls in between.
+        // A merge with own imports must not undo the calls in between, as scripts rely on them.
         let is_undone = |it: Change<'_, '_>| !self.is_own(&it.file.name) && is_in_between(it.file);
         let is_harmful = self.conflicts().iter().any(is_caused)
             || (self.source.has_own_imports && self.changes().any(is_undone));

@@ -62,7 +62,7 @@ fn add_guard<'a>(
         let items = items.entry(file).or_default();
         items.insert((constant.clone(), name), item);
     };
-    // The first releases dropped the items that a merge keeps, so these must not break their file.
+    // An item that only a merge has kept must not break its file, so it gets no guard.
     let is_own = |item: &&Item| {
         let owner = record(&item.file).and_then(|it| it.owner.as_ref());
         owner.is_some_and(|it| Arc::ptr_eq(it, call))

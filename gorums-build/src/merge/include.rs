@@ -16,7 +16,7 @@ pub(super) struct Include<'a> {
     files: BTreeSet<String>,
     /// The files that it includes only because of a merge.
     kept: BTreeSet<String>,
-    /// Whether 856d98c refused the script, or merged the calls differently.
+    /// Whether a call has lost a service, or the merge of this file has avoided a conflict.
     is_unreleased: bool,
     /// The kept files to leave out, each with the full name of the type that is the cause.
     pub(super) omitted: BTreeMap<&'a str, String>,

@@ -5,6 +5,8 @@
 //! one of these, the second generates it from the protos of both. A descriptor set is merged only
 //! on request, because scripts copy or read it after each call.
 //!
+//! This module is frozen. Build scripts rely on its exact output, so its rules must not change.
+//!
 //! # Merging
 //!
 //! Calls are merged only if the later one would drop an item.

@@ -1,8 +1,9 @@
 //! Finds the items that a merge has kept, and that are wrong or would not compile.
 //!
-//! The first releases dropped these items, so they must not break the rest of their file. But a
-//! program of 856d98c may use them, and supply a missing type or trait itself. An item that only
-//! fails to compile therefore stays wherever that release wrote the same code.
+//! The call that owns their file did not ask for these items, so they must not break the rest of
+//! it. But a program may use them, and supply a missing type or trait itself. An item that only
+//! fails to compile therefore stays, unless a call has lost a service or the file's merge has
+//! avoided a conflict.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::path::Path;
@@ -24,7 +25,7 @@ pub(super) struct View<'a> {
     pub(super) files: BTreeMap<&'a str, &'a Written>,
     /// The copies that a program may use in place of a file.
     pub(super) copies: Copies<'a>,
-    /// Whether a call has lost a service. 856d98c refused such scripts.
+    /// Whether a call has lost a service.
     pub(super) has_lost_service: bool,
     /// The source of the files that the latest call has written.
     pub(super) latest: &'a Arc<Call>,
@@ -156,7 +157,8 @@ impl<'a> View<'a> {
         })
     }
 
-    /// Returns whether 856d98c refused the script, or merged the calls of `file` differently.
+    /// Returns whether a call has lost a service, or the merge of `file` has avoided a conflict.
+    /// Only then are kept items pruned for a missing type or trait.
     pub(super) fn is_unreleased(&self, file: &str) -> bool {
         self.has_lost_service || self.files[file].avoids_conflict
     }
