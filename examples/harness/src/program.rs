@@ -56,7 +56,7 @@ enum Mode {
     },
     /// Verify the files of a backup, and make them accept each other
     ///
-    /// This changes the files, so run it on a copy of the backup. The README of gorums-store has
+    /// This changes the files, so run it on a copy of the backup. docs/backup.md in gorums-rs has
     /// the whole procedure.
     Restore {
         /// The files of all members

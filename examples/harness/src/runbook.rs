@@ -1,5 +1,5 @@
-//! Follows the operators' procedures with real processes. The shell commands come from the README
-//! of gorums-store.
+//! Follows the operators' procedures with real processes. The shell commands come from
+//! `docs/backup.md`.
 
 use std::fs;
 use std::io::{self, BufRead, BufReader};
@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use crate::run::run_in;
 
-const PAGE: &str = include_str!("../../../gorums-store/README.md");
+const PAGE: &str = include_str!("../../../docs/backup.md");
 
 const IDS: [u32; 3] = [1, 2, 3];
 
@@ -401,9 +401,7 @@ struct Site<'a> {
 
 impl<'a> Site<'a> {
     fn new(runbook: Runbook<'a>) -> Result<Self, Failure> {
-        let mut sections = PAGE.split("\n## ");
-        let section = sections.find(|section| section.starts_with("Backup and restore"));
-        let blocks = section.unwrap_or_default().split("```sh").skip(1);
+        let blocks = PAGE.split("```sh").skip(1);
         let blocks = blocks.filter_map(|block| Some(block.split_once("```")?.0.trim()));
         let [back_up, copy, restore, install, serve, drill] = blocks.collect::<Vec<_>>()[..] else {
             return Err(
