@@ -6,7 +6,9 @@ use futures::{StreamExt, stream};
 use gorums_runtime::codegen::{Handlers, NodeCaller, Serve};
 use gorums_runtime::interceptors::{AllowedPeers, ServerInterceptor};
 use gorums_runtime::server::{ReplicaServer, Router, ServiceName};
-use gorums_runtime::{Context, Method, MethodDescriptor, NodeCall, ReplySink, Transport};
+use gorums_runtime::{
+    CallOptions, Context, Method, MethodDescriptor, NodeCall, ReplySink, Transport,
+};
 use prost::bytes::{Buf, BufMut};
 use prost::encoding::{DecodeContext, WireType, skip_field};
 use tests::golden::size_limits::Blob;
@@ -16,6 +18,7 @@ use tests::golden::size_limits::limited_gorums::{
 use tests::network::Network;
 use tests::on_both;
 use tonic::codec::CompressionEncoding;
+use tonic::metadata::MetadataMap;
 use tonic::{Code, Status, Streaming};
 
 struct Echo;
@@ -102,7 +105,7 @@ async fn sender_checks_the_limits_of_its_method() {
         one.both(blob(95, 197)).await.unwrap();
         let error = one.both(blob(99, 0)).await.unwrap_err();
         assert_too_large(&error, "client", "max_request_bytes");
-        assert!(!error.may_be_handled() || transport == Transport::Grpc);
+        assert!(!error.may_be_handled());
         let error = one.both(blob(0, 198)).await.unwrap_err();
         assert_too_large(&error, "server", "max_reply_bytes");
         let error = one.tell(blob(99, 0)).await.unwrap_err();
@@ -120,6 +123,50 @@ async fn sender_checks_the_limits_of_its_method() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn request_beyond_a_limit_of_the_client_is_not_handled() {
+    let mut metadata = MetadataMap::new();
+    metadata.insert("note", "x".repeat(1 << 20).parse().unwrap());
+    let with_large_metadata = CallOptions::new().with_metadata(metadata);
+
+    on_both(async |transport| {
+        let (_network, all, _) = connect(transport, LimitedReplicaServer::new(Echo)).await;
+        for (request, options, code) in [
+            (blob(5 << 20, 0), CallOptions::new(), Code::OutOfRange),
+            (
+                blob(0, 0),
+                with_large_metadata.clone(),
+                Code::ResourceExhausted,
+            ),
+        ] {
+            let all = all.with_options(options);
+            let one = LimitedHandle::new(all.node(Network::id(1)).unwrap());
+
+            let quorum_call = all.each(request.clone()).all().await.unwrap_err();
+            assert!(!quorum_call.may_be_handled(), "{quorum_call}");
+
+            let multicast = all.tell(request.clone()).await.unwrap_err();
+            let (_, streamed) = all
+                .download(request.clone())
+                .responses()
+                .next()
+                .await
+                .unwrap();
+            let errors = [
+                one.both(request.clone()).await.unwrap_err(),
+                one.tell(request).await.unwrap_err(),
+                multicast.errors()[0].clone(),
+                streamed.unwrap_err(),
+            ];
+            for (index, error) in errors.iter().enumerate() {
+                assert_eq!(error.code(), code, "call {index}: {error}");
+                assert!(!error.may_be_handled(), "call {index}: {error}");
+            }
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn receiver_checks_the_limits_of_a_peer_that_ignores_them() {
     on_both(async |transport| {
         for bytes in [300, 3 << 20] {
@@ -127,6 +174,7 @@ async fn receiver_checks_the_limits_of_a_peer_that_ignores_them() {
                 connect(transport, ReplicaServer::<Unlimited>::new(Echo)).await;
             let error = one.both(blob(0, bytes)).await.unwrap_err();
             assert_too_large(&error, "client", "max_reply_bytes");
+            assert!(error.may_be_handled());
             one.both(blob(0, 0)).await.unwrap();
 
             let (_network, _, one) = connect(transport, LimitedReplicaServer::new(Echo)).await;
