@@ -97,6 +97,10 @@ impl Builder {
 
     /// Sets whether to print `cargo:rerun-if-changed` and `cargo:rerun-if-env-changed` lines.
     /// Defaults to `true`.
+    ///
+    /// They cover the protos, their imports and the [`crate_template`](Parameters::crate_template).
+    /// A template or a `PROTOC_INCLUDE` in `OUT_DIR` counts as the script's own output, and is not
+    /// watched.
     pub fn emit_rerun_if_changed(mut self, emit: bool) -> Self {
         self.emit_rerun_if_changed = emit;
         self
@@ -136,12 +140,20 @@ impl Builder {
             (None, None) => env::var_os("OUT_DIR").ok_or(Error::NoOutDir)?.into(),
         };
 
+        let protoc_include = env::var_os(PROTOC_INCLUDE).map(PathBuf::from);
+        let mut watched_includes = includes.clone();
+        if self.descriptor_set.is_none() {
+            watched_includes.extend(outside_out_dir(protoc_include.as_deref()));
+        }
+        let template = outside_out_dir(self.parameters.template_path());
+
         // Print these first, so that cargo reruns the script once a compile error is fixed.
         let mut watched: BTreeSet<PathBuf> = protos
             .iter()
-            .map(|proto| located(proto, &includes))
+            .map(|proto| located(proto, &watched_includes))
             .collect();
         watched.extend(self.descriptor_set.clone());
+        watched.extend(template.map(PathBuf::from));
         self.watch(&watched);
 
         let input = Input {
@@ -151,7 +163,7 @@ impl Builder {
             descriptor_set: self.descriptor_set.clone(),
         };
         let descriptors = input.descriptors()?;
-        self.watch(&imports(&descriptors, &includes));
+        self.watch(&imports(&descriptors, &watched_includes));
 
         let call = Arc::new(Call::new(input.located(), descriptors, &self.parameters)?);
         merge::warn(&call);
@@ -174,6 +186,15 @@ impl Builder {
         for file in files {
             println!("cargo:rerun-if-changed={}", file.display());
         }
+    }
+}
+
+/// Returns `path` unless it is in `OUT_DIR`. The script writes those files itself, so watching them
+/// would rerun it in every build.
+fn outside_out_dir(path: Option<&Path>) -> Option<&Path> {
+    match env::var_os("OUT_DIR") {
+        Some(out_dir) => path.filter(|path| !path.starts_with(out_dir)),
+        None => path,
     }
 }
 

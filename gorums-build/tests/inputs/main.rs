@@ -2,6 +2,7 @@
 
 mod hints;
 mod option_numbers;
+mod reruns;
 
 use std::fs;
 

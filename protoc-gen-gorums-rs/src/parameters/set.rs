@@ -1,6 +1,7 @@
 //! The parameters and their values.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use super::kind::Kind;
 use super::matches;
@@ -307,6 +308,12 @@ impl Parameters {
     /// Returns the name set with [`gen_crate`](Self::gen_crate), if any.
     pub fn crate_name(&self) -> Option<&str> {
         self.gen_crate.as_deref()
+    }
+
+    /// Returns the [`crate_template`](Self::crate_template), for `gorums-build` to watch.
+    #[doc(hidden)]
+    pub fn template_path(&self) -> Option<&Path> {
+        self.crate_template.as_deref().map(Path::new)
     }
 
     /// Returns the name of the include file, if any.
