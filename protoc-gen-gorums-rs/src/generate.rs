@@ -189,8 +189,8 @@ fn supporting_files(
     }
 
     if let Some(name) = &parameters.gen_crate {
-        let with_code = written.iter().map(|(package, _)| package.name.as_str());
-        let features = Features::new(sources, &with_code.collect(), parameters);
+        let with_code: Vec<_> = written.iter().map(|(package, _)| *package).collect();
+        let features = Features::new(sources, &with_code, parameters);
         files.push(cargo_crate::manifest(name, &features, parameters)?);
     }
 

@@ -5,6 +5,7 @@ use prost_types::field_descriptor_proto::{Label, Type};
 use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto};
 
 use crate::descriptor::Sources;
+use crate::model::Package;
 
 pub(crate) fn file(name: &str, package: &str, imports: &[&str]) -> FileDescriptorProto {
     FileDescriptorProto {
@@ -37,4 +38,13 @@ pub(crate) fn sources(files: &[FileDescriptorProto], to_generate: &[&str]) -> So
     let files: Vec<_> = files.iter().map(Message::encode_to_vec).collect();
     let to_generate: Vec<_> = to_generate.iter().map(|name| (*name).to_owned()).collect();
     Sources::decode(&files, &to_generate).expect("descriptors")
+}
+
+/// Creates a package without files or services.
+pub(crate) fn package(name: &str) -> Package<'static> {
+    Package {
+        name: name.to_owned(),
+        files: Vec::new(),
+        services: Vec::new(),
+    }
 }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use crate::descriptor::Sources;
+use crate::descriptor::{Source, Sources};
 use crate::graph::reachable;
+use crate::model::Package;
 use crate::parameters::Parameters;
 
 /// The feature that enables all packages.
@@ -29,12 +30,18 @@ impl Features {
     /// Creates a feature for each package in `with_code`.
     pub(crate) fn new(
         sources: &Sources,
-        with_code: &BTreeSet<&str>,
+        with_code: &[&Package<'_>],
         parameters: &Parameters,
     ) -> Self {
-        let imports = imports(sources);
+        let mut imports = imports(sources);
+        for package in with_code {
+            let imported = imports.entry(&package.name).or_default();
+            imported.extend(custom_type_packages(package, sources));
+        }
+
+        let with_code: BTreeSet<&str> = with_code.iter().map(|package| &*package.name).collect();
         let features = with_code.iter().map(|package| {
-            let needs = needs(package, &imports, with_code);
+            let needs = needs(package, &imports, &with_code);
             let needs = needs.into_iter().map(|name| feature_name(name, parameters));
             (feature_name(package, parameters), needs.collect())
         });
@@ -66,6 +73,26 @@ fn imports(sources: &Sources) -> HashMap<&str, BTreeSet<&str>> {
     imports
 }
 
+/// Returns the packages that declare the custom return types of `package`. The option is a string,
+/// so protoc does not require an import for it.
+fn custom_type_packages<'a>(package: &Package<'_>, sources: &'a Sources) -> Vec<&'a str> {
+    let custom_types: HashSet<&str> = package
+        .services
+        .iter()
+        .flat_map(|service| &service.methods)
+        .filter_map(|method| method.custom_return_type.as_ref()?.strip_prefix('.'))
+        .collect();
+    if custom_types.is_empty() {
+        return Vec::new();
+    }
+
+    let declaring_files = sources.iter().filter(|file| {
+        let mut messages = file.element().all_messages().into_iter();
+        messages.any(|message| custom_types.contains(&*message.full_name))
+    });
+    declaring_files.map(Source::package).collect()
+}
+
 /// Returns the generated packages that `package` imports, directly or through packages without
 /// code. Cargo resolves the remaining transitive imports.
 fn needs<'a>(
@@ -86,7 +113,7 @@ fn needs<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::{file, sources};
+    use crate::testing::{file, package, sources};
 
     #[test]
     fn features_enable_imported_packages() {
@@ -101,10 +128,10 @@ mod tests {
             file("b.proto", "b", &["a.proto"]),
         ];
         let sources = sources(&files, &[]);
-        let with_code = BTreeSet::from(["", "acme.types.v1", "a", "b", "google.protobuf"]);
+        let with_code = ["", "acme.types.v1", "a", "b", "google.protobuf"].map(package);
         let parameters = Parameters::new().default_package_filename("root");
 
-        let features = Features::new(&sources, &with_code, &parameters);
+        let features = Features::new(&sources, &with_code.each_ref(), &parameters);
         let features: Vec<_> = features
             .iter()
             .map(|(name, needs)| (name, needs.iter().map(String::as_str).collect()))

@@ -184,10 +184,8 @@ fn check(manifest: &str, name: &str) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
-    use crate::testing::{file, sources};
+    use crate::testing::{file, package, sources};
 
     /// The features of `a.b`, and of `c`, which imports it.
     fn features() -> Features {
@@ -196,7 +194,11 @@ mod tests {
             file("c.proto", "c", &["b.proto"]),
         ];
         let sources = sources(&files, &[]);
-        Features::new(&sources, &BTreeSet::from(["a.b", "c"]), &Parameters::new())
+        Features::new(
+            &sources,
+            &[&package("a.b"), &package("c")],
+            &Parameters::new(),
+        )
     }
 
     const FILLED: &str = "\

@@ -108,3 +108,40 @@ fn reserved_package_names_are_rejected() {
         assert!(error.contains(&expected), "{error}");
     }
 }
+
+#[test]
+fn feature_enables_the_package_of_a_custom_return_type() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let write = |name: &str, body: &str| {
+        let proto = format!("syntax = 'proto3'; {body}");
+        fs::write(directory.path().join(name), proto).expect("a writable directory");
+    };
+
+    // `a.proto` does not import `b.proto`.
+    for (package, custom_type, feature) in [
+        ("package b.v1;", "b.v1.Outer", "b-v1"),
+        ("package b.v1;", ".b.v1.Outer.Inner", "b-v1"),
+        ("", "Outer.Inner", "_"),
+    ] {
+        write(
+            "b.proto",
+            &format!("{package} message Outer {{ message Inner {{}} }}"),
+        );
+        write(
+            "a.proto",
+            &format!(
+                "package a; import 'gorums.proto'; message M {{}}
+                 service S {{ rpc Get(M) returns (M) {{
+                     option (gorums.qc) = true;
+                     option (gorums.custom_return_type) = '{custom_type}';
+                 }} }}"
+            ),
+        );
+
+        let files = generate(directory.path(), &["a.proto", "b.proto"], "gen_crate=c");
+        let manifest = &files.expect("good protos")["Cargo.toml"];
+        for line in [format!("a = [\"{feature}\"]"), format!("{feature} = []")] {
+            assert!(manifest.contains(&format!("\n{line}\n")), "{manifest}");
+        }
+    }
+}
