@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::OnceLock;
 
-use crate::check::{Coverage, check_paths, empty_input, missing_packages};
+use crate::check::{Coverage, check_paths, empty_input, missing_packages, skipped_files};
 use crate::dependencies::{Dependencies, Dependency};
 use crate::descriptor::{Source, Sources};
 use crate::generate::generate_sources;
@@ -197,8 +197,12 @@ impl Unit {
         let missing = units
             .iter()
             .flat_map(|it| missing_packages(&it.sources, &it.parameters).warnings);
+        let skipped = units
+            .iter()
+            .flat_map(|unit| skipped_files(&unit.sources, &unit.parameters));
         warnings
             .chain(empty)
+            .chain(skipped)
             .chain(overridden)
             .chain(missing)
             .collect()

@@ -22,6 +22,7 @@ use crate::problem::Problem;
 use crate::problems::Problems;
 
 pub(crate) use imports::missing_packages;
+pub(crate) use packages::skipped_files;
 pub use paths::Coverage;
 pub(crate) use paths::check_paths;
 use scope::{Named, Scope};

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::Scope;
 use crate::cargo_crate::{RESERVED, feature_name};
-use crate::descriptor::{Source, Sources};
+use crate::descriptor::{Source, Sources, WELL_KNOWN};
 use crate::model::Package;
 use crate::names;
 use crate::output;
@@ -44,6 +44,41 @@ pub(super) fn check(packages: &[Package<'_>], parameters: &Parameters, problems:
             problems.push(package_problem(file, &text));
         }
     }
+}
+
+/// Returns a warning for each requested file whose declarations get no code, because its package is
+/// reserved.
+pub(crate) fn skipped_files(sources: &Sources, parameters: &Parameters) -> Vec<Problem> {
+    let generated = sources.packages(parameters);
+    sources
+        .iter()
+        .filter(|file| sources.is_requested(file) && !generated.contains_key(file.package()))
+        .filter_map(|file| {
+            let name = first_user_declaration(file, parameters)?;
+            let text =
+                format!("this package is reserved, so `{name}` gets no code; rename the package");
+            Some(package_problem(file, &text))
+        })
+        .collect()
+}
+
+/// Returns the full name of a declaration that shows `file` to be a user's own.
+fn first_user_declaration(file: &Source, parameters: &Parameters) -> Option<String> {
+    let root = file.element();
+    if let Some(service) = root.services().into_iter().next() {
+        return Some(service.full_name);
+    }
+
+    // The well-known files declare types, and so may a copy of gorums.proto, for its options.
+    if file.package() == WELL_KNOWN || !file.proto.extension.is_empty() {
+        return None;
+    }
+
+    let messages = root.all_messages().into_iter().map(|item| item.full_name);
+    let enums = root.all_enums().into_iter().map(|item| item.full_name);
+    messages
+        .chain(enums)
+        .find(|name| !parameters.is_extern(name))
 }
 
 /// Creates a problem located at the file's `package` statement.

@@ -56,7 +56,7 @@ impl Sources {
     }
 
     /// Returns whether `file` is among the files to generate.
-    fn is_requested(&self, file: &Source) -> bool {
+    pub(crate) fn is_requested(&self, file: &Source) -> bool {
         self.to_generate.contains(file.name())
     }
 

@@ -7,5 +7,6 @@ mod golden;
 mod imports;
 mod mutations;
 mod parameters;
+mod reserved_packages;
 mod status_proto;
 mod support;
