@@ -276,7 +276,10 @@ pub mod old_service_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -325,7 +328,10 @@ pub mod old_service_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -341,6 +347,10 @@ pub mod old_service_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::old_service_client::OldServiceClient<gorums_runtime::NodeChannel> {
@@ -361,7 +371,10 @@ pub mod old_service_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -989,7 +1002,10 @@ pub mod new_service_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1044,7 +1060,10 @@ pub mod new_service_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1060,6 +1079,10 @@ pub mod new_service_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::new_service_client::NewServiceClient<gorums_runtime::NodeChannel> {
@@ -1088,7 +1111,10 @@ pub mod new_service_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }

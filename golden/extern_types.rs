@@ -40,7 +40,10 @@ pub mod store_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -78,7 +81,10 @@ pub mod store_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -112,7 +118,10 @@ pub mod store_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }

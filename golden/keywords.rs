@@ -135,7 +135,10 @@ pub mod type_service_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -195,7 +198,10 @@ pub mod type_service_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -211,6 +217,10 @@ pub mod type_service_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::type_service_client::TypeServiceClient<gorums_runtime::NodeChannel> {
@@ -249,7 +259,10 @@ pub mod type_service_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -747,7 +760,10 @@ pub mod own_names_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -854,7 +870,10 @@ pub mod own_names_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -870,6 +889,10 @@ pub mod own_names_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::own_names_client::OwnNamesClient<gorums_runtime::NodeChannel> {
@@ -936,7 +959,10 @@ pub mod own_names_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1641,7 +1667,10 @@ pub mod http_server2_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1690,7 +1719,10 @@ pub mod http_server2_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1706,6 +1738,10 @@ pub mod http_server2_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::http_server2_client::HttpServer2Client<gorums_runtime::NodeChannel> {
@@ -1816,7 +1852,10 @@ pub mod http_server2_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2559,7 +2598,10 @@ pub mod unknown_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2608,7 +2650,10 @@ pub mod unknown_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2624,6 +2669,10 @@ pub mod unknown_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::unknown_client::UnknownClient<gorums_runtime::NodeChannel> {
@@ -2652,7 +2701,10 @@ pub mod unknown_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }

@@ -315,7 +315,10 @@ pub mod sink_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -387,7 +390,10 @@ pub mod sink_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -425,7 +431,10 @@ pub mod sink_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }

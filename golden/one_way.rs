@@ -22,7 +22,10 @@ pub mod one_way_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -125,7 +128,10 @@ pub mod one_way_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -141,6 +147,10 @@ pub mod one_way_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::one_way_client::OneWayClient<gorums_runtime::NodeChannel> {
@@ -175,7 +185,10 @@ pub mod one_way_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }

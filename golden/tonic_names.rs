@@ -22,7 +22,10 @@ pub mod body_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -60,7 +63,10 @@ pub mod body_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -76,6 +82,10 @@ pub mod body_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::body_client::BodyClient<gorums_runtime::NodeChannel> {
@@ -101,7 +111,10 @@ pub mod body_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -507,7 +520,10 @@ pub mod context_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -545,7 +561,10 @@ pub mod context_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -561,6 +580,10 @@ pub mod context_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::context_client::ContextClient<gorums_runtime::NodeChannel> {
@@ -581,7 +604,10 @@ pub mod context_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1055,7 +1081,10 @@ pub mod t_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1109,7 +1138,10 @@ pub mod t_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1125,6 +1157,10 @@ pub mod t_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(&self) -> super::t_client::TClient<gorums_runtime::NodeChannel> {
             super::t_client::TClient::new(self.0.as_node().channel())
         }
@@ -1143,7 +1179,10 @@ pub mod t_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1662,7 +1701,10 @@ pub mod b_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1700,7 +1742,10 @@ pub mod b_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1716,6 +1761,10 @@ pub mod b_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(&self) -> super::b_client::BClient<gorums_runtime::NodeChannel> {
             super::b_client::BClient::new(self.0.as_node().channel())
         }
@@ -1734,7 +1783,10 @@ pub mod b_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2156,7 +2208,10 @@ pub mod self_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2194,7 +2249,10 @@ pub mod self_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2210,6 +2268,10 @@ pub mod self_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::self_client::SelfClient<gorums_runtime::NodeChannel> {
@@ -2235,7 +2297,10 @@ pub mod self_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2643,7 +2708,10 @@ pub mod read_svc_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2681,7 +2749,10 @@ pub mod read_svc_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2697,6 +2768,10 @@ pub mod read_svc_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::read_svc_client::ReadSvcClient<gorums_runtime::NodeChannel> {
@@ -2727,7 +2802,10 @@ pub mod read_svc_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }

@@ -157,7 +157,10 @@ pub mod storage_gorums {
             self.0.spec()
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -264,7 +267,10 @@ pub mod storage_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -280,6 +286,10 @@ pub mod storage_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::storage_client::StorageClient<gorums_runtime::NodeChannel> {
@@ -326,7 +336,10 @@ pub mod storage_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -960,7 +973,10 @@ pub mod membership_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1006,7 +1022,10 @@ pub mod membership_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1022,6 +1041,10 @@ pub mod membership_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::membership_client::MembershipClient<gorums_runtime::NodeChannel> {
@@ -1050,7 +1073,10 @@ pub mod membership_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1311,7 +1337,10 @@ pub mod watcher_gorums {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1362,7 +1391,10 @@ pub mod watcher_gorums {
             Self(gorums_runtime::codegen::NodeCaller::new(node))
         }
 
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1378,6 +1410,10 @@ pub mod watcher_gorums {
         }
 
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         pub fn client(
             &self,
         ) -> super::watcher_client::WatcherClient<gorums_runtime::NodeChannel> {
@@ -1398,7 +1434,10 @@ pub mod watcher_gorums {
             Self(node)
         }
 
-        /// Returns a handle that uses `options` for every call, in place of the current options.
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }

@@ -96,7 +96,10 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
 fn common(names: &Names) -> TokenStream {
     let node = &names.node;
     quote! {
-        /// Returns a client that uses `options` for every call, in place of the current options.
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }

@@ -45,7 +45,10 @@ pub(super) fn node(
                 Self(gorums_runtime::codegen::NodeCaller::new(node))
             }
 
-            /// Returns a client that uses `options` for every call, in place of the current options.
+            /// Returns a client that uses `options` for every call.
+            ///
+            /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+            /// including the timeout.
             pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self(self.0.with_options(options))
             }
@@ -109,7 +112,10 @@ pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
                 Self(node)
             }
 
-            /// Returns a handle that uses `options` for every call, in place of the current options.
+            /// Returns a handle that uses `options` for every call.
+            ///
+            /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+            /// including the timeout.
             pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self(self.0.with_options(options))
             }
@@ -147,6 +153,10 @@ fn client(service: &ServiceCode<'_>, parameters: &Parameters) -> TokenStream {
 
     quote! {
         /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
+        /// the manager's default timeout, metadata and interceptors. Set what you need on each
+        /// `tonic::Request`; the metadata `gorums-group` selects a group.
         #conditions
         pub fn client(&self) -> super::#module::#client<gorums_runtime::NodeChannel> {
             super::#module::#client::new(self.0.as_node().channel())

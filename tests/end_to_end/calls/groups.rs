@@ -5,11 +5,12 @@ use gorums_runtime::server::{Groups, Router};
 use gorums_runtime::{CallOptions, Manager, Transport};
 use tests::golden::one_way::Entry;
 use tests::golden::one_way::one_way_gorums::{OneWayConfiguration, OneWayReplicaServer};
+use tests::golden::streaming::Receipt;
 use tests::golden::streaming::transfer_gorums::{TransferNode, TransferReplicaServer};
 use tests::network::Network;
 use tests::on_both;
 use tests::transfer::{Replica, chunk};
-use tonic::Code;
+use tonic::{Code, Request};
 
 /// Serves `groups`, and connects to the server.
 async fn connect(transport: Transport, groups: &Groups<Replica>) -> Manager {
@@ -79,6 +80,32 @@ async fn groups_can_be_added_and_removed_while_serving() {
         assert!(groups.get(7).is_some());
         assert!(groups.remove(7).is_some());
         assert_eq!(send(seven()).await, Err(Code::NotFound));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn tonic_client_selects_a_group_with_the_metadata_that_the_error_names() {
+    on_both(async |transport| {
+        let groups = Groups::new();
+        groups.insert(7, Replica::new().0);
+        let manager = connect(transport, &groups).await;
+        let mut client = node(&manager, CallOptions::new().group(7)).client();
+
+        let status = client.send(chunk("")).await.expect_err("no group");
+        assert_eq!(status.code(), Code::InvalidArgument);
+        for part in ["client()", "gorums-group"] {
+            assert!(status.message().contains(part), "{status}");
+        }
+
+        let mut request = Request::new(Receipt { length: 1 });
+        request.metadata_mut().insert("gorums-group", 7.into());
+        let mut chunks = client
+            .download(request)
+            .await
+            .expect("a stream")
+            .into_inner();
+        assert!(chunks.message().await.expect("a chunk").is_some());
     })
     .await;
 }
