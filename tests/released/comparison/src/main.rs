@@ -33,7 +33,7 @@ enum Command {
         #[arg(default_value_t = Suite::Workloads)]
         suite: Suite,
     },
-    /// Builds a released commit, and writes its records to its folder in tests/released.
+    /// Builds a released commit, and adds its missing records to its folder in tests/released.
     Record {
         commit: String,
         #[arg(default_value_t = Suite::Workloads)]
@@ -196,8 +196,8 @@ fn failures(records: &[Record]) -> u64 {
 mod tests {
     use super::*;
 
-    /// The seeds whose records are checked in for every release.
-    const RECORDED_SEEDS: Range<u64> = 0..300;
+    /// Enough seeds to include ten that 2f6c8fcc made worse.
+    const SEARCHED_SEEDS: Range<u64> = 0..300;
 
     #[test]
     fn no_workload_is_worse_than_on_a_release() -> Result<()> {
@@ -221,9 +221,9 @@ mod tests {
     #[test]
     fn workloads_that_2f6c8fcc_made_worse_stay_mended() -> Result<()> {
         let suite = Suite::Workloads;
-        let released = released_records(suite, RECORDED_SEEDS)?;
+        let released = released_records(suite, SEARCHED_SEEDS)?;
 
-        let worse = Vec::from_iter(RECORDED_SEEDS.filter(|&seed| {
+        let worse = Vec::from_iter(SEARCHED_SEEDS.filter(|&seed| {
             let records = Vec::from_iter(released.iter().map(|records| &records[seed as usize]));
             let found = regressions(suite, 0, &records, records[1]);
             found.iter().any(|(_, exception)| exception.is_none())

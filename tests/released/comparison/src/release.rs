@@ -20,7 +20,7 @@ pub(crate) const RELEASES: [Release; 4] = [
     Release("3c6bb9ef"),
 ];
 
-/// The seeds that [`Release::record`] checks in. Releases before 3c6bb9ef have the first 300.
+/// The seeds that [`Release::record`] checks in.
 const RECORDED_SEEDS: Range<u64> = 0..1000;
 
 /// A released commit.
@@ -44,20 +44,27 @@ impl Release {
         let cache = scratch().join(format!("{self}-{suite}.txt"));
         if seeds.clone().any(|seed| !records.contains_key(&seed)) {
             records.extend(self.read(suite, &cache).unwrap_or_default());
-        }
-
-        if let Some(missing) = seeds.clone().find(|seed| !records.contains_key(seed)) {
-            records.extend(self.run(suite, missing..seeds.end)?);
+            self.complete(suite, &mut records, seeds.clone())?;
             fs::write(cache, self.format(suite, &records)?)?;
         }
         Ok(seeds.map(|seed| records[&seed].clone()).collect())
     }
 
-    /// Writes the records that are checked in.
+    /// Completes the records that are checked in. Valid ones stay, because a few seeds vary between
+    /// runs.
     pub(crate) fn record(self, suite: Suite) -> Result<()> {
-        let records = self.run(suite, RECORDED_SEEDS)?;
-        let text = self.format(suite, &records)?;
-        Ok(fs::write(self.checked_in(suite), text)?)
+        let path = self.checked_in(suite);
+        let mut records = self.read(suite, &path).unwrap_or_default();
+        self.complete(suite, &mut records, RECORDED_SEEDS)?;
+        Ok(fs::write(path, self.format(suite, &records)?)?)
+    }
+
+    /// Runs `seeds` from the first one that `records` lacks.
+    fn complete(self, suite: Suite, records: &mut Records, seeds: Range<u64>) -> Result<()> {
+        if let Some(missing) = seeds.clone().find(|seed| !records.contains_key(seed)) {
+            records.extend(self.run(suite, missing..seeds.end)?);
+        }
+        Ok(())
     }
 
     fn checked_in(self, suite: Suite) -> PathBuf {
