@@ -99,8 +99,9 @@ impl Builder {
     /// Defaults to `true`.
     ///
     /// They cover the protos, their imports and the [`crate_template`](Parameters::crate_template).
-    /// A template or a `PROTOC_INCLUDE` in `OUT_DIR` counts as the script's own output, and is not
-    /// watched.
+    /// They omit the script's own output: a manifest that is its own template, and a template or a
+    /// `PROTOC_INCLUDE` in `OUT_DIR`. A script that rewrites any other of these files runs in every
+    /// build.
     pub fn emit_rerun_if_changed(mut self, emit: bool) -> Self {
         self.emit_rerun_if_changed = emit;
         self
@@ -146,6 +147,8 @@ impl Builder {
             watched_includes.extend(outside_out_dir(protoc_include.as_deref()));
         }
         let template = outside_out_dir(self.parameters.template_path());
+        // Several calls can each rewrite the manifest, which would then change in every build.
+        let template = template.filter(|path| !is_same_file(path, &out_dir.join("Cargo.toml")));
 
         // Print these first, so that cargo reruns the script once a compile error is fixed.
         let mut watched: BTreeSet<PathBuf> = protos
@@ -195,6 +198,13 @@ fn outside_out_dir(path: Option<&Path>) -> Option<&Path> {
     match env::var_os("OUT_DIR") {
         Some(out_dir) => path.filter(|path| !path.starts_with(out_dir)),
         None => path,
+    }
+}
+
+fn is_same_file(first: &Path, second: &Path) -> bool {
+    match (first.canonicalize(), second.canonicalize()) {
+        (Ok(first), Ok(second)) => first == second,
+        _ => false,
     }
 }
 

@@ -15,11 +15,10 @@ name = 'generated'
 # @@protoc_insertion_point(features)
 ";
 
-/// Runs a build script in a child process that repeats `test`, with a template and
-/// `PROTOC_INCLUDE` in `folder`. Returns the files that cargo would watch, or `None` in the child.
-fn watched(test: &str, protos: &[&str], folder: &str) -> Option<BTreeSet<String>> {
+/// Runs a build script in a child process that repeats `test`, with `PROTOC_INCLUDE` set to
+/// `folder`. Returns the files that cargo would watch, or `None` in the child.
+fn watched(test: &str, protos: &[&str], folder: &str, template: &str) -> Option<BTreeSet<String>> {
     const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
-    let template = format!("{folder}/template.toml");
     if env::var_os(CHILD).is_some() {
         let parameters = Parameters::new()
             .gen_crate("generated")
@@ -42,7 +41,7 @@ fn watched(test: &str, protos: &[&str], folder: &str) -> Option<BTreeSet<String>
             format!("{folder}/types.proto"),
             "syntax = 'proto3'; message Id {}".to_owned(),
         ),
-        (template, MANIFEST.to_owned()),
+        (template.to_owned(), MANIFEST.to_owned()),
     ] {
         let path = project.path().join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -68,10 +67,10 @@ fn watched(test: &str, protos: &[&str], folder: &str) -> Option<BTreeSet<String>
 fn template_and_protos_of_protoc_include_are_watched() {
     let test = "template_and_protos_of_protoc_include_are_watched";
     for protos in [&["a.proto"][..], &["a.proto", "types.proto"]] {
-        if let Some(watched) = watched(test, protos, "shared") {
+        if let Some(watched) = watched(test, protos, "shared", "generated/template.toml") {
             let expected = [
+                "generated/template.toml",
                 "proto/a.proto",
-                "shared/template.toml",
                 "shared/types.proto",
             ];
             assert_eq!(Vec::from_iter(watched), expected);
@@ -81,9 +80,21 @@ fn template_and_protos_of_protoc_include_are_watched() {
 
 /// A script that rewrites a watched file would run in every build.
 #[test]
-fn template_and_protoc_include_in_out_dir_are_not_watched() {
-    let test = "template_and_protoc_include_in_out_dir_are_not_watched";
-    if let Some(watched) = watched(test, &["a.proto"], "out/shared") {
+fn output_of_the_script_is_not_watched() {
+    let test = "output_of_the_script_is_not_watched";
+    if let Some(watched) = watched(test, &["a.proto"], "out/shared", "out/template.toml") {
         assert_eq!(Vec::from_iter(watched), ["proto/a.proto"]);
+    }
+}
+
+/// Several calls can each write other features to the manifest, and so change it in every run.
+#[test]
+fn manifest_that_is_its_own_template_is_not_watched() {
+    let test = "manifest_that_is_its_own_template_is_not_watched";
+    if let Some(watched) = watched(test, &["a.proto"], "shared", "./generated/Cargo.toml") {
+        assert_eq!(
+            Vec::from_iter(watched),
+            ["proto/a.proto", "shared/types.proto"]
+        );
     }
 }
