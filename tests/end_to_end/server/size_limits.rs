@@ -129,7 +129,13 @@ async fn request_beyond_a_limit_of_the_client_is_not_handled() {
     let with_large_metadata = CallOptions::new().with_metadata(metadata);
 
     on_both(async |transport| {
-        let (_network, all, _) = connect(transport, LimitedReplicaServer::new(Echo)).await;
+        let network = Network::new(transport);
+        for node in 1..=3 {
+            network.serve(node, LimitedReplicaServer::new(Echo));
+        }
+        let manager = network.manager(3).connect().await.unwrap();
+        let all = LimitedConfiguration::new(manager.configuration());
+
         for (request, options, code) in [
             (blob(5 << 20, 0), CallOptions::new(), Code::OutOfRange),
             (
@@ -141,8 +147,14 @@ async fn request_beyond_a_limit_of_the_client_is_not_handled() {
             let all = all.with_options(options);
             let one = LimitedHandle::new(all.node(Network::id(1)).unwrap());
 
-            let quorum_call = all.each(request.clone()).all().await.unwrap_err();
-            assert!(!quorum_call.may_be_handled(), "{quorum_call}");
+            // The first two calls end before they have seen each node's error.
+            for error in [
+                all.each(request.clone()).all().await.unwrap_err(),
+                all.each(request.clone()).majority().await.unwrap_err(),
+                all.each(request.clone()).first().await.unwrap_err(),
+            ] {
+                assert!(!error.may_be_handled(), "{error}");
+            }
 
             let multicast = all.tell(request.clone()).await.unwrap_err();
             let (_, streamed) = all
@@ -162,6 +174,12 @@ async fn request_beyond_a_limit_of_the_client_is_not_handled() {
                 assert!(!error.may_be_handled(), "call {index}: {error}");
             }
         }
+
+        let one = all.node(Network::id(1)).unwrap();
+        let one = one.with_options(with_large_metadata.clone());
+        let error = one.upload(stream::iter([blob(0, 0)])).await.unwrap_err();
+        assert_eq!(error.code(), Code::ResourceExhausted, "{error}");
+        assert!(!error.may_be_handled(), "{error}");
     })
     .await;
 }

@@ -268,6 +268,10 @@ impl QuorumCallError {
             contacted,
             ..
         } = &*self.0;
+        if *contacted == Some(0) {
+            return false;
+        }
+
         contacted.is_none_or(|contacted| contacted > errors.len())
             || *replies > 0
             || !unanswered.is_empty()

@@ -30,6 +30,15 @@ impl Encoded {
             Transport::Grpc => Self::Grpc(EncodedRequest::new(envelope, request, options)),
         }
     }
+
+    /// Returns whether the encoding failed, for example because the request exceeds a limit.
+    #[inline]
+    pub(crate) fn is_err(&self) -> bool {
+        match self {
+            Self::NodeStream(_, frame) => frame.is_err(),
+            Self::Grpc(request) => request.is_err(),
+        }
+    }
 }
 
 /// A type-erased function that derives each node's request from the call's.
