@@ -202,9 +202,11 @@ pub mod comments_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::comments_client::CommentsClient<gorums_runtime::NodeChannel> {

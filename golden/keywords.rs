@@ -218,9 +218,11 @@ pub mod type_service_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::type_service_client::TypeServiceClient<gorums_runtime::NodeChannel> {
@@ -890,9 +892,11 @@ pub mod own_names_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::own_names_client::OwnNamesClient<gorums_runtime::NodeChannel> {
@@ -1739,9 +1743,11 @@ pub mod http_server2_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::http_server2_client::HttpServer2Client<gorums_runtime::NodeChannel> {
@@ -2670,9 +2676,11 @@ pub mod unknown_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::unknown_client::UnknownClient<gorums_runtime::NodeChannel> {

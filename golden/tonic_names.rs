@@ -83,9 +83,11 @@ pub mod body_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::body_client::BodyClient<gorums_runtime::NodeChannel> {
@@ -581,9 +583,11 @@ pub mod context_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::context_client::ContextClient<gorums_runtime::NodeChannel> {
@@ -1158,9 +1162,11 @@ pub mod t_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(&self) -> super::t_client::TClient<gorums_runtime::NodeChannel> {
             super::t_client::TClient::new(self.0.as_node().channel())
         }
@@ -1762,9 +1768,11 @@ pub mod b_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(&self) -> super::b_client::BClient<gorums_runtime::NodeChannel> {
             super::b_client::BClient::new(self.0.as_node().channel())
         }
@@ -2269,9 +2277,11 @@ pub mod self_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::self_client::SelfClient<gorums_runtime::NodeChannel> {
@@ -2769,9 +2779,11 @@ pub mod read_svc_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::read_svc_client::ReadSvcClient<gorums_runtime::NodeChannel> {

@@ -154,9 +154,11 @@ pub mod log_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::log_client::LogClient<gorums_runtime::NodeChannel> {
@@ -600,9 +602,11 @@ pub mod snapshots_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::snapshots_client::SnapshotsClient<gorums_runtime::NodeChannel> {
@@ -927,9 +931,11 @@ pub mod follower_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::follower_client::FollowerClient<gorums_runtime::NodeChannel> {
@@ -1233,9 +1239,11 @@ pub mod pieces_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// The tonic client ignores all call options, such as the group, metadata and timeout, and
-        /// the manager's default timeout, metadata and interceptors. Set what you need on each
-        /// `tonic::Request`; the metadata `gorums-group` selects a group.
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::pieces_client::PiecesClient<gorums_runtime::NodeChannel> {

@@ -68,7 +68,7 @@ impl<T> Groups<T> {
         let named = context.group().and_then(|group| group.parse().ok());
         let group = named.ok_or_else(|| {
             Status::invalid_argument(
-                "the call has no group; set one with CallOptions::group, or with the metadata gorums-group if you call through client() or another gRPC client, which ignores CallOptions",
+                "the call has no group; set one with CallOptions::group; client() ignores that option, and like other gRPC clients needs the metadata gorums-group",
             )
         })?;
 
