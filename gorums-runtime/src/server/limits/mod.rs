@@ -124,7 +124,7 @@ impl StreamLimits {
     /// client may send one more [window](crate::Server::window_size), and then waits. The minimum
     /// for each is 1.
     ///
-    /// If the client is written in Go, uses the legacy protocol or is an older release, its
+    /// If the client uses Gorums for Go, the legacy protocol or a release up to 856d98c, its
     /// cancellations and replies wait too, as an exception to the
     /// [guarantee](crate::guide::guarantees) of termination.
     ///
