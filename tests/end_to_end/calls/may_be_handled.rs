@@ -1,11 +1,13 @@
 //! `may_be_handled()` is `false` only if no handler saw the request.
 
 use futures::poll;
+use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
-use gorums_runtime::{CallOptions, Each};
+use gorums_runtime::{CallOptions, Each, testing};
 use tests::network::Network;
 use tests::numbered::Wish;
 use tests::numbered_replica::{Cluster, request, wish};
+use tests::register::register_gorums::methods::Read;
 use tests::{on_both, settle};
 use tonic::Status;
 
@@ -95,4 +97,18 @@ async fn status_of_an_unsent_call_proves_nothing_about_another_call() {
         assert_eq!(handled, [true; 4]);
     })
     .await;
+}
+
+#[test]
+fn mock_error_may_be_handled_if_it_names_a_node() {
+    let kind = QuorumCallErrorKind::Incomplete;
+    let aborted = testing::node_error(Network::id(2), Status::aborted("as asked"));
+    let errors = [
+        testing::quorum_call_error::<Read>(kind, 1, []),
+        testing::quorum_call_error::<Read>(kind, 0, [aborted]),
+        testing::undecided_call::<Read>(kind, testing::replies([]), [], [2]),
+        testing::quorum_call_error::<Read>(kind, 0, []),
+    ];
+    let handled = errors.map(|error| error.may_be_handled());
+    assert_eq!(handled, [true, true, true, false]);
 }

@@ -32,6 +32,8 @@ struct ErrorDetails {
     unanswered: Vec<NodeId>,
     /// The number of nodes contacted. `None` if it is unknown because the call's task was lost.
     contacted: Option<usize>,
+    /// Whether no request could be encoded. The call may end before it has each node's error.
+    is_unsendable: bool,
 }
 
 /// The reason that a quorum call failed.
@@ -112,6 +114,7 @@ impl QuorumCallError {
             errors,
             unanswered: Vec::new(),
             contacted: None,
+            is_unsendable: false,
         }))
     }
 
@@ -136,6 +139,12 @@ impl QuorumCallError {
     /// Records the number of nodes that the call contacted.
     pub(crate) fn with_contacted(mut self, nodes: usize) -> Self {
         self.0.contacted = Some(nodes);
+        self
+    }
+
+    /// Records whether the encoding of every request failed.
+    pub(crate) fn with_unsendable(mut self, is_unsendable: bool) -> Self {
+        self.0.is_unsendable = is_unsendable;
         self
     }
 
@@ -266,9 +275,10 @@ impl QuorumCallError {
             errors,
             unanswered,
             contacted,
+            is_unsendable,
             ..
         } = &*self.0;
-        if *contacted == Some(0) {
+        if *is_unsendable {
             return false;
         }
 

@@ -110,7 +110,9 @@ impl RunningCall {
             self.fan_out.scope.end(cause.kind.into());
             let error =
                 QuorumCallError::new(self.fan_out.method().full_name(), cause, 0, Vec::new());
-            return Err(error.with_contacted(self.fan_out.contacted()));
+            return Err(error
+                .with_contacted(self.fan_out.contacted())
+                .with_unsendable(self.fan_out.is_unsendable()));
         }
         Ok(())
     }
@@ -459,6 +461,7 @@ impl RunningCall {
         plan.inbox().move_to(&mut error);
         error
             .with_contacted(self.fan_out.contacted())
+            .with_unsendable(self.fan_out.is_unsendable())
             .with_nodes(self.replied(), unanswered)
     }
 
