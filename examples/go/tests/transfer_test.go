@@ -88,6 +88,13 @@ func TestHandlerSeesTheDeadline(t *testing.T) {
 	}
 }
 
+func TestSlowHandlerExceedsTheDeadline(t *testing.T) {
+	_, conn := transfer(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	expectStatus(t, send(ctx, conn, "wait to go on"), codes.DeadlineExceeded, "")
+}
+
 func TestExpiredDeadlineCancelsTheHandler(t *testing.T) {
 	rust, conn := transfer(t)
 	// Connect first, so that the handler starts before the deadline.
@@ -95,7 +102,8 @@ func TestExpiredDeadlineCancelsTheHandler(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	expectStatus(t, send(ctx, conn, "wait for the caller"), codes.DeadlineExceeded, "")
+	// This handler replies at the deadline, so its reply races the client's own timer.
+	_ = send(ctx, conn, "wait for the caller")
 	rust.expectLine(t, "waiting")
 	rust.expectLine(t, "the caller cancelled")
 }
