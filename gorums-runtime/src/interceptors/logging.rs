@@ -9,7 +9,7 @@ use crate::client::options::{CallWatch, ClientCall, ClientInterceptor, NodeOutco
 use crate::observe::telemetry::micros;
 use crate::rpc::{AnyMessage, CallOutcome, NodeId};
 use crate::server::handler::{Next, ServerCall, ServerInterceptor};
-use crate::util::escape;
+use crate::util::{emit, escape};
 
 /// An interceptor that emits a `tracing` event for each call.
 ///
@@ -52,7 +52,8 @@ impl ServerInterceptor for Logging {
             Ok(_) => (Code::Ok, None),
             Err(status) => (status.code(), Some(escape(status.message()))),
         };
-        tracing::info!(
+        emit!(
+            info,
             target: TARGET,
             {
                 rpc.method = name,
@@ -96,7 +97,8 @@ impl CallWatch for CallLogger {
     }
 
     fn end(&mut self, outcome: CallOutcome, elapsed: Duration) {
-        tracing::info!(
+        emit!(
+            info,
             target: TARGET,
             {
                 rpc.method = self.method,

@@ -27,6 +27,7 @@ use std::task::{Context, Poll, ready};
 use tokio::sync::Notify;
 use tokio_util::sync::ReusableBoxFuture;
 
+use super::panic::emit;
 use super::{Mutex, WarningLimit};
 
 const DEFAULT_MEMORY_BYTES: usize = 1 << 30;
@@ -363,7 +364,7 @@ impl ByteBudget {
     /// Waits until the budget is not full. Cancelling the future deregisters its waker.
     pub(crate) async fn wait_for_capacity(&self) {
         if self.is_full() {
-            tracing::trace!(bytes = self.bytes(), "waiting for a full account");
+            emit!(trace, bytes = self.bytes(), "waiting for a full account");
             self.wait_until(|| !self.is_full()).await;
         }
     }

@@ -21,6 +21,15 @@ pub(crate) fn catch_panic<T>(function: impl FnOnce() -> T) -> Result<T, Panicked
     catch_unwind(AssertUnwindSafe(function)).map_err(|payload| Panicked::from_payload(&*payload))
 }
 
+/// Emits an event with the `tracing` macro `$level`, and catches a panic of the subscriber.
+/// `tracing_subscriber::fmt` panics if stderr is a full disk or a closed pipe.
+macro_rules! emit {
+    ($level:ident, $($event:tt)*) => {
+        _ = $crate::util::catch_panic(|| tracing::$level!($($event)*))
+    };
+}
+pub(crate) use emit;
+
 /// Awaits a future that runs user code, and catches its panic.
 pub(crate) async fn catch_panic_async<T>(future: impl Future<Output = T>) -> Result<T, Panicked> {
     let outcome = AssertUnwindSafe(future).catch_unwind().await;

@@ -26,7 +26,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
-use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
+use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation, emit};
 
 /// The size up to which the limits on the number of calls bound replies well enough.
 pub(crate) const MAX_SMALL_REPLY_BYTES: usize = 16 * 1024;
@@ -218,7 +218,7 @@ impl ReplyBudget {
 
         // The first waiter may no longer be polled, so check for room after each timeout.
         while !self.has_room() {
-            tracing::trace!(unread = self.own.bytes(), "waiting for reply room");
+            emit!(trace, unread = self.own.bytes(), "waiting for reply room");
             if let Ok(reservation) = timeout(MAX_HOLD_UP, &mut in_line).await {
                 return reservation;
             }

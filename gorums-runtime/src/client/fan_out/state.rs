@@ -22,6 +22,7 @@ use crate::client::node::Node;
 use crate::client::options::Retry;
 use crate::rpc::Deadline;
 use crate::rpc::status::{may_be_handled, maybe_sent};
+use crate::util::emit;
 
 /// The number of nodes for which a call stores its per-node state without allocating.
 pub(crate) const INLINE_NODES: usize = 9;
@@ -265,7 +266,7 @@ impl CallState {
             Some(selection) => selection.replace_failed(status.code()),
             None => false,
         };
-        tracing::trace!(node = %node.id(), "backing off before a retry");
+        emit!(trace, node = %node.id(), "backing off before a retry");
         self.set(index, RequestState::BackingOff { is_replaced });
         true
     }

@@ -45,7 +45,7 @@ use crate::client::nested::BlockingCall;
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::Channels;
 use crate::rpc::{Deadline, has_node_id};
-use crate::util::debug_fields;
+use crate::util::{debug_fields, emit};
 use crate::wire::{CallId, Control, GrpcFrame, StreamMessage};
 
 /// The node stream to one node.
@@ -185,7 +185,7 @@ impl NodeStream {
                     Ok(true)
                 }
                 Err(origin) => {
-                    tracing::trace!(node = %driver.info.id, "parked behind the send queue");
+                    emit!(trace, node = %driver.info.id, "parked behind the send queue");
                     let needs_open = driver.state.lock().park(frame, origin);
                     driver.open_if(needs_open);
                     Ok(false)

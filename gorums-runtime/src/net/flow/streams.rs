@@ -21,7 +21,7 @@ use super::pacer::Pacer;
 use super::sizer::WindowSizer;
 use crate::net::io::{DEFAULT_WINDOW_BYTES, Inserted};
 use crate::observe::telemetry;
-use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation};
+use crate::util::{ByteBudget, MemoryBudget, Purpose, Reservation, emit};
 
 /// The initial window of a throttled stream. Small requests fit into it, and so does the length of
 /// a larger one.
@@ -375,7 +375,7 @@ impl Streams {
         } else {
             return;
         };
-        tracing::trace!(is_on = self.throttle.is_on, "throttle changed");
+        emit!(trace, is_on = self.throttle.is_on, "throttle changed");
         self.set_initial_window(output, initial);
     }
 

@@ -3,6 +3,7 @@
 mod architecture;
 mod dependencies;
 mod documentation;
+mod events;
 mod module_graph;
 mod packages;
 mod troubleshooting;
