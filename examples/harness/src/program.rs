@@ -14,6 +14,7 @@ use tokio::runtime::Runtime;
 
 use crate::cluster::{Cluster, ClusterError};
 use crate::member::{attentive, shutdown, told_to_end};
+use crate::output;
 use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
 use crate::serve::{MemberOptions, Origin, Protocol, Serve, ServeError};
@@ -194,9 +195,9 @@ async fn enforce_shutdown(stop: impl Future<Output = ()>) {
     // A thread, because the runtime may shut down first.
     thread::spawn(|| {
         thread::sleep(MAX_SHUTDOWN_TIME);
-        eprintln!(
+        output::warn(format_args!(
             "the shutdown did not complete within {MAX_SHUTDOWN_TIME:?}; check the disk and the host's load"
-        );
+        ));
         process::exit(1);
     });
 }

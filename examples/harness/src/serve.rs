@@ -13,6 +13,7 @@ use tracing_subscriber::prelude::*;
 
 use crate::founders::SameFounders;
 use crate::member::{builder, told_to_end};
+use crate::output;
 use crate::peer::{self, Peer, PeerList};
 
 /// The arguments of `serve`.
@@ -241,7 +242,10 @@ impl Serve {
         let running = system.serve(services.add_replica(system.status_service()))?;
         let serving = async {
             store.meet(&system).await?;
-            println!("member {id} is serving on {}", bound.unwrap_or(given));
+            output::inform(format_args!(
+                "member {id} is serving on {}",
+                bound.unwrap_or(given)
+            ));
             Err(store.watch(&system).await)
         };
         tokio::select! {
@@ -258,9 +262,9 @@ impl Serve {
 fn with_current_addresses(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> {
     let ids = peer::ids(&founders);
     if ids != peer::ids(given) {
-        eprintln!(
+        output::warn(format_args!(
             "keeping the initial members {ids}: after the first start, --peers only updates their addresses"
-        );
+        ));
     }
     for founder in &mut founders {
         if let Some(given) = given.iter().find(|peer| peer.id == founder.id) {
@@ -276,9 +280,12 @@ fn log_warnings() {
     let filter = filter_fn(|event| {
         *event.level() <= LevelFilter::WARN || event.name().ends_with("_recovered")
     });
-    let output = tracing_subscriber::fmt::layer().with_writer(io::stderr);
+    let printer = tracing_subscriber::fmt::layer()
+        .with_writer(io::stderr)
+        // Otherwise, logging panics if stderr is a full disk or a closed pipe.
+        .log_internal_errors(false);
     let _ = tracing_subscriber::registry()
         .with(filter)
-        .with(output)
+        .with(printer)
         .try_init();
 }

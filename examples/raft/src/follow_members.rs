@@ -1,6 +1,7 @@
 //! Keeps the runtime's membership in sync with the log.
 
 use gorums_runtime::System;
+use harness::output;
 
 use crate::raft::Raft;
 
@@ -45,7 +46,9 @@ impl MemberFollower {
             }
         }
         if let Err(error) = self.system.set_members(next) {
-            eprintln!("cannot update the connections to the members: {error}");
+            output::warn(format_args!(
+                "cannot update the connections to the members: {error}"
+            ));
         }
     }
 }
@@ -66,10 +69,10 @@ fn warn_of_overridden_addresses(system: &System, raft: &Raft) {
             && *address != listed
             && id != system.id()
         {
-            eprintln!(
+            output::warn(format_args!(
                 "warning: dialling member {id} at its stored address {address}, not at {listed}; \
                  correct --peers, or move the member with `members`"
-            );
+            ));
         }
     }
 }

@@ -66,7 +66,7 @@ fn run(args: Args) -> Result<ExitCode, Error> {
     let metrics = Metrics::new();
     if let Some(address) = args.metrics {
         let bound = runtime.block_on(metrics::serve(&address, &metrics))?;
-        eprintln!("metrics on http://{bound}/metrics");
+        harness::output::warn(format_args!("metrics on http://{bound}/metrics"));
     }
 
     match args.mode {

@@ -8,6 +8,7 @@ use gorums_runtime::metrics::Metrics;
 use gorums_runtime::server::Router;
 use gorums_runtime::{Connectivity, ConnectivityEvent, Credentials, RunningSystem, System};
 use harness::member::builder;
+use harness::output;
 
 use crate::replica;
 
@@ -79,17 +80,17 @@ pub(crate) async fn print_events(connectivity: Connectivity) {
         match event {
             ConnectivityEvent::Connected {
                 node_id, address, ..
-            } => println!("member {node_id} ({address}) is connected"),
+            } => output::inform(format_args!("member {node_id} ({address}) is connected")),
             ConnectivityEvent::Disconnected {
                 node_id,
                 address,
                 reason,
                 ..
-            } => println!(
+            } => output::inform(format_args!(
                 "member {node_id} ({address}) is disconnected: {}",
                 reason.message()
-            ),
-            other => println!("{other:?}"),
+            )),
+            other => output::inform(format_args!("{other:?}")),
         }
     }
 }

@@ -6,6 +6,7 @@ use gorums_runtime::Server;
 use gorums_runtime::metrics::Metrics;
 use gorums_runtime::server::Clients;
 use harness::member::told_to_end;
+use harness::output;
 
 use crate::args::Serve;
 use crate::certificates::Directory;
@@ -37,7 +38,7 @@ async fn run_standalone(
     let clients = Clients::with_options(|options| options.metrics(metrics));
     let services = replica::services(clients, None);
     let server = Server::new(services).metrics(metrics).bind(address).await?;
-    println!("serving on {}", server.listen_address());
+    output::inform(format_args!("serving on {}", server.listen_address()));
 
     server.serve_until(stop).await?;
     Ok(())
@@ -70,7 +71,7 @@ async fn run_member(
     )
     .await?;
     if let Some(address) = member.address() {
-        println!("member {id} is serving on {address}");
+        output::inform(format_args!("member {id} is serving on {address}"));
     }
 
     let events = tokio::spawn(member::print_events(member.connectivity()));
@@ -91,5 +92,7 @@ fn log_warnings() {
     tracing_subscriber::fmt()
         .with_max_level(tracing_subscriber::filter::LevelFilter::WARN)
         .with_writer(io::stderr)
+        // Otherwise, logging panics if stderr is a full disk or a closed pipe.
+        .log_internal_errors(false)
         .init();
 }

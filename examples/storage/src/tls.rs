@@ -6,6 +6,7 @@ use std::{fs, io};
 
 use gorums_runtime::errors::CredentialsError;
 use gorums_runtime::{Credentials, System};
+use harness::output;
 
 use crate::certificates::Directory;
 
@@ -93,11 +94,16 @@ impl MemberFiles {
                     // Store invalid content too, so that it is reported only once.
                     self.used = files;
                     match self.install(&system) {
-                        Ok(()) => println!("new connections use the new {}", self.path.display()),
-                        Err(error) => eprintln!("storage: keeping the old certificates: {error}"),
+                        Ok(()) => output::inform(format_args!(
+                            "new connections use the new {}",
+                            self.path.display()
+                        )),
+                        Err(error) => output::warn(format_args!(
+                            "storage: keeping the old certificates: {error}"
+                        )),
                     }
                 }
-                Err(error) => eprintln!("storage: {error}"),
+                Err(error) => output::warn(format_args!("storage: {error}")),
             }
         }
     }
