@@ -4,12 +4,12 @@ use std::fmt;
 
 use gorums_runtime::{Credentials, CredentialsBuilder};
 use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType,
-    date_time_ymd,
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
+    KeyPair, SanType, date_time_ymd,
 };
 use tonic::transport::{Certificate, Identity};
 
-/// A self-signed CA.
+/// A CA.
 pub struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
@@ -29,6 +29,15 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let key = KeyPair::generate().expect("a key");
         Self(CertifiedIssuer::self_signed(params, key).expect("a certificate"))
+    }
+
+    /// Creates an intermediate CA that is valid from the start of `years[0]` to the start of
+    /// `years[1]`.
+    pub fn intermediate(&self, years: [i32; 2]) -> Self {
+        let (mut params, key) = Self::params(&["intermediate"]);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        [params.not_before, params.not_after] = years.map(|year| date_time_ymd(year, 1, 1));
+        Self(CertifiedIssuer::signed_by(params, key, &self.0).expect("a certificate"))
     }
 
     /// Returns the CA certificate.
@@ -57,6 +66,14 @@ impl Authority {
     pub fn issue_between(&self, years: [i32; 2], names: &[&str]) -> (String, String) {
         let (mut params, key) = Self::params(names);
         [params.not_before, params.not_after] = years.map(|year| date_time_ymd(year, 1, 1));
+        let certificate = params.signed_by(&key, &self.0).expect("a certificate");
+        (certificate.pem(), key.serialize_pem())
+    }
+
+    /// Like [`Self::issue_pem`], with `purpose` as the only extended key usage.
+    pub fn issue_for(&self, purpose: ExtendedKeyUsagePurpose, names: &[&str]) -> (String, String) {
+        let (mut params, key) = Self::params(names);
+        params.extended_key_usages.push(purpose);
         let certificate = params.signed_by(&key, &self.0).expect("a certificate");
         (certificate.pem(), key.serialize_pem())
     }

@@ -131,6 +131,11 @@ impl SystemBuilder {
     /// Nodes that are added here are ignored: the members are the nodes. A connector, TLS and pings
     /// do not apply to the process's calls to itself.
     ///
+    /// The options for calls, including interceptors, also apply to the calls to the system's
+    /// [`Clients`]. By default, any client can receive those, so an interceptor must not add a
+    /// secret to a [reverse call](crate::interceptors::ClientCall::is_reverse). The manager's
+    /// [`metadata`](ManagerBuilder::metadata) goes only to members.
+    ///
     /// ```
     /// # fn example(builder: gorums_runtime::SystemBuilder) -> gorums_runtime::SystemBuilder {
     /// use gorums_runtime::Transport;

@@ -26,7 +26,6 @@ use crate::client::node_state::Connectivity;
 use crate::client::stream::ReverseService;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::Credentials;
-#[cfg(feature = "_tls-any")]
 use crate::observe::telemetry;
 use crate::rpc::NodeId;
 use crate::server::Server;
@@ -315,7 +314,10 @@ impl System {
     /// in both directions. Existing connections stay open, so no call is lost. Only those of
     /// [node keys](crate::CredentialsBuilder::node_keys) that are no longer listed are closed.
     ///
-    /// `docs/identity.md` in the repository describes how to rotate the CA.
+    /// A chain that the new or the previous CAs reject is used nevertheless, because the other
+    /// members may trust other CAs. It causes the [warning](crate::telemetry#events)
+    /// `own_certificate_untrusted`. `docs/identity.md` in the repository describes how to rotate
+    /// the CA.
     ///
     /// # Errors
     ///
@@ -343,7 +345,8 @@ impl System {
 
     /// Serves `services` in the background, on the current tokio runtime: one
     /// [`ReplicaServer`](crate::server::ReplicaServer), a [`Router`](crate::server::Router) of
-    /// several services, or a [`Server`] with options of its own.
+    /// several services, or a [`Server`] with options of its own. The system's
+    /// [`clients`](Self::clients) replace any that the server has been given.
     ///
     /// # Errors
     ///
@@ -363,7 +366,12 @@ impl System {
             ..
         } = &*self.0;
 
-        let mut server = services.into_service().clients(clients.clone());
+        let server = services.into_service();
+        if server.router.has_other_clients_than(clients) {
+            telemetry::clients_ignored();
+        }
+
+        let mut server = server.clients(clients.clone());
         server.pipes = Some(pipes);
         #[cfg(feature = "metrics")]
         server.router.shared().meter.watch(&self.0.problems);

@@ -6,6 +6,7 @@ use crate::net::tls::{
     ClaimedMember, ClientTls, Credentials, CredentialsError, IdentityRule, RotatingCredentials,
     Verify,
 };
+use crate::observe::telemetry;
 use crate::rpc::NodeId;
 
 /// A system's TLS settings.
@@ -25,6 +26,7 @@ impl SystemTls {
     ) -> Result<Self, CredentialsError> {
         credentials.check_client()?;
         credentials.check_server()?;
+        warn_if_untrusted(&credentials, &credentials);
 
         Ok(Self {
             credentials: RotatingCredentials::new(credentials.require_client_certificates()),
@@ -34,8 +36,12 @@ impl SystemTls {
 
     /// Replaces the credentials of new connections.
     pub(super) fn replace(&self, credentials: Credentials) -> Result<(), CredentialsError> {
-        self.credentials
-            .replace(credentials.require_client_certificates())
+        let previous = self.credentials.current();
+        let credentials = credentials.require_client_certificates();
+        self.credentials.replace(credentials.clone())?;
+
+        warn_if_untrusted(&credentials, &previous);
+        Ok(())
     }
 
     /// Returns the TLS settings for outgoing connections.
@@ -66,5 +72,22 @@ impl SystemTls {
         self.proof
             .check(certificate, ClaimedMember { id, host })
             .map_err(|why| SystemError::Unproved { node_id: id, why })
+    }
+}
+
+/// Warns if the other members are likely to reject `credentials`. Their CAs are unknown, so this
+/// assumes those of `credentials`, and those of the `previous` ones.
+fn warn_if_untrusted(credentials: &Credentials, previous: &Credentials) {
+    if let Err(problem) = credentials.check_chain_at(credentials) {
+        telemetry::own_certificate_untrusted(
+            &format!("this member's certificate {problem}"),
+            "new connections to other members will fail; use a certificate of a trusted CA that \
+             allows serverAuth and clientAuth, followed by its valid intermediates",
+        );
+    } else if credentials.check_chain_at(previous).is_err() {
+        telemetry::own_certificate_untrusted(
+            "this member's certificate is signed by a CA that it did not trust until now",
+            "let all members trust the new CA before any of them uses a certificate from it",
+        );
     }
 }

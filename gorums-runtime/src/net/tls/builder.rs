@@ -14,6 +14,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use super::credentials::{Client, Credentials, CredentialsParts};
 use super::credentials_error::{BoxError, CredentialsError};
 use super::key_identity::{KeyVerifier, NodeKeys};
+use super::own_chain::OwnChain;
 use super::peer_certificate::PeerCertificate;
 use super::pem::{self, certificates};
 use super::verify::ChainVerifier;
@@ -112,6 +113,10 @@ impl CredentialsBuilder {
 
     /// Also trusts the platform's root certificates (feature `tls-native-roots`) and Mozilla's
     /// (feature `tls-webpki-roots`).
+    ///
+    /// A server then trusts those CAs for client certificates too, so any holder of a public
+    /// certificate for client authentication can connect. Give a server or a system its own
+    /// credentials without this option, or check each client's certificate in an interceptor.
     #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
     pub fn public_authorities(mut self) -> Self {
         self.trusts_public = true;
@@ -185,8 +190,18 @@ impl CredentialsBuilder {
             strict_server = Some(server_config(trust, identity, allow_anonymous)?);
         }
 
+        let chain = match (identity, trust) {
+            (Some(identity), Some(Trust::Authorities(roots))) => Some(OwnChain {
+                certificates: identity.chain,
+                roots,
+                provider: provider(),
+            }),
+            _ => None,
+        };
+
         Ok(Credentials::new(CredentialsParts {
             certificate,
+            chain,
             keys,
             client,
             server,

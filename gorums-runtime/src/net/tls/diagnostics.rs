@@ -112,7 +112,7 @@ fn bare_name(shown: &str) -> String {
 }
 
 /// Describes a problem as a phrase that follows "the certificate".
-fn describe_problem(problem: &CertificateError) -> String {
+pub(super) fn describe_problem(problem: &CertificateError) -> String {
     match problem {
         CertificateError::UnknownIssuer | CertificateError::BadSignature => {
             "is not signed by a trusted CA".to_owned()

@@ -38,6 +38,11 @@ use crate::wire::StreamMessage;
 /// # }
 /// ```
 ///
+/// **By default, every client that can connect and offers to accept calls joins the set**, even if
+/// interceptors refuse its own calls. It then receives each call with its metadata, and counts in
+/// quorums. Choose the clients with
+/// [`ServerInterceptor::admit_client`](crate::interceptors::ServerInterceptor::admit_client).
+///
 /// A client with two connections counts twice, and its calls end with their connection, as an
 /// exception to the [guarantees](crate::guide::guarantees) of single counting and delivery. A
 /// shutdown at either end can therefore fail them. A client that removes the server's node cancels
@@ -217,6 +222,17 @@ impl Clients {
         let clients = &self.0.state.lock().clients;
         let client = clients.iter().find(|client| client.name == Some(name))?;
         Some(client.node.clone())
+    }
+
+    /// Excludes the client with this name from later calls.
+    pub(crate) fn remove_named(&self, name: u128) {
+        let clients = &mut self.0.state.lock().clients;
+        clients.retain(|client| client.name != Some(name));
+    }
+
+    /// Returns whether `other` is a clone of this set.
+    pub(crate) fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
     }
 
     fn remove(&self, node: &Node) {
