@@ -15,6 +15,7 @@ pub mod faulty;
 pub mod feed;
 pub mod generated;
 pub mod golden;
+pub mod guard;
 pub mod member;
 pub mod network;
 pub mod numbered_replica;

@@ -1,5 +1,7 @@
 //! Client and server interceptors.
 
 mod client;
+mod refusals;
+mod reverse_calls;
 mod server;
 mod shipped;

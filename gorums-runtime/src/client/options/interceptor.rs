@@ -29,11 +29,16 @@ use crate::util::debug_fields;
 /// use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 /// use gorums_runtime::tonic::Status;
 ///
-/// /// Sends a token with each call, and reports the nodes that refuse it.
+/// /// Sends a token with each call to a server, and reports the nodes that refuse it.
 /// struct Token(&'static str);
 ///
 /// impl ClientInterceptor for Token {
 ///     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
+///         if call.is_reverse() {
+///             // The clients of this process must not learn its token.
+///             return Ok(None);
+///         }
+///
 ///         let token = self.0.parse().map_err(|_| Status::internal("the token is not ASCII"))?;
 ///         call.metadata_mut().insert("token", token);
 ///         Ok(Some(Box::new(Refusals)))
@@ -53,6 +58,10 @@ use crate::util::debug_fields;
 /// builder.intercept(Token("secret"))
 /// # }
 /// ```
+///
+/// An interceptor does not see the opening of a node stream. If a server
+/// [checks the clients that it calls](crate::interceptors::ServerInterceptor::admit_client), put
+/// the token into [`ManagerBuilder::metadata`](crate::ManagerBuilder::metadata).
 pub trait ClientInterceptor: Send + Sync + 'static {
     /// Called before a call is sent. Optionally returns an observer for the rest of the call.
     ///
@@ -80,6 +89,7 @@ pub struct ClientCall<'a> {
     pub(crate) method: &'static MethodDescriptor,
     pub(crate) configuration: Option<ConfigurationId>,
     pub(crate) nodes: &'a [NodeId],
+    pub(crate) is_reverse: bool,
     pub(crate) deadline: Deadline,
     pub(crate) metadata: &'a mut Option<Arc<MetadataMap>>,
     pub(crate) request: &'a mut (dyn Any + Send),
@@ -100,6 +110,12 @@ impl ClientCall<'_> {
     /// Returns the target nodes. A per-node request function may skip some of them.
     pub fn nodes(&self) -> &[NodeId] {
         self.nodes
+    }
+
+    /// Returns whether the call goes to any of a server's [`Clients`](crate::server::Clients). A
+    /// system's interceptors also run for those calls, and should add no secret to them.
+    pub fn is_reverse(&self) -> bool {
+        self.is_reverse
     }
 
     /// Returns the time left until the deadline, if there is one.

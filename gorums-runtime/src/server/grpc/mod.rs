@@ -43,7 +43,7 @@ type WithFailures = Arc<
     dyn Fn(
             Context,
             RequestStream,
-            Option<&Interceptors>,
+            &Arc<ServerShared>,
             Option<ReplySink<RpcStatus>>,
             Option<Duration>,
         ) -> HandlerFuture
@@ -147,7 +147,7 @@ impl PlainHandler {
                 async move { grpc.streaming(service, request).await }.boxed()
             }
             Self::OneWayStream(handle) if request.headers().contains_key(FAILURES) => {
-                let reporting = Self::reporting_failures(handle, options.timeout.take());
+                let reporting = Self::reporting_failures(handle, options.timeout.take(), shared);
                 let response = reporting.answer(method, reply_size, request, options, shared);
                 Box::pin(response.map(|mut response| {
                     response
@@ -157,26 +157,36 @@ impl PlainHandler {
                 }))
             }
             Self::OneWayStream(handle) => {
-                let standard = Self::ignoring_failures(handle, options.timeout.take());
+                let standard = Self::ignoring_failures(handle, options.timeout.take(), shared);
                 standard.answer(method, reply_size, request, options, shared)
             }
         }
     }
 
     /// Serves a stream of one-way messages as a call whose replies are the failures.
-    fn reporting_failures(handle: WithFailures, timeout: Option<Duration>) -> Self {
-        Self::Bidirectional(Arc::new(move |context, requests, interceptors, sink| {
+    fn reporting_failures(
+        handle: WithFailures,
+        timeout: Option<Duration>,
+        shared: &Arc<ServerShared>,
+    ) -> Self {
+        let shared = Arc::clone(shared);
+        Self::Bidirectional(Arc::new(move |context, requests, _, sink| {
             context.mark_one_way(None);
             let failures = AnySink::Response(sink.for_failures()).into();
-            handle(context, requests, interceptors, Some(failures), timeout)
+            handle(context, requests, &shared, Some(failures), timeout)
         }))
     }
 
     /// Serves a stream of one-way messages as a call with one reply, as any gRPC client expects.
-    fn ignoring_failures(handle: WithFailures, timeout: Option<Duration>) -> Self {
-        Self::ClientStreaming(Arc::new(move |context, requests, interceptors| {
+    fn ignoring_failures(
+        handle: WithFailures,
+        timeout: Option<Duration>,
+        shared: &Arc<ServerShared>,
+    ) -> Self {
+        let shared = Arc::clone(shared);
+        Self::ClientStreaming(Arc::new(move |context, requests, _| {
             context.mark_one_way(None);
-            handle(context, requests, interceptors, None, timeout)
+            handle(context, requests, &shared, None, timeout)
         }))
     }
 }

@@ -10,10 +10,10 @@ use tonic::Status;
 
 use super::context::Context;
 use super::future::{HandlerFuture, erase, failed};
-use super::interceptor::{Interceptors, ServerCall, wrong_type};
+use super::interceptor::{Interceptors, Rejection, ServerCall, wrong_type};
 use super::per_identity::acquire;
 use super::semaphore::Semaphore;
-use crate::rpc::AnyMessage;
+use crate::rpc::{AnyMessage, MethodDescriptor};
 use crate::server::request::decode_request;
 use crate::wire::Payload;
 
@@ -83,7 +83,7 @@ impl<S: Send + 'static> AnyHandler<S> {
             let permit = acquire(semaphore, &context).await;
             let request = match &permit {
                 Ok(_) => this.decode(Payload::whole(&bytes), &context),
-                Err(status) => Err(status.clone()),
+                Err(status) => Err(status.clone().into()),
             };
             drop(bytes);
 
@@ -92,22 +92,32 @@ impl<S: Send + 'static> AnyHandler<S> {
         })
     }
 
-    fn decode(&self, request: Payload<'_>, context: &Context) -> Result<AnyMessage, Status> {
-        decode_request(context.method(), || (self.decode)(request))
+    fn decode(&self, request: Payload<'_>, context: &Context) -> Result<AnyMessage, Rejection> {
+        self.decode_message(context.method(), request)
             .inspect_err(|status| context.timer().refuse(status))
+            .map_err(Rejection::from)
+    }
+
+    /// Decodes a request, and records no failure in the metrics.
+    pub(crate) fn decode_message(
+        &self,
+        method: &MethodDescriptor,
+        request: Payload<'_>,
+    ) -> Result<AnyMessage, Status> {
+        decode_request(method, || (self.decode)(request))
     }
 
     fn run_chain(
         self: &Arc<Self>,
         interceptors: Option<&Interceptors>,
         context: Context,
-        request: Result<AnyMessage, Status>,
+        request: Result<AnyMessage, Rejection>,
         sink: S,
     ) -> HandlerFuture {
         let Some(interceptors) = interceptors.cloned() else {
             return match request {
                 Ok(request) => (self.call)(context, request, sink),
-                Err(status) => failed(status),
+                Err(rejection) => failed(rejection.status),
             };
         };
 
@@ -124,11 +134,12 @@ impl<S: Send + 'static> AnyHandler<S> {
 impl AnyHandler {
     /// Like [`run`](Self::run), for one request of a stream that was already admitted or refused.
     pub(crate) async fn run_decoded(
-        self: &Arc<Self>,
-        interceptors: Option<&Interceptors>,
+        self: Arc<Self>,
+        interceptors: Option<Interceptors>,
         context: Context,
-        request: Result<AnyMessage, Status>,
+        request: Result<AnyMessage, Rejection>,
     ) -> Result<AnyMessage, Status> {
+        let interceptors = interceptors.as_ref();
         let _permit = match interceptors.and_then(|chain| chain.semaphore(&context)) {
             Some(semaphore) if request.is_ok() => Some(acquire(semaphore, &context).await?),
             _ => None,
@@ -156,15 +167,18 @@ pub(crate) fn run_streaming(
     let admitted = Interceptors::admit(Some(&interceptors), &context);
     Box::pin(async move {
         let permit = match (admitted, interceptors.semaphore(&context)) {
-            (Ok(()), Some(semaphore)) => acquire(semaphore, &context).await.map(Some),
+            (Ok(()), Some(semaphore)) => {
+                let acquired = acquire(semaphore, &context).await;
+                acquired.map(Some).map_err(Rejection::from)
+            }
             (Ok(()), None) => Ok(None),
-            (Err(status), _) => Err(status),
+            (Err(rejection), _) => Err(rejection),
         };
 
         let request = match &permit {
             // Interceptors do not see the requests of a stream.
             Ok(_) => Ok(None),
-            Err(status) => Err(status.clone()),
+            Err(rejection) => Err(rejection.clone()),
         };
         let call = ServerCall::new(context, request);
         interceptors

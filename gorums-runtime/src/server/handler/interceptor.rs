@@ -7,6 +7,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use prost::Message;
+use tokio::sync::oneshot;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
@@ -26,10 +27,14 @@ use crate::util::{catch_panic, catch_panic_async, debug_fields};
 /// call first and its outcome last.
 ///
 /// An interceptor may reject or delay a call, modify its request and metadata, and inspect or
-/// replace its reply. It runs for every method and caller on both transports, including a system's
-/// calls to itself and a node's calls to its client. It also runs for unknown methods and for
-/// undecodable or [refused](Self::admit) requests, for which `next` returns the error. Requests
-/// over a size limit are rejected before any interceptor runs.
+/// replace its reply. It runs for every method of a replica and every caller on both transports,
+/// including a system's calls to itself and a node's calls to its client. It also runs for unknown
+/// methods and for undecodable or [refused](Self::admit) requests, for which `next` returns the
+/// error. Requests over a size limit are rejected before any interceptor runs.
+///
+/// The status service and the services of `gorums-store` and `gorums-openraft` are replicas, so
+/// members must pass a check like the one below too. Health, reflection and the services of
+/// [`add_service`](crate::server::Router::add_service) skip the interceptors.
 ///
 /// tower layers and tonic interceptors see HTTP requests instead, and a whole node stream is a
 /// single HTTP request. Per-call checks, such as authorization, therefore belong in a
@@ -40,25 +45,37 @@ use crate::util::{catch_panic, catch_panic_async, debug_fields};
 /// `Internal`.
 ///
 /// ```
-/// use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
+/// use gorums_runtime::interceptors::ServerInterceptor;
 /// use gorums_runtime::tonic::Status;
+/// use gorums_runtime::{Context, MethodDescriptor};
 ///
-/// /// Lets only calls with the right token through.
+/// /// Requires a token for making calls, and for receiving the server's calls.
 /// struct Token(&'static str);
 ///
-/// impl ServerInterceptor for Token {
-///     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
-///         let token = call.context().metadata().get("token");
-///         if token.is_none_or(|token| token != self.0) {
-///             return Err(Status::permission_denied(format!("{} needs a token", call.name())));
+/// impl Token {
+///     fn check(&self, context: &Context) -> Result<(), Status> {
+///         match context.metadata().get("token") {
+///             Some(token) if token == self.0 => Ok(()),
+///             _ => Err(Status::unauthenticated("the token is missing or wrong")),
 ///         }
-///         next.run(call).await
+///     }
+/// }
+///
+/// impl ServerInterceptor for Token {
+///     fn admit(&self, _: &MethodDescriptor, context: &Context) -> Result<(), Status> {
+///         self.check(context)
+///     }
+///
+///     fn admit_client(&self, context: &Context) -> Result<(), Status> {
+///         self.check(context)
 ///     }
 /// }
 /// # fn example(router: gorums_runtime::server::Router) -> gorums_runtime::Server {
 /// gorums_runtime::Server::new(router).intercept(Token("secret"))
 /// # }
 /// ```
+///
+/// The [guide](crate::guide::interceptors) has examples of [`intercept`](Self::intercept).
 ///
 /// # Replies
 ///
@@ -69,13 +86,41 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     /// Decides whether a call of `method` may be decoded. The default admits every call.
     ///
     /// A decoded request can take many times the memory of its bytes, so refuse unauthorized
-    /// callers here. All interceptors are asked before any of them intercepts the call. A refused
-    /// call still passes through them, without a request.
+    /// callers here. All interceptors are asked before any of them intercepts the call. They are
+    /// also asked for each message of a streaming `multicast`, but only once for an upload or a
+    /// reply stream.
+    ///
+    /// A refused call still passes through the interceptors, without a request. An answer that one
+    /// of them gives from a cache is discarded. Only this interceptor or an outer one can turn the
+    /// refusal into a reply, after `next` has returned it.
     ///
     /// # Errors
     ///
-    /// The status fails the call, and the handler does not run.
+    /// The status fails the call, and the handler does not run. Over plain gRPC, `Unauthenticated`
+    /// and `PermissionDenied` also end the stream of a streaming `multicast`, whose messages share
+    /// their metadata.
     fn admit(&self, _method: &MethodDescriptor, _context: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
+    /// Decides whether a client that [accepts calls](crate::ManagerBuilder::serve) joins the
+    /// server's [`Clients`](crate::server::Clients). The default admits every client, even if its
+    /// own calls are refused.
+    ///
+    /// It is called whenever such a client opens a node stream, so also after each reconnection.
+    /// To check connected clients again, set
+    /// [`max_connection_age`](crate::Server::max_connection_age).
+    ///
+    /// `context` has the client's address and certificates, and the stream's headers as its
+    /// metadata. Those include [`ManagerBuilder::metadata`](crate::ManagerBuilder::metadata), but
+    /// not the entries that client interceptors add to calls.
+    ///
+    /// # Errors
+    ///
+    /// The status refuses the stream, so the client's own calls on node streams fail too. The
+    /// client also finds the status in its [`connectivity`](crate::Manager::connectivity), and
+    /// retries with back-off.
+    fn admit_client(&self, _context: &Context) -> Result<(), Status> {
         Ok(())
     }
 
@@ -101,11 +146,30 @@ pub trait ServerInterceptor: Send + Sync + 'static {
 /// Placeholder descriptor for calls to unknown methods.
 pub(crate) static UNKNOWN: MethodDescriptor = MethodDescriptor::new("/unknown/Unknown");
 
+/// The reason why a call has no request for its handler.
+#[derive(Clone, Debug)]
+pub(crate) struct Rejection {
+    pub(crate) status: Status,
+    /// The position of the interceptor whose `admit` has refused the call, if one has.
+    refused_by: Option<usize>,
+}
+
+impl From<Status> for Rejection {
+    fn from(status: Status) -> Self {
+        Self {
+            status,
+            refused_by: None,
+        }
+    }
+}
+
 /// A dyn-compatible [`ServerInterceptor`].
 trait DynInterceptor: Send + Sync {
     fn check_served_methods(&self, methods: &[&str]);
 
     fn admit(&self, context: &Context) -> Result<(), Status>;
+
+    fn admit_client(&self, context: &Context) -> Result<(), Status>;
 
     fn intercept<'a>(
         &'a self,
@@ -121,6 +185,10 @@ impl<I: ServerInterceptor> DynInterceptor for I {
 
     fn admit(&self, context: &Context) -> Result<(), Status> {
         ServerInterceptor::admit(self, context.method(), context)
+    }
+
+    fn admit_client(&self, context: &Context) -> Result<(), Status> {
+        ServerInterceptor::admit_client(self, context)
     }
 
     fn intercept<'a>(
@@ -198,18 +266,36 @@ impl Interceptors {
     }
 
     /// Asks the chain, if there is one, whether the request of a call may be decoded.
-    pub(crate) fn admit(chain: Option<&Self>, context: &Context) -> Result<(), Status> {
-        let Some(Self(chain)) = chain else {
-            return Ok(());
-        };
+    pub(crate) fn admit(chain: Option<&Self>, context: &Context) -> Result<(), Rejection> {
+        match chain {
+            Some(chain) => chain.ask_all(context, |interceptor| interceptor.admit(context)),
+            None => Ok(()),
+        }
+    }
 
-        let outcome = catch_panic(|| {
-            for interceptor in &chain.interceptors {
-                interceptor.admit(context)?;
-            }
-            Ok(())
-        });
-        outcome.unwrap_or_else(|panic| Err(panicked_before_handler(context.method(), &panic)))
+    /// Asks the chain whether the server may call the client that is opening a node stream.
+    pub(crate) fn admit_client(&self, context: &Context) -> Result<(), Status> {
+        self.ask_all(context, |interceptor| interceptor.admit_client(context))
+            .map_err(|rejection| rejection.status)
+    }
+
+    /// Applies `ask` to each interceptor, until one refuses or panics.
+    fn ask_all(
+        &self,
+        context: &Context,
+        ask: impl Fn(&dyn DynInterceptor) -> Result<(), Status>,
+    ) -> Result<(), Rejection> {
+        for (position, interceptor) in self.0.interceptors.iter().enumerate() {
+            let status = match catch_panic(|| ask(&**interceptor)) {
+                Ok(Ok(())) => continue,
+                Ok(Err(status)) => status,
+                Err(panic) => panicked_before_handler(context.method(), &panic),
+            };
+
+            let refused_by = Some(position);
+            return Err(Rejection { status, refused_by });
+        }
+        Ok(())
     }
 
     /// Runs `call` through the chain and then `handler`, whose request is `None` for a
@@ -226,7 +312,14 @@ impl Interceptors {
             Err(status) => failed(status),
         });
 
-        let reply = context.scope(self.run(call, innermost)).await?;
+        let reply = match call.refusal() {
+            Some((position, refusal)) => {
+                // Boxed, so that the futures of admitted calls stay small.
+                let refused = self.run_refused(position, refusal, call, innermost);
+                context.scope(refused.boxed()).await?
+            }
+            None => context.scope(self.run(call, innermost)).await?,
+        };
         reply
             .check_type(output)
             .map_err(|_| wrong_type("reply", context.method()))
@@ -264,6 +357,60 @@ impl Interceptors {
         };
         next.run(call).await
     }
+
+    /// Runs a call that the interceptor at `position` has refused, so that no other one can answer
+    /// it from a cache.
+    async fn run_refused(
+        self,
+        position: usize,
+        refusal: Status,
+        call: ServerCall,
+        handler: Handler,
+    ) -> Result<AnyMessage, Status> {
+        let chain = self.clone();
+        let inner_refusal = refusal.clone();
+        // The inner interceptors can only change the error that `next` has returned.
+        let inner: Handler = Box::new(move |call| {
+            Box::pin(async move {
+                let inner = &chain.0.interceptors[position + 1..];
+                match run_to(inner, handler, call).await {
+                    (Err(status), Handled::Yes) => Err(status),
+                    _ => Err(inner_refusal),
+                }
+            })
+        });
+
+        let outer = &self.0.interceptors[..=position];
+        match run_to(outer, inner, call).await {
+            (Ok(_), Handled::No) => Err(refusal),
+            (outcome, _) => outcome,
+        }
+    }
+}
+
+/// Whether a call has passed through all interceptors and reached their handler.
+enum Handled {
+    Yes,
+    No,
+}
+
+/// Runs `call` through `interceptors` towards `handler`.
+async fn run_to(
+    interceptors: &[Arc<dyn DynInterceptor>],
+    handler: Handler,
+    call: ServerCall,
+) -> (Result<AnyMessage, Status>, Handled) {
+    let (report, mut reached) = oneshot::channel();
+    let next = Next {
+        rest: interceptors,
+        handler: Box::new(|call| {
+            let _ = report.send(Handled::Yes);
+            handler(call)
+        }),
+    };
+
+    let outcome = next.run(call).await;
+    (outcome, reached.try_recv().unwrap_or(Handled::No))
 }
 
 pub(super) fn wrong_type(what: &str, method: &MethodDescriptor) -> Status {
@@ -283,11 +430,11 @@ pub struct ServerCall {
     method: Option<&'static MethodDescriptor>,
     /// `None` for a request stream. An error if the method is unknown, or the request is refused or
     /// cannot be decoded.
-    request: Result<Option<AnyMessage>, Status>,
+    request: Result<Option<AnyMessage>, Rejection>,
 }
 
 impl ServerCall {
-    pub(super) fn new(context: Context, request: Result<Option<AnyMessage>, Status>) -> Self {
+    pub(super) fn new(context: Context, request: Result<Option<AnyMessage>, Rejection>) -> Self {
         let method = context.method();
         Self {
             context,
@@ -302,7 +449,7 @@ impl ServerCall {
         Self {
             name: name.into(),
             method: None,
-            ..Self::new(context, Err(rejection))
+            ..Self::new(context, Err(rejection.into()))
         }
     }
 
@@ -351,7 +498,14 @@ impl ServerCall {
 
     /// Returns the handler's arguments, or the error that prevents it from running.
     pub(crate) fn into_parts(self) -> Result<(Context, Option<AnyMessage>), Status> {
-        Ok((self.context, self.request?))
+        let request = self.request.map_err(|rejection| rejection.status)?;
+        Ok((self.context, request))
+    }
+
+    /// Returns the position and the status of the interceptor that has refused the call, if any.
+    fn refusal(&self) -> Option<(usize, Status)> {
+        let rejection = self.request.as_ref().err()?;
+        Some((rejection.refused_by?, rejection.status.clone()))
     }
 }
 

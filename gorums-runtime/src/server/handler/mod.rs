@@ -18,7 +18,7 @@ mod timing;
 pub use context::Context;
 pub(crate) use erased::{AnyHandler, run_streaming};
 pub(crate) use future::{HandlerFuture, erase, failed};
-pub(crate) use interceptor::{Interceptors, UNKNOWN};
+pub(crate) use interceptor::{Interceptors, Rejection, UNKNOWN};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
 pub use reply::ReplySink;
 pub(crate) use reply::{

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
 use bytes::Bytes;
+use futures::{Stream, stream};
 use http::HeaderMap;
 use http_body::{Body as _, Frame};
 use tonic::body::Body;
@@ -124,6 +125,19 @@ impl RequestStream {
     /// Returns the stream of decoded requests for the handler of `M`.
     pub(crate) fn decode<M: Method>(&self) -> Streaming<M::Request> {
         relay::requests::<M>(self.messages())
+    }
+
+    /// Returns the requests without decoding them. Do not poll the stream after an error.
+    pub(crate) fn encoded(&self) -> impl Stream<Item = Result<Bytes, Status>> + Unpin + use<> {
+        let mut messages = self.messages();
+        stream::poll_fn(move |cx| {
+            Poll::Ready(match ready!(messages.poll_frame(cx)) {
+                // The trailers end the stream.
+                Some(Ok(frame)) => frame.into_data().ok().map(Ok),
+                Some(Err(status)) => Some(Err(status)),
+                None => None,
+            })
+        })
     }
 
     fn messages(&self) -> Messages {

@@ -3,7 +3,6 @@
 use std::any::TypeId;
 use std::sync::Arc;
 
-use futures::{StreamExt, TryStreamExt};
 use prost::Message;
 use tonic::{Status, Streaming};
 
@@ -73,12 +72,8 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
     {
         let handler = self.unary_handler(function, Ok);
-        self.table.one_way_stream(
-            &M::DESCRIPTOR,
-            handler,
-            |input| input.decode::<M>().map_ok(AnyMessage::new).boxed(),
-            empty_reply::<M>,
-        );
+        self.table
+            .one_way_stream(&M::DESCRIPTOR, handler, empty_reply::<M>);
         self
     }
 

@@ -4,6 +4,7 @@ mod groups;
 mod handlers;
 #[cfg(feature = "health")]
 mod health;
+mod message_stream;
 mod replica;
 mod router;
 mod shutdown;

@@ -130,7 +130,8 @@ impl<S> ReplicaServer<S> {
     ///
     /// Each message of a streaming `multicast` has its own timeout. Over plain gRPC, a message that
     /// exceeds it counts as [lost](crate::Node::lost_messages), and a standard gRPC client gets the
-    /// error at the end of its stream.
+    /// error at the end of its stream. The next message then waits for the handler, unless that
+    /// has [released](crate::Context::release) it or the method is `concurrent`.
     ///
     /// ```
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
