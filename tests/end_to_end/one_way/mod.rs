@@ -5,5 +5,6 @@ mod generated;
 mod handlers;
 mod lost_messages;
 mod many_messages;
+mod message_streams;
 mod multicast_stream;
 mod receipts;

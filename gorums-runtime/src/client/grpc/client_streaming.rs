@@ -1,7 +1,6 @@
 //! Client-streaming RPCs to one node.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -12,6 +11,7 @@ use tonic::client::GrpcService;
 use tonic::{Code, Status};
 
 use super::headers::RequestHead;
+use super::progress::{Progress, invalid_report};
 use super::response::{replies, reply};
 use crate::client::node_state::NodeInfo;
 use crate::client::options::ManagerOptions;
@@ -43,9 +43,7 @@ pub(crate) struct MessageStreams {
 struct MessageStream {
     head: Arc<RequestHead>,
     queue: Arc<Queue>,
-    /// The number of messages that the node has reported as handled or failed. Its final answer
-    /// confirms the others.
-    settled: AtomicUsize,
+    progress: Mutex<Progress>,
     ended: CancellationToken,
 }
 
@@ -53,8 +51,19 @@ impl MessageStream {
     /// Returns the numbers of unconfirmed messages that have been sent, and that are still queued.
     fn unconfirmed(&self) -> (usize, usize) {
         let (sent, queued) = self.queue.one_way();
-        let settled = self.settled.load(Ordering::Relaxed);
+        let settled = self.progress.lock().settled();
         (sent.saturating_sub(settled), queued)
+    }
+
+    /// Returns whether the node has finished handling all messages.
+    fn is_idle(&self) -> bool {
+        let (sent, queued) = self.queue.one_way();
+        self.progress.lock().has_finished(sent + queued)
+    }
+
+    /// Returns whether a new stream would delay no message that this one can deliver.
+    fn is_replaceable(&self) -> bool {
+        self.is_idle() || self.progress.lock().has_stale_credentials()
     }
 }
 
@@ -88,6 +97,11 @@ impl MessageStreams {
             .rposition(|stream| stream.head.has_same_handler(&head))
         {
             let stream = &streams[index];
+            // Only a new stream can carry new metadata, such as a fresh token.
+            if head.supersedes(&stream.head) && stream.is_replaceable() {
+                stream.queue.close();
+            }
+
             if let Some(had_capacity) = stream.queue.push_one_way(frame, call_id, notifier.clone())
             {
                 let queue = Arc::clone(&stream.queue);
@@ -95,7 +109,7 @@ impl MessageStreams {
                 return Ok((queue, had_capacity));
             }
             // That stream is closed, so a new one must follow it.
-            previous = Some(stream.ended.clone());
+            previous = (!stream.is_idle()).then(|| stream.ended.clone());
         }
 
         streams.retain(|stream| !stream.ended.is_cancelled());
@@ -113,7 +127,7 @@ impl MessageStreams {
         let stream = Arc::new(MessageStream {
             head,
             queue: Arc::clone(&queue),
-            settled: AtomicUsize::new(0),
+            progress: Mutex::default(),
             ended: CancellationToken::new(),
         });
         streams.push(Arc::clone(&stream));
@@ -188,7 +202,12 @@ impl StreamTask {
 
     /// Reports the messages that fail at the server, until the server ends the stream.
     async fn answer(&self, channels: &Channels) -> Result<(), Status> {
-        let MessageStream { head, queue, .. } = &*self.stream;
+        let MessageStream {
+            head,
+            queue,
+            progress,
+            ..
+        } = &*self.stream;
         let body = QueueBody::new(Arc::clone(queue), queue.stream());
         let (response, _) = head.send(channels, Body::new(body)).await?;
         if !response.headers().contains_key(FAILURES) {
@@ -196,26 +215,12 @@ impl StreamTask {
         }
 
         let mut reports = replies(response, head).await?;
-        let mut handled: usize = 0;
-        let mut failed = 0;
         while let Some(report) = reports.message().await? {
             let status = RpcStatus::decode_status(&report).map_err(|_| invalid_report())?;
-            let is_failure = status.code() != Code::Ok;
-            if is_failure {
-                failed += 1;
-            } else {
-                // An OK report carries the total number of handled messages.
-                handled = status.message().parse().map_err(|_| invalid_report())?;
-            }
-
-            let settled = handled.saturating_add(failed);
             let (sent, _queued) = queue.one_way();
-            if settled > sent {
-                return Err(invalid_report());
-            }
-            self.stream.settled.store(settled, Ordering::Relaxed);
+            progress.lock().record(&status, sent)?;
 
-            if is_failure {
+            if status.code() != Code::Ok {
                 self.info.record_loss(1);
                 self.info.record_refusal(status);
             }
@@ -253,10 +258,6 @@ impl Drop for StreamTask {
             self.fail(self.info.ended());
         }
     }
-}
-
-fn invalid_report() -> Status {
-    Status::internal("the node sent an invalid failure report")
 }
 
 /// Sends `requests` over `channel`, and returns the encoded reply. Dropping the future cancels the

@@ -4,6 +4,7 @@
 mod client_streaming;
 mod encode;
 mod headers;
+mod progress;
 mod request;
 mod response;
 mod stragglers;

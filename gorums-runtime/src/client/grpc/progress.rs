@@ -1,0 +1,83 @@
+//! The node's reports on the messages of a streaming multicast.
+
+use tokio::time::Instant;
+use tonic::{Code, Status};
+
+use crate::wire::RECEIPT_DELAY;
+
+/// The progress of one message stream, according to the node's failures and receipts.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    handled: usize,
+    failed: usize,
+    /// The code of the latest report.
+    last_code: Option<Code>,
+    /// The time of the first `PermissionDenied` after the latest receipt.
+    denied_since: Option<Instant>,
+    has_stale_credentials: bool,
+}
+
+impl Progress {
+    /// Records a report on a stream that has `sent` that many messages.
+    ///
+    /// # Errors
+    ///
+    /// If the report is malformed, or covers an unsent message.
+    pub(super) fn record(&mut self, report: &Status, sent: usize) -> Result<(), Status> {
+        let mut handled = self.handled;
+        let mut failed = self.failed;
+        match report.code() {
+            // A receipt carries the total number of handled messages.
+            Code::Ok => handled = report.message().parse().map_err(|_| invalid_report())?,
+            _ => failed += 1,
+        }
+        if handled.saturating_add(failed) > sent {
+            return Err(invalid_report());
+        }
+
+        self.handled = handled;
+        self.failed = failed;
+        self.last_code = Some(report.code());
+        self.check_credentials(report.code());
+        Ok(())
+    }
+
+    fn check_credentials(&mut self, code: Code) {
+        match code {
+            Code::Ok => {
+                self.denied_since = None;
+                self.has_stale_credentials = false;
+            }
+            Code::Unauthenticated => self.has_stale_credentials = true,
+            // This code may concern a single message. The node would have sent a receipt by now if
+            // it had accepted another one.
+            Code::PermissionDenied => {
+                let denied_since = self.denied_since.get_or_insert_with(Instant::now);
+                self.has_stale_credentials = denied_since.elapsed() > 2 * RECEIPT_DELAY;
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the number of handled and failed messages. The node's final answer confirms the
+    /// others.
+    pub(super) fn settled(&self) -> usize {
+        self.handled + self.failed
+    }
+
+    /// Returns whether the handlers of all `messages` have ended. Without a report, the stream may
+    /// still be waiting for its predecessor. After a timeout, the handler may still be running.
+    pub(super) fn has_finished(&self, messages: usize) -> bool {
+        let has_ended = |code| code != Code::DeadlineExceeded;
+        self.settled() == messages && self.last_code.is_some_and(has_ended)
+    }
+
+    /// Returns whether the node refuses every message with the stream's metadata.
+    pub(super) fn has_stale_credentials(&self) -> bool {
+        self.has_stale_credentials
+    }
+}
+
+pub(super) fn invalid_report() -> Status {
+    Status::internal("the node sent an invalid failure report")
+}
