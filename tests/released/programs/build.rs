@@ -1,5 +1,6 @@
 //! Generates the releases' protos with the current generator.
 
 fn main() -> Result<(), gorums_build::Error> {
-    gorums_build::compile_protos("../3c6bb9ef/proto/ticker.proto")
+    gorums_build::compile_protos("../3c6bb9ef/proto/ticker.proto")?;
+    gorums_build::compile_protos("../497b0b53/proto/journal.proto")
 }
