@@ -64,11 +64,14 @@ pub enum StoreError {
         /// The expected owner.
         owner: Box<Owner>,
     },
-    /// The file is empty or outdated: another member has recorded a run that it lacks.
+    /// The file is empty or outdated: another member has recorded a run that it lacks. The witness
+    /// reports the same if its own file is from an earlier cluster with the same name.
     #[error(
-        "{} is not the latest state of member {}: {witness}. Restore the latest file if you have it. Otherwise {}\n\
+        "{} is not the latest state of member {}: {witness}.\n\
+         First check that member {} uses the right directory, because a file from an earlier cluster with the same name causes this error too.\n\
+         If that directory is right, restore this member's latest file if you have it. Otherwise {}\n\
          If you have just restored all members from a backup, instead check that both this member and member {} use their restored files.",
-        path.display(), owner.member, owner.replacement, witness.0
+        path.display(), owner.member, witness.0, owner.replacement, witness.0
     )]
     Lost {
         /// The file's path.
