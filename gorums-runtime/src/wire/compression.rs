@@ -36,7 +36,7 @@ const MAX_ZSTD_WINDOW_LOG: u32 = 21;
 /// A compression algorithm that is compiled in.
 #[derive(Debug)]
 pub(crate) struct Algorithm {
-    encoding: CompressionEncoding,
+    pub(crate) encoding: CompressionEncoding,
     name: &'static str,
     /// The key of the field that carries the compressed payload.
     key: u8,

@@ -24,6 +24,7 @@ use crate::server::handler::{Context, Interceptors, ServerShared, UNKNOWN};
 use crate::server::peer::address;
 use crate::server::stream::StreamHandler;
 use crate::util::debug_fields;
+use crate::wire::Algorithm;
 
 /// A marker type for a service. Generated code implements it.
 pub trait ServiceName: 'static {
@@ -66,6 +67,8 @@ pub(crate) struct Replica {
     plain: Arc<PlainHandlers>,
     pub(super) on_stream: Arc<[(&'static MethodDescriptor, StreamHandler)]>,
     pub(crate) options: ServiceOptions,
+    /// Whether plain gRPC requests may have any encoding, whatever `options` accept.
+    accepts_any_encoding: bool,
     /// The encoded descriptors of the service, for reflection.
     pub(super) descriptor_set: Option<Bytes>,
     /// The router's state, or the defaults if there is no router.
@@ -112,6 +115,7 @@ impl<S> ReplicaServer<S> {
             plain: Arc::new(plain),
             on_stream: on_stream.into(),
             options: ServiceOptions::default(),
+            accepts_any_encoding: false,
             descriptor_set: None,
             shared: Arc::default(),
         };
@@ -166,6 +170,17 @@ impl<S> ReplicaServer<S> {
         self
     }
 
+    /// Accepts every encoding that is compiled in, over plain gRPC only. For the services of
+    /// gorums-rs itself, which are called through the user's manager and cannot see its settings.
+    ///
+    /// A node stream needs no such help, because its client compresses only for a server that has
+    /// agreed. Agreeing there would also affect the user's services.
+    #[doc(hidden)]
+    pub fn accept_any_encoding(mut self) -> Self {
+        self.inner.accepts_any_encoding = true;
+        self
+    }
+
     /// Compresses replies with `encoding` for clients that accept it. By default, replies are not
     /// compressed. Requires the `gzip` or `zstd` feature.
     ///
@@ -200,7 +215,7 @@ impl Replica {
         };
 
         let shared = Arc::clone(&self.shared);
-        let answer = handler.answer(method, reply_size, request, self.options, &shared);
+        let answer = handler.answer(method, reply_size, request, self.plain_options(), &shared);
         let limit = shared.max_message_size.for_requests(method);
 
         Box::pin(async move {
@@ -210,6 +225,17 @@ impl Replica {
             shared.instance.add_to(response.headers_mut());
             Ok(response)
         })
+    }
+
+    /// Returns the options of a plain gRPC call.
+    fn plain_options(&self) -> ServiceOptions {
+        let mut options = self.options;
+        if self.accepts_any_encoding {
+            for algorithm in Algorithm::matching(|_| true) {
+                options.accept_compressed.enable(algorithm.encoding);
+            }
+        }
+        options
     }
 
     /// Rejects a call to an unknown method.
