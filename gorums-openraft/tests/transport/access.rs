@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use gorums_runtime::interceptors::AllowedPeers;
 use gorums_runtime::metrics::Metrics;
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::tonic::Code;
@@ -13,6 +14,7 @@ use rcgen::{
 
 use crate::Result;
 use crate::cluster::{Cluster, Setup, TIMEOUT, call_each_method, raw_client};
+use crate::types::Command;
 
 const CLIENT: u32 = 5;
 
@@ -103,4 +105,46 @@ async fn member_follows_an_unknown_leader_that_proves_its_id() -> Result {
     cluster.add_learner(2, 2).await?;
     assert_eq!(cluster.get(2).await?, "first");
     Ok(())
+}
+
+/// Starts a group under a CA, and removes member 3, whose process keeps running.
+async fn remove_third_member(cluster: Cluster) -> Result<Cluster> {
+    let members = credentials(false)?;
+    let cluster = cluster
+        .rare_heartbeats()
+        .configure(move |id, builder| builder.tls(members[id as usize - 1].clone()))
+        .three_voters(Setup::default())
+        .await?;
+    cluster.put(3, "as a member").await?;
+
+    cluster.set_voters([1, 2]).await?;
+    cluster.put(2, "without 3").await?;
+    cluster.system(1).remove_member(3)?;
+    cluster.system(2).remove_member(3)?;
+    Ok(cluster)
+}
+
+#[tokio::test(start_paused = true)]
+async fn allowed_peers_stops_the_writes_of_a_removed_member() -> Result {
+    let unguarded = remove_third_member(Cluster::new()).await?;
+    unguarded.put(3, "after the removal").await?;
+    assert_eq!(unguarded.get(2).await?, "after the removal");
+    for id in unguarded.running() {
+        unguarded.kill(id).await?;
+    }
+
+    let guarded = Cluster::new()
+        .configure_router(|router| router.intercept(AllowedPeers::members().of("raft.Raft")));
+    let guarded = remove_third_member(guarded).await?;
+    let command = Command::Text("after the removal".to_owned());
+    let refusal = guarded.write(3, command).await.err().ok_or("no refusal")?;
+    assert_eq!(refusal.code(), Code::PermissionDenied);
+    assert_eq!(guarded.get(2).await?, "without 3");
+
+    // A new member can still join.
+    let setup = Setup::listing([(1, 1), (2, 2), (4, 4)]);
+    guarded.start(4, &setup).await?;
+    guarded.add_learner(4, 4).await?;
+    guarded.set_voters([1, 2, 4]).await?;
+    guarded.put(4, "as a new member").await
 }

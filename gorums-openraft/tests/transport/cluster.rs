@@ -104,6 +104,7 @@ pub(crate) struct Cluster<S = InMemory> {
     group: u64,
     codec: S,
     configure: Rc<dyn Fn(u64, SystemBuilder) -> SystemBuilder>,
+    configure_router: fn(Router) -> Router,
     processes: Rc<RefCell<BTreeMap<u64, Process>>>,
     /// Keyed by the node id, then the group.
     disks: Rc<RefCell<BTreeMap<(u64, u64), Storage>>>,
@@ -128,6 +129,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
             group: GROUP,
             codec,
             configure: Rc::new(|_, builder| builder),
+            configure_router: |router| router,
             processes: Rc::default(),
             disks: Rc::default(),
         }
@@ -146,6 +148,11 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         configure: impl Fn(u64, SystemBuilder) -> SystemBuilder + 'static,
     ) -> Self {
         self.configure = Rc::new(configure);
+        self
+    }
+
+    pub(crate) fn configure_router(mut self, configure: fn(Router) -> Router) -> Self {
+        self.configure_router = configure;
         self
     }
 
@@ -220,7 +227,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
             )
         };
 
-        let router = Router::new().add_replica(service);
+        let router = (self.configure_router)(Router::new()).add_replica(service);
         let running = system.serve(router.add_replica(system.status_service()))?;
         let process = Process {
             host,

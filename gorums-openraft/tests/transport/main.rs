@@ -10,6 +10,7 @@ mod messages;
 mod network;
 mod outages;
 mod readme;
+mod settings;
 mod snapshots;
 mod storage;
 mod types;

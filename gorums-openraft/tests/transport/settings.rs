@@ -1,0 +1,136 @@
+//! The Raft and status services, under the settings of a user's manager and server.
+
+use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, ServerInterceptor};
+use gorums_runtime::server::Router;
+use gorums_runtime::status::ClusterStatus;
+use gorums_runtime::tonic::Status;
+use gorums_runtime::tonic::codec::CompressionEncoding::{Gzip, Zstd};
+use gorums_runtime::tonic::metadata::MetadataValue;
+use gorums_runtime::{Context, ManagerBuilder, MethodDescriptor, Transport};
+use tokio::time::sleep;
+
+use crate::cluster::{Cluster, Setup};
+use crate::{Result, SECOND};
+
+const TRANSPORTS: [Transport; 2] = [Transport::NodeStream, Transport::Grpc];
+
+const SMALL_MESSAGE_BYTES: usize = 4096;
+
+/// An interceptor that adds a token at a client, and demands the token at a server.
+struct Token;
+
+impl ClientInterceptor for Token {
+    fn start(
+        &self,
+        call: &mut ClientCall<'_>,
+    ) -> std::result::Result<Option<Box<dyn CallWatch>>, Status> {
+        let token = MetadataValue::from_static("secret");
+        call.metadata_mut().insert("token", token);
+        Ok(None)
+    }
+}
+
+impl ServerInterceptor for Token {
+    fn admit(&self, _: &MethodDescriptor, context: &Context) -> std::result::Result<(), Status> {
+        if context.metadata().contains_key("token") {
+            return Ok(());
+        }
+        Err(Status::permission_denied("the call needs a token"))
+    }
+}
+
+/// Sends a snapshot, entries, a forwarded write, votes and a status query on both transports.
+async fn check_all_calls(
+    configure_manager: fn(ManagerBuilder) -> ManagerBuilder,
+    configure_router: fn(Router) -> Router,
+) -> Result {
+    for transport in TRANSPORTS {
+        let configure = move |manager| configure_manager(manager).transport(transport);
+        let cluster = Cluster::new()
+            .rare_heartbeats()
+            .configure(move |_, system| system.manager(configure))
+            .configure_router(configure_router)
+            .one_voter(Setup::default())
+            .await?;
+
+        let text = "a".repeat(SMALL_MESSAGE_BYTES / 2);
+        for _ in 0..4 {
+            cluster.put(1, &text).await?;
+        }
+        cluster.compact(1).await?;
+        cluster.add_learner(2, 2).await?;
+        sleep(SECOND).await;
+
+        let operator = configure(cluster.client()).connect().await?;
+        let status = ClusterStatus::query(&operator.configuration(), SECOND).await;
+        assert!(status.is_healthy(), "{transport:?}: {status}");
+
+        cluster.grow().await?;
+        cluster.put(2, &text).await?;
+        cluster.kill(1).await?;
+        sleep(5 * SECOND).await;
+        cluster.put(3, "last").await?;
+        assert_eq!(cluster.records(2).await?.len(), 7, "{transport:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn services_work_with_the_managers_compression() -> Result {
+    check_all_calls(
+        |manager| manager.send_compressed(Gzip).accept_compressed(Gzip),
+        |router| router,
+    )
+    .await?;
+    check_all_calls(|manager| manager.send_compressed(Zstd), |router| router).await
+}
+
+#[tokio::test(start_paused = true)]
+async fn services_work_with_a_small_message_size() -> Result {
+    check_all_calls(
+        |manager| manager.max_message_size(SMALL_MESSAGE_BYTES),
+        |router| router.max_message_size(SMALL_MESSAGE_BYTES),
+    )
+    .await
+}
+
+#[tokio::test(start_paused = true)]
+async fn services_work_with_a_token_that_the_members_have() -> Result {
+    check_all_calls(
+        |manager| manager.intercept(Token),
+        |router| router.intercept(Token),
+    )
+    .await
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_shows_a_token_that_the_members_lack() -> Result {
+    for transport in TRANSPORTS {
+        let cluster = Cluster::new()
+            .configure(move |_, system| system.manager(|manager| manager.transport(transport)))
+            .configure_router(|router| router.intercept(Token))
+            .one_voter(Setup::default())
+            .await?;
+        cluster.add_learner(2, 2).await?;
+        sleep(SECOND).await;
+
+        let operator = cluster.client().intercept(Token).connect().await?;
+        let status = ClusterStatus::query(&operator.configuration(), SECOND).await;
+        let report = status.to_string();
+        assert!(report.contains("the call needs a token"), "{report}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_shows_a_snapshot_that_exceeds_only_the_servers_limit() -> Result {
+    let cluster = Cluster::new()
+        .rare_heartbeats()
+        .configure_router(|router| router.max_message_size(SMALL_MESSAGE_BYTES))
+        .one_voter(Setup::default())
+        .await?;
+    cluster.put(1, &"a".repeat(2 * SMALL_MESSAGE_BYTES)).await?;
+    cluster.compact(1).await?;
+    cluster.add_learner(2, 2).await?;
+    cluster.assert_problem("cannot replicate to node 2").await
+}
