@@ -13,12 +13,17 @@ use crate::Result;
 use crate::suite::Suite;
 
 /// The releases that can run the workloads, oldest first.
-pub(crate) const RELEASES: [Release; 4] = [
+pub(crate) const RELEASES: [Release; 5] = [
     Release("73e1716e"),
     Release("2f6c8fcc"),
     Release("c002395c"),
     Release("3c6bb9ef"),
+    Release("497b0b53"),
 ];
+
+/// The index of 497b0b53 in [`RELEASES`]. From this release on, a file omits the records that equal
+/// those of the previous release.
+const FIRST_SHARING: usize = 4;
 
 /// The seeds that [`Release::record`] checks in.
 const RECORDED_SEEDS: Range<u64> = 0..1000;
@@ -45,7 +50,7 @@ impl Release {
         if seeds.clone().any(|seed| !records.contains_key(&seed)) {
             records.extend(self.read(suite, &cache).unwrap_or_default());
             self.complete(suite, &mut records, seeds.clone())?;
-            fs::write(cache, self.format(suite, &records)?)?;
+            self.write(suite, &cache, &records)?;
         }
         Ok(seeds.map(|seed| records[&seed].clone()).collect())
     }
@@ -56,7 +61,7 @@ impl Release {
         let path = self.checked_in(suite);
         let mut records = self.read(suite, &path).unwrap_or_default();
         self.complete(suite, &mut records, RECORDED_SEEDS)?;
-        Ok(fs::write(path, self.format(suite, &records)?)?)
+        self.write(suite, &path, &records)
     }
 
     /// Runs `seeds` from the first one that `records` lacks.
@@ -71,18 +76,60 @@ impl Release {
         root().join(format!("tests/released/{self}/{suite}.txt"))
     }
 
+    /// Returns the release whose records this one shares.
+    fn base(self) -> Option<Self> {
+        let position = RELEASES.iter().position(|release| *release == self)?;
+        (position >= FIRST_SHARING).then(|| RELEASES[position - 1])
+    }
+
+    /// Returns the records that this release's files need not repeat.
+    fn base_records(self, suite: Suite) -> Result<Records> {
+        let Some(base) = self.base() else {
+            return Ok(Records::new());
+        };
+
+        let records = base.read(suite, &base.checked_in(suite));
+        records.map_err(|error| format!("the shared records of {base}: {error}").into())
+    }
+
     fn read(self, suite: Suite, path: &Path) -> Result<Records> {
         let text = fs::read_to_string(path)?;
-        let records = parse(text.lines().skip(1))?;
-        if !text.lines().eq(self.format(suite, &records)?.lines()) {
+        self.verify(suite, &text, &self.base_records(suite)?)
+    }
+
+    /// Returns all records of the file `text`, including the shared ones, if its checksum is right.
+    fn verify(self, suite: Suite, text: &str, base_records: &Records) -> Result<Records> {
+        let mut records = base_records.clone();
+        records.extend(parse(text.lines().skip(1))?);
+
+        let expected = self.format(suite, &records, base_records)?;
+        if !text.lines().eq(expected.lines()) {
             return Err("the records were edited, or the workloads have changed".into());
         }
         Ok(records)
     }
 
-    /// Returns the text of a file. Its checksum ties the records to their commit and program.
-    fn format(self, suite: Suite, records: &Records) -> Result<String> {
-        let lines = String::from_iter(records.values().map(|record| format!("{record}\n")));
+    fn write(self, suite: Suite, path: &Path, records: &Records) -> Result<()> {
+        let text = self.format(suite, records, &self.base_records(suite)?)?;
+        Ok(fs::write(path, text)?)
+    }
+
+    /// Returns the text of a file, which omits the records that equal those in `base_records`.
+    fn format(self, suite: Suite, records: &Records, base_records: &Records) -> Result<String> {
+        let checksum = self.checksum(suite, records)?;
+        let mut header = format!("# Recorded from {self}; do not edit. Checksum: {checksum:032x}");
+        if let Some(base) = self.base() {
+            header += &format!(". Omitted seeds have the records of {base}.");
+        }
+
+        let is_own = |record: &&Record| base_records.get(&record.seed) != Some(record);
+        let lines = to_lines(records.values().filter(is_own));
+        Ok(format!("{header}\n{lines}"))
+    }
+
+    /// Returns a checksum that ties the records, also the shared ones, to their commit and program.
+    fn checksum(self, suite: Suite, records: &Records) -> Result<u128> {
+        let lines = to_lines(records.values());
 
         // A new version of fastrand could draw other workloads from the same code.
         let mut hashed = format!("{self}{lines}{}", suite.first_workload());
@@ -92,10 +139,7 @@ impl Release {
             hashed.extend(code.flat_map(str::split_whitespace));
         }
 
-        let checksum = XxHash3_128::oneshot(hashed.as_bytes());
-        Ok(format!(
-            "# Recorded from {self}; do not edit. Checksum: {checksum:032x}\n{lines}"
-        ))
+        Ok(XxHash3_128::oneshot(hashed.as_bytes()))
     }
 
     /// Runs the current workloads on the release's crates and locked dependencies.
@@ -191,6 +235,10 @@ fn program_files(suite: Suite) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
+fn to_lines<'a>(records: impl Iterator<Item = &'a Record>) -> String {
+    records.map(|record| format!("{record}\n")).collect()
+}
+
 fn parse<'a>(lines: impl Iterator<Item = &'a str>) -> Result<Records> {
     lines
         .map(|line| line.parse().map(|it: Record| (it.seed, it)))
@@ -215,4 +263,61 @@ fn package(suite: Suite) -> PathBuf {
 
 fn scratch() -> PathBuf {
     root().join("target/released")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SUITE: Suite = Suite::StreamWorkloads;
+    const RELEASE: Release = RELEASES[FIRST_SHARING];
+
+    const BASE: &str = "0 0/10/10/0\n1 0/20/20/0\n2 0/30/30/0";
+
+    /// Seed 1 differs from [`BASE`] by a millisecond, and seed 3 is new.
+    const MEASURED: &str = "0 0/10/10/0\n1 0/20/21/0\n2 0/30/30/0\n3 0/40/40/0";
+
+    fn records(text: &str) -> Records {
+        parse(text.lines()).expect("records")
+    }
+
+    fn file() -> Result<String> {
+        RELEASE.format(SUITE, &records(MEASURED), &records(BASE))
+    }
+
+    #[track_caller]
+    fn assert_rejected(text: &str, base: &str) {
+        let result = RELEASE.verify(SUITE, text, &records(base));
+        let error = result.expect_err("a wrong checksum").to_string();
+        assert!(error.contains("were edited"), "{error}");
+    }
+
+    #[test]
+    fn file_omits_equal_records_and_yields_all() -> Result<()> {
+        let text = file()?;
+        let lines = Vec::from_iter(text.lines().skip(1));
+        assert_eq!(lines, ["1 0/20/21/0", "3 0/40/40/0"]);
+
+        let verified = RELEASE.verify(SUITE, &text, &records(BASE))?;
+        assert_eq!(verified, records(MEASURED));
+        Ok(())
+    }
+
+    #[test]
+    fn changed_removed_or_added_line_is_rejected() -> Result<()> {
+        let text = file()?;
+        for replacement in ["1 9/20/21/0\n", "", "1 0/20/21/0\n2 9/30/30/0\n"] {
+            assert_rejected(&text.replace("1 0/20/21/0\n", replacement), BASE);
+        }
+        Ok(())
+    }
+
+    #[test]
+    fn changed_removed_or_added_record_of_the_base_is_rejected() -> Result<()> {
+        let text = file()?;
+        for replacement in ["2 9/30/30/0", "", "2 0/30/30/0\n4 0/50/50/0"] {
+            assert_rejected(&text, &BASE.replace("2 0/30/30/0", replacement));
+        }
+        Ok(())
+    }
 }
