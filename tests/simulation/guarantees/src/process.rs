@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::history::{Exit, Lifetime, Report, StragglerLimits};
-use crate::interceptors::PassThrough;
+use crate::interceptors::{NumberMessages, PassThrough};
 use crate::network::{ALIAS, ALIAS_NAME, Host};
 use crate::plan::GROUPS;
 use crate::proto::sim_gorums::SimReplicaServer;
@@ -325,7 +325,9 @@ impl Setup<'_> {
             builder = builder.admission_control();
         }
         if self.world.has(Feature::Interceptors) {
-            builder = builder.intercept(PassThrough);
+            builder = builder
+                .intercept(PassThrough)
+                .intercept(NumberMessages::default());
         }
         if self.world.has(Feature::RetryBudget) {
             builder = builder.retry_budget(0.25, self.limit(8) as u32);
