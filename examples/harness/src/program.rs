@@ -116,19 +116,21 @@ impl Program {
         match self.try_run(protocol, replica, client) {
             Ok(code) => code,
             Err(error) => {
-                eprintln!("{}: {error}", protocol.name);
+                output::warn(format_args!("{}: {error}", protocol.name));
                 if let ProgramError::Serve(ServeError::System(SystemError::Server(
                     ServerError::Bind { .. },
                 ))) = error
                 {
-                    eprintln!("To bind another address than that in --peers, use --listen.");
+                    output::warn("To bind another address than that in --peers, use --listen.");
                 }
                 if let ProgramError::Serve(ServeError::Store(StoreError::Lost { .. })) = error {
-                    eprintln!("If no quorum ever included this member, start it once with --new.");
-                    eprintln!(
+                    output::warn(
+                        "If no quorum ever included this member, start it once with --new.",
+                    );
+                    output::warn(format_args!(
                         "To return all members to a backup, see `{} restore --help`.",
                         protocol.name
-                    );
+                    ));
                 }
                 ExitCode::FAILURE
             }

@@ -25,6 +25,7 @@ use std::time::Duration;
 use clap::Parser;
 use gorums_runtime::metrics::Metrics;
 use harness::cluster::Cluster;
+use harness::output;
 use harness::peer::Peer;
 use tokio::runtime::Runtime;
 
@@ -47,7 +48,7 @@ fn main() -> ExitCode {
     match run(Args::parse()) {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("storage: {error}");
+            output::warn(format_args!("storage: {error}"));
             ExitCode::FAILURE
         }
     }
@@ -66,7 +67,7 @@ fn run(args: Args) -> Result<ExitCode, Error> {
     let metrics = Metrics::new();
     if let Some(address) = args.metrics {
         let bound = runtime.block_on(metrics::serve(&address, &metrics))?;
-        harness::output::warn(format_args!("metrics on http://{bound}/metrics"));
+        output::warn(format_args!("metrics on http://{bound}/metrics"));
     }
 
     match args.mode {
