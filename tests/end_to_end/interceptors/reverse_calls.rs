@@ -146,11 +146,14 @@ async fn open_call_does_not_keep_a_refused_client_on_its_aged_connection() {
     let manager = host.connect(2, |builder| builder).await;
     let open_call = server(&manager).call(wish(1, Wish::Release)).start();
     assert_eq!(host.answering().await, 1);
+    let stored = NumberedConfiguration::new(host.clients.configuration());
 
     is_revoked.store(true, Ordering::SeqCst);
     sleep(6 * SECOND).await;
     assert!(!open_call.is_done());
     assert!(host.clients.configuration().is_empty());
+    assert!(host.clients.connectivity().connected().is_empty());
+    stored.multicast(request(2)).await.expect_err("refused");
 }
 
 #[tokio::test(start_paused = true)]

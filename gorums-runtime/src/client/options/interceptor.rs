@@ -112,7 +112,7 @@ impl ClientCall<'_> {
         self.nodes
     }
 
-    /// Returns whether the call goes to any of a server's [`Clients`](crate::server::Clients). A
+    /// Returns whether the call goes to a server's [`Clients`](crate::server::Clients). A
     /// system's interceptors also run for those calls, and should add no secret to them.
     pub fn is_reverse(&self) -> bool {
         self.is_reverse

@@ -75,7 +75,9 @@ use crate::util::{catch_panic, catch_panic_async, debug_fields};
 /// # }
 /// ```
 ///
-/// The [guide](crate::guide::interceptors) has examples of [`intercept`](Self::intercept).
+/// A client that serves must put its token into
+/// [`ManagerBuilder::metadata`](crate::ManagerBuilder::metadata) to pass both checks. The
+/// [guide](crate::guide::interceptors) has examples of [`intercept`](Self::intercept).
 ///
 /// # Replies
 ///
@@ -108,12 +110,14 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     /// own calls are refused.
     ///
     /// It is called whenever such a client opens a node stream, so also after each reconnection.
-    /// To check connected clients again, set
-    /// [`max_connection_age`](crate::Server::max_connection_age).
+    /// [`max_connection_age`](crate::Server::max_connection_age) makes clients reconnect, but a
+    /// hostile one can keep its old stream. Removing its node key closes that stream too.
     ///
     /// `context` has the client's address and certificates, and the stream's headers as its
     /// metadata. Those include [`ManagerBuilder::metadata`](crate::ManagerBuilder::metadata), but
-    /// not the entries that client interceptors add to calls.
+    /// not the entries that client interceptors add to calls. A manager's metadata never changes,
+    /// so check a certificate or a long-lived token. Otherwise the client needs a new manager for
+    /// each token.
     ///
     /// # Errors
     ///

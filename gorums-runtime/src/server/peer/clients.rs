@@ -224,10 +224,11 @@ impl Clients {
         Some(client.node.clone())
     }
 
-    /// Excludes the client with this name from later calls.
+    /// Removes the client with this name, and fails the calls to it.
     pub(crate) fn remove_named(&self, name: u128) {
-        let clients = &mut self.0.state.lock().clients;
-        clients.retain(|client| client.name != Some(name));
+        if let Some(node) = self.named(name) {
+            self.remove(&node);
+        }
     }
 
     /// Returns whether `other` is a clone of this set.
@@ -236,8 +237,11 @@ impl Clients {
     }
 
     fn remove(&self, node: &Node) {
-        let clients = &mut self.0.state.lock().clients;
-        clients.retain(|client| !client.node.is(node));
+        let mut state = self.0.state.lock();
+        state.clients.retain(|client| !client.node.is(node));
+        drop(state);
+
+        node.remove(DISCONNECTED);
     }
 }
 
@@ -278,6 +282,5 @@ impl ConnectedClient {
 impl Drop for ConnectedClient {
     fn drop(&mut self) {
         self.clients.remove(&self.node);
-        self.node.remove(DISCONNECTED);
     }
 }
