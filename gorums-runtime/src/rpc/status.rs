@@ -299,6 +299,14 @@ fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn
     std::iter::successors(Some(error), |&error| error.source())
 }
 
+/// Returns whether `status` refuses the caller, and not only one of its requests.
+pub(crate) fn is_about_credentials(status: &Status) -> bool {
+    matches!(
+        status.code(),
+        Code::Unauthenticated | Code::PermissionDenied
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, Transport};
@@ -98,6 +99,80 @@ async fn stream_that_never_pauses_recovers_from_an_expired_token() {
     // The round trip is longer than the interval, and the first token expires halfway.
     let handled = handled_with_fresh_tokens(Transport::Grpc, 6 * MS).await;
     assert!(handled >= MESSAGES - 12, "{handled}");
+}
+
+/// An interceptor that makes each message take 10 ms.
+struct Slow;
+
+impl ServerInterceptor for Slow {
+    async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
+        sleep(10 * MS).await;
+        next.run(call).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn backlog_is_handled_once_and_in_order_although_admit_sees_tokens_expire() {
+    for seed in 0..8 {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let mut cluster = Cluster::start(0);
+        let (issue, check) = expiring_tokens(Code::Unauthenticated);
+        let router = cluster.router(1).intercept(Admit(check)).intercept(Slow);
+        let builder = client_of(router, Transport::Grpc).intercept(SendToken(issue));
+        let manager = builder.connect().await.unwrap();
+
+        // Each burst arrives before the previous one is handled, and waits for less than a token's
+        // lifetime.
+        let service = NumberedConfiguration::new(manager.configuration());
+        let mut sent = 0;
+        while sent < MESSAGES {
+            let burst = random.u32(1..30);
+            for _ in 0..burst {
+                service.multicast_stream(request(sent)).detach();
+                sent += 1;
+            }
+            sleep(burst * 9 * MS).await;
+        }
+
+        let confirmed = manager.shutdown(10 * SECOND).await;
+        assert!(confirmed.is_ok(), "seed {seed}: {confirmed:?}");
+        assert_eq!(cluster.began_at(1), Vec::from_iter(0..sent), "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn admit_is_asked_once_for_each_message() {
+    on_both(async |transport| {
+        let mut cluster = Cluster::start(0);
+        let quota = refusing(Code::PermissionDenied, |checks| checks >= MESSAGES);
+        let router = cluster.router(1).intercept(Admit(quota));
+        let (issue, _) = expiring_tokens(Code::Ok);
+        let builder = client_of(router, transport).intercept(SendToken(issue));
+        let manager = builder.connect().await.unwrap();
+
+        send_all(&manager, 100 * MS).await;
+        assert_eq!(cluster.began_at(1), Vec::from_iter(0..MESSAGES));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn fresh_token_is_sent_after_a_handlers_timeout() {
+    on_both(async |transport| {
+        let mut cluster = Cluster::start(0);
+        let (issue, check) = expiring_tokens(Code::Unauthenticated);
+        let router = Router::from(cluster.service(1).timeout(SECOND)).intercept(Intercept(check));
+        let builder = client_of(router, transport).intercept(SendToken(issue));
+        let manager = builder.connect().await.unwrap();
+
+        let service = NumberedConfiguration::new(manager.configuration());
+        for message in [wish(0, Wish::Cancelled), request(1)] {
+            service.multicast_stream(message).detach();
+            sleep(10 * SECOND).await;
+        }
+        assert_eq!(cluster.began_at(1), [0, 1]);
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -12,14 +12,15 @@ use tonic::{Code, Status};
 
 use super::headers::RequestHead;
 use super::progress::{Progress, invalid_report};
+use super::resend::Resender;
 use super::response::{replies, reply};
 use crate::client::node_state::NodeInfo;
 use crate::client::options::ManagerOptions;
 use crate::net::channel::Channels;
-use crate::rpc::status::normalise;
+use crate::rpc::status::{is_about_credentials, normalise};
 use crate::rpc::{AnyMessage, Deadline, Envelope, SendNotifier};
 use crate::util::Mutex;
-use crate::wire::{CallId, Capacity, FAILURES, GrpcFrame, Queue, QueueBody, RpcStatus};
+use crate::wire::{CallId, Capacity, FAILURES, GrpcFrame, Queue, RpcStatus};
 
 /// The number of streams kept open between calls. It stays below the 100 concurrent streams that
 /// HTTP/2 recommends that servers allow, so that a new stream never waits for an idle one.
@@ -41,7 +42,10 @@ pub(crate) struct MessageStreams {
 
 #[derive(Debug)]
 struct MessageStream {
+    /// The head of the first message.
     head: Arc<RequestHead>,
+    /// The head of the latest message that has all the header names of the first.
+    latest_head: Mutex<Arc<RequestHead>>,
     queue: Arc<Queue>,
     progress: Mutex<Progress>,
     ended: CancellationToken,
@@ -55,15 +59,30 @@ impl MessageStream {
         (sent.saturating_sub(settled), queued)
     }
 
-    /// Returns whether the node has finished handling all messages.
-    fn is_idle(&self) -> bool {
+    /// Returns whether the node has reported on all messages.
+    fn is_settled(&self) -> bool {
         let (sent, queued) = self.queue.one_way();
-        self.progress.lock().has_finished(sent + queued)
+        self.progress.lock().has_settled(sent + queued)
     }
 
-    /// Returns whether a new stream would delay no message that this one can deliver.
-    fn is_replaceable(&self) -> bool {
-        self.is_idle() || self.progress.lock().has_stale_credentials()
+    /// Returns whether the handlers of all messages have ended.
+    fn is_idle(&self) -> bool {
+        self.is_settled() && !self.progress.lock().may_have_late_handler()
+    }
+
+    /// Takes note of the `head` of the next message. Only a new stream can carry new metadata, such
+    /// as a fresh token, so this one closes if that delays no message that it could deliver.
+    fn offer(&self, head: &Arc<RequestHead>) {
+        if !head.has_header_names_of(&self.head) {
+            return;
+        }
+
+        let is_replaceable = || self.is_settled() || self.progress.lock().has_stale_credentials();
+        if !head.has_same_headers(&self.head) && is_replaceable() {
+            self.queue.close();
+        } else {
+            *self.latest_head.lock() = Arc::clone(head);
+        }
     }
 }
 
@@ -97,11 +116,7 @@ impl MessageStreams {
             .rposition(|stream| stream.head.has_same_handler(&head))
         {
             let stream = &streams[index];
-            // Only a new stream can carry new metadata, such as a fresh token.
-            if head.supersedes(&stream.head) && stream.is_replaceable() {
-                stream.queue.close();
-            }
-
+            stream.offer(&head);
             if let Some(had_capacity) = stream.queue.push_one_way(frame, call_id, notifier.clone())
             {
                 let queue = Arc::clone(&stream.queue);
@@ -125,6 +140,7 @@ impl MessageStreams {
         let queue = Arc::new(Queue::new(self.capacity));
         queue.push_one_way(frame, call_id, notifier);
         let stream = Arc::new(MessageStream {
+            latest_head: Mutex::new(Arc::clone(&head)),
             head,
             queue: Arc::clone(&queue),
             progress: Mutex::default(),
@@ -191,7 +207,7 @@ impl StreamTask {
             previous.cancelled().await;
         }
 
-        match self.answer(&channels).await {
+        match self.send_all(&channels).await {
             Ok(()) if self.stream.queue.is_drained() => self.stream.ended.cancel(),
             Ok(()) => self.fail(Status::unavailable(
                 "the server ended the stream of messages",
@@ -200,16 +216,41 @@ impl StreamTask {
         }
     }
 
-    /// Reports the messages that fail at the server, until the server ends the stream.
-    async fn answer(&self, channels: &Channels) -> Result<(), Status> {
+    /// Sends the messages in one RPC, and in a further one whenever the credentials of the previous
+    /// one expire.
+    async fn send_all(&self, channels: &Channels) -> Result<(), Status> {
+        let resender = Resender::new(&self.stream.queue);
+        let mut head = Arc::clone(&self.stream.head);
+        let mut end = Ok(());
+
+        while let Some(body) = resender.next_body() {
+            end = self.answer(channels, &head, body, &resender).await;
+
+            // A node that has sent receipts sends the last one before such a refusal, so it has not
+            // handled the unsettled messages. Without a receipt, the credentials were never valid.
+            let is_refused = end.as_ref().is_err_and(is_about_credentials);
+            if !is_refused || !self.stream.progress.lock().has_receipt() {
+                break;
+            }
+
+            self.stream.progress.lock().restart();
+            head = Arc::clone(&self.stream.latest_head.lock());
+        }
+        end
+    }
+
+    /// Makes one RPC, and reports the messages that fail at the server until the server ends it.
+    async fn answer(
+        &self,
+        channels: &Channels,
+        head: &RequestHead,
+        body: Body,
+        resender: &Resender,
+    ) -> Result<(), Status> {
         let MessageStream {
-            head,
-            queue,
-            progress,
-            ..
+            queue, progress, ..
         } = &*self.stream;
-        let body = QueueBody::new(Arc::clone(queue), queue.stream());
-        let (response, _) = head.send(channels, Body::new(body)).await?;
+        let (response, _) = head.send(channels, body).await?;
         if !response.headers().contains_key(FAILURES) {
             return reply(response, head).await.map(drop);
         }
@@ -218,7 +259,8 @@ impl StreamTask {
         while let Some(report) = reports.message().await? {
             let status = RpcStatus::decode_status(&report).map_err(|_| invalid_report())?;
             let (sent, _queued) = queue.one_way();
-            progress.lock().record(&status, sent)?;
+            let settled = progress.lock().record(&status, sent)?;
+            resender.settle(settled);
 
             if status.code() != Code::Ok {
                 self.info.record_loss(1);

@@ -6,6 +6,7 @@ mod encode;
 mod headers;
 mod progress;
 mod request;
+mod resend;
 mod response;
 mod stragglers;
 

@@ -8,6 +8,9 @@ use crate::wire::RECEIPT_DELAY;
 /// The progress of one message stream, according to the node's failures and receipts.
 #[derive(Debug, Default)]
 pub(super) struct Progress {
+    /// The messages that the stream's earlier RPCs have settled. The other fields are about the
+    /// current one.
+    settled_earlier: usize,
     handled: usize,
     failed: usize,
     /// The code of the latest report.
@@ -18,12 +21,13 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    /// Records a report on a stream that has `sent` that many messages.
+    /// Records a report on a stream that has `sent` that many messages. Returns the number of
+    /// [settled](Self::settled) ones.
     ///
     /// # Errors
     ///
     /// If the report is malformed, or covers an unsent message.
-    pub(super) fn record(&mut self, report: &Status, sent: usize) -> Result<(), Status> {
+    pub(super) fn record(&mut self, report: &Status, sent: usize) -> Result<usize, Status> {
         let mut handled = self.handled;
         let mut failed = self.failed;
         match report.code() {
@@ -31,7 +35,7 @@ impl Progress {
             Code::Ok => handled = report.message().parse().map_err(|_| invalid_report())?,
             _ => failed += 1,
         }
-        if handled.saturating_add(failed) > sent {
+        if handled.saturating_add(self.settled_earlier + failed) > sent {
             return Err(invalid_report());
         }
 
@@ -39,7 +43,20 @@ impl Progress {
         self.failed = failed;
         self.last_code = Some(report.code());
         self.check_credentials(report.code());
-        Ok(())
+        Ok(self.settled())
+    }
+
+    /// Starts to count the reports of the stream's next RPC.
+    pub(super) fn restart(&mut self) {
+        *self = Self {
+            settled_earlier: self.settled(),
+            ..Self::default()
+        };
+    }
+
+    /// Returns whether the node has handled a message of the current RPC.
+    pub(super) fn has_receipt(&self) -> bool {
+        self.handled > 0
     }
 
     fn check_credentials(&mut self, code: Code) {
@@ -62,14 +79,18 @@ impl Progress {
     /// Returns the number of handled and failed messages. The node's final answer confirms the
     /// others.
     pub(super) fn settled(&self) -> usize {
-        self.handled + self.failed
+        self.settled_earlier + self.handled + self.failed
     }
 
-    /// Returns whether the handlers of all `messages` have ended. Without a report, the stream may
-    /// still be waiting for its predecessor. After a timeout, the handler may still be running.
-    pub(super) fn has_finished(&self, messages: usize) -> bool {
-        let has_ended = |code| code != Code::DeadlineExceeded;
-        self.settled() == messages && self.last_code.is_some_and(has_ended)
+    /// Returns whether the node has reported on all `messages`. Without a report, the stream may
+    /// still be waiting for its predecessor.
+    pub(super) fn has_settled(&self, messages: usize) -> bool {
+        self.settled() == messages && self.last_code.is_some()
+    }
+
+    /// Returns whether the latest report is a timeout, which does not end its handler.
+    pub(super) fn may_have_late_handler(&self) -> bool {
+        self.last_code == Some(Code::DeadlineExceeded)
     }
 
     /// Returns whether the node refuses every message with the stream's metadata.

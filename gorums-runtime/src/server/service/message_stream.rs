@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use futures::future::{Either, OptionFuture, join, pending, select};
 use futures::{FutureExt, TryStreamExt};
-use tonic::{Code, Status};
+use tonic::Status;
 
+use crate::rpc::status::is_about_credentials;
 use crate::rpc::{AnyMessage, Deadline, DeadlineTimer};
 use crate::server::handler::{
     AnyHandler, Context, HandlerFuture, HandlerTimeout, Interceptors, Rejection, ReplySink,
@@ -37,10 +38,6 @@ impl MessageStream {
         requests: RequestStream,
         failures: Option<ReplySink<RpcStatus>>,
     ) -> Result<(), Status> {
-        if let Err(rejection) = self.admit(&self.context) {
-            return Err(self.refuse(rejection).await);
-        }
-
         let requested = self.context.metadata().get(FAILURES);
         let mut reports = Reports {
             sink: failures,
@@ -50,6 +47,7 @@ impl MessageStream {
             unreported: None,
         };
 
+        // After a refusal, the client sends the messages that no report covers again.
         let end = self.handle_all(requests, &mut reports).await;
         reports.send_receipt().await;
         end?;
@@ -69,7 +67,8 @@ impl MessageStream {
                 None => self.context.clone(),
             };
 
-            let request = match self.admit(&context) {
+            let interceptors = self.shared.interceptors.as_ref();
+            let request = match Interceptors::admit(interceptors, &context) {
                 Ok(()) => {
                     let payload = Payload::whole(&message);
                     Ok(self.handler.decode_message(context.method(), payload)?)
@@ -85,10 +84,6 @@ impl MessageStream {
             self.handle(context, request, reports).await;
         }
         Ok(())
-    }
-
-    fn admit(&self, context: &Context) -> Result<(), Rejection> {
-        Interceptors::admit(self.shared.interceptors.as_ref(), context)
     }
 
     /// Shows the stream's refusal to the interceptors as one call, and returns its final status.
@@ -154,13 +149,6 @@ impl MessageStream {
             self.shared.handlers.spawn(delayable(handling));
         }
     }
-}
-
-fn is_about_credentials(refusal: &Status) -> bool {
-    matches!(
-        refusal.code(),
-        Code::Unauthenticated | Code::PermissionDenied
-    )
 }
 
 /// The failures and receipts in the response to a stream of one-way messages.
