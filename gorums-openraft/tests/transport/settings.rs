@@ -1,6 +1,11 @@
 //! The Raft and status services, under the settings of a user's manager and server.
 
-use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, ServerInterceptor};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use futures::future::try_join_all;
+use gorums_runtime::interceptors::{
+    AnyMessage, CallWatch, ClientCall, ClientInterceptor, Next, ServerCall, ServerInterceptor,
+};
 use gorums_runtime::server::Router;
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::tonic::Status;
@@ -101,6 +106,42 @@ async fn services_work_with_a_token_that_the_members_have() -> Result {
         |router| router.intercept(Token),
     )
     .await
+}
+
+/// An interceptor that delays every other call, as a busy thread would.
+#[derive(Default)]
+struct Jitter(AtomicBool);
+
+impl ServerInterceptor for Jitter {
+    async fn intercept(
+        &self,
+        call: ServerCall,
+        next: Next<'_>,
+    ) -> std::result::Result<AnyMessage, Status> {
+        if self.0.fetch_not(Ordering::Relaxed) {
+            sleep(SECOND / 200).await;
+        }
+        next.run(call).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn concurrent_writes_succeed_although_handlers_start_out_of_order() -> Result {
+    for transport in TRANSPORTS {
+        let cluster = Cluster::new()
+            .configure(move |_, system| system.manager(|manager| manager.transport(transport)))
+            .configure_router(|router| router.intercept(Jitter::default()))
+            .one_voter(Setup::default())
+            .await?;
+        cluster.grow().await?;
+
+        let write = async |number: u32| {
+            sleep(number * SECOND / 500).await;
+            cluster.put(1, "text").await
+        };
+        try_join_all((0..20).map(write)).await?;
+    }
+    Ok(())
 }
 
 #[tokio::test(start_paused = true)]
