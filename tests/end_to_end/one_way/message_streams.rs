@@ -3,16 +3,19 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::stream;
+use gorums_runtime::codegen::ProstCodec;
 use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{CallOptions, Context, Manager, ManagerBuilder, Transport};
 use tests::guard::{Admit, Check, Intercept, SECRET, SendToken, check_token, token, with_token};
-use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
+use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, request, wish};
 use tests::{MS, SECOND, on_both};
 use tokio::time::{Instant, sleep};
+use tonic::client::Grpc;
 use tonic::{Code, Status};
 
 const MESSAGES: u64 = 300;
@@ -137,6 +140,61 @@ async fn backlog_is_handled_once_and_in_order_although_admit_sees_tokens_expire(
         let confirmed = manager.shutdown(10 * SECOND).await;
         assert!(confirmed.is_ok(), "seed {seed}: {confirmed:?}");
         assert_eq!(cluster.began_at(1), Vec::from_iter(0..sent), "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn revoked_callers_messages_do_not_pass_under_a_later_token() {
+    on_both(async |transport| {
+        let revoked_at = Instant::now() + 100 * MS;
+        let check = move |context: &Context| {
+            if token(context) == Some("revoked") && Instant::now() >= revoked_at {
+                return Err(Status::unauthenticated("revoked"));
+            }
+            Ok(())
+        };
+        let mut cluster = Cluster::start(0);
+        let router = cluster.router(1).intercept(Admit(check)).intercept(Slow);
+        let manager = client_of(router, transport).connect().await.unwrap();
+
+        let service = NumberedConfiguration::new(manager.configuration());
+        let send = |token, number| {
+            let service = service.with_options(CallOptions::new().metadata(with_token(token)));
+            service.multicast_stream(request(number))
+        };
+        send("revoked", 0).detach();
+        sleep(50 * MS).await;
+        for number in 1..100 {
+            send("revoked", number).detach();
+            // A cancelled message must not shift the others towards the later token.
+            drop(send("revoked", 1000));
+        }
+        send(SECRET, 100).detach();
+        sleep(10 * SECOND).await;
+
+        let handled = cluster.began_at(1);
+        assert!(handled.contains(&0), "{handled:?}");
+        let is_revoked = |number| (10..100).contains(number);
+        assert!(!handled.iter().any(is_revoked), "{handled:?}");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_stream_of_a_standard_client_fails_even_without_messages() {
+    let cluster = Cluster::start(0);
+    let router = cluster.router(1).intercept(Admit(check_token));
+    let manager = client_of(router, Transport::Grpc).connect().await.unwrap();
+    let mut client = Grpc::new(manager.nodes().next().unwrap().channel());
+
+    for messages in [vec![], vec![request(1)]] {
+        client.ready().await.unwrap();
+        let path = "/numbered.Numbered/MulticastStream".parse().unwrap();
+        let messages = tonic::Request::new(stream::iter(messages));
+        let codec = ProstCodec::<Request, ()>::default();
+
+        let reply = client.client_streaming(messages, path, codec).await;
+        assert_eq!(reply.unwrap_err().code(), Code::PermissionDenied);
     }
 }
 

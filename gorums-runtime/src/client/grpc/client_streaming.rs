@@ -44,9 +44,8 @@ pub(crate) struct MessageStreams {
 struct MessageStream {
     /// The head of the first message.
     head: Arc<RequestHead>,
-    /// The head of the latest message that has all the header names of the first.
-    latest_head: Mutex<Arc<RequestHead>>,
     queue: Arc<Queue>,
+    resender: Resender,
     progress: Mutex<Progress>,
     ended: CancellationToken,
 }
@@ -81,7 +80,8 @@ impl MessageStream {
         if !head.has_same_headers(&self.head) && is_replaceable() {
             self.queue.close();
         } else {
-            *self.latest_head.lock() = Arc::clone(head);
+            let (sent, queued) = self.queue.one_way();
+            self.resender.add_head(sent + queued, Arc::clone(head));
         }
     }
 }
@@ -140,7 +140,7 @@ impl MessageStreams {
         let queue = Arc::new(Queue::new(self.capacity));
         queue.push_one_way(frame, call_id, notifier);
         let stream = Arc::new(MessageStream {
-            latest_head: Mutex::new(Arc::clone(&head)),
+            resender: Resender::new(&queue, Arc::clone(&head)),
             head,
             queue: Arc::clone(&queue),
             progress: Mutex::default(),
@@ -219,22 +219,25 @@ impl StreamTask {
     /// Sends the messages in one RPC, and in a further one whenever the credentials of the previous
     /// one expire.
     async fn send_all(&self, channels: &Channels) -> Result<(), Status> {
-        let resender = Resender::new(&self.stream.queue);
-        let mut head = Arc::clone(&self.stream.head);
+        let MessageStream {
+            resender, progress, ..
+        } = &*self.stream;
+        let mut settled = 0;
         let mut end = Ok(());
 
-        while let Some(body) = resender.next_body() {
-            end = self.answer(channels, &head, body, &resender).await;
+        while let Some((head, body)) = resender.next_rpc(settled) {
+            end = self.answer(channels, &head, body).await;
 
             // A node that has sent receipts sends the last one before such a refusal, so it has not
             // handled the unsettled messages. Without a receipt, the credentials were never valid.
             let is_refused = end.as_ref().is_err_and(is_about_credentials);
-            if !is_refused || !self.stream.progress.lock().has_receipt() {
+            let mut progress = progress.lock();
+            if !is_refused || !progress.has_receipt() {
                 break;
             }
 
-            self.stream.progress.lock().restart();
-            head = Arc::clone(&self.stream.latest_head.lock());
+            progress.restart();
+            settled = progress.settled();
         }
         end
     }
@@ -245,16 +248,19 @@ impl StreamTask {
         channels: &Channels,
         head: &RequestHead,
         body: Body,
-        resender: &Resender,
     ) -> Result<(), Status> {
         let MessageStream {
-            queue, progress, ..
+            queue,
+            resender,
+            progress,
+            ..
         } = &*self.stream;
         let (response, _) = head.send(channels, body).await?;
         if !response.headers().contains_key(FAILURES) {
             return reply(response, head).await.map(drop);
         }
 
+        resender.start_keeping();
         let mut reports = replies(response, head).await?;
         while let Some(report) = reports.message().await? {
             let status = RpcStatus::decode_status(&report).map_err(|_| invalid_report())?;
@@ -296,6 +302,9 @@ impl StreamTask {
 
 impl Drop for StreamTask {
     fn drop(&mut self) {
+        // The stream stays listed until the next one opens.
+        self.stream.resender.settle(usize::MAX);
+
         if !self.stream.ended.is_cancelled() {
             self.fail(self.info.ended());
         }

@@ -1,6 +1,7 @@
 //! Keeps the sent messages of a streaming multicast until the node has reported on them, so that
 //! another RPC can send them again.
 
+use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,22 +11,25 @@ use bytes::{Buf, Bytes, BytesMut};
 use http_body::Frame;
 use tonic::body::Body;
 
+use super::headers::RequestHead;
 use crate::rpc::{PREFIX_BYTES, decode_prefix};
-use crate::util::Mutex;
-use crate::wire::{MessageSource, Queue, QueueBody};
+use crate::util::{Mutex, debug_fields};
+use crate::wire::{Capacity, MessageSource, Queue, QueueBody};
 
-/// The limit on the copy of a stream's unsettled messages. Other servers than ours settle none.
-const MAX_COPY_BYTES: usize = 8 * 1024 * 1024;
+/// The limit on a stream's copy of its messages. It exceeds a server's default backlog and window.
+const MAX_COPY: Capacity = Capacity {
+    messages: 65_536,
+    bytes: 96 * 1024 * 1024,
+};
 
-/// The source of the request bodies of one message stream.
+/// The source of the RPCs of one message stream.
 pub(super) struct Resender(Arc<Mutex<State>>);
+
+debug_fields!(Resender, |_| {});
 
 struct State {
     queue: QueueBody<Queue>,
-    /// The unsettled messages, oldest first. `None` once they have exceeded the limit.
-    copy: Option<BytesMut>,
-    /// The number of messages that precede those in `copy`.
-    settled: usize,
+    log: Log<Arc<RequestHead>>,
     /// The number of the only body that may read the queue.
     current: u64,
     /// The waker of that body.
@@ -33,62 +37,48 @@ struct State {
 }
 
 impl Resender {
-    pub(super) fn new(queue: &Arc<Queue>) -> Self {
+    /// Creates the source for `queue`, whose first message has `head`.
+    pub(super) fn new(queue: &Arc<Queue>, head: Arc<RequestHead>) -> Self {
         Self(Arc::new(Mutex::new(State {
             queue: QueueBody::new(Arc::clone(queue), queue.stream()),
-            copy: Some(BytesMut::new()),
-            settled: 0,
+            log: Log::new(head),
             current: 0,
             reader: None,
         })))
     }
 
-    /// Ends the previous body, and returns one that sends the unsettled messages and then the
-    /// queued ones. Returns `None` if the unsettled messages were too large to keep.
-    pub(super) fn next_body(&self) -> Option<Body> {
+    /// Records the `head` of a message that at most `position` others precede.
+    pub(super) fn add_head(&self, position: usize, head: Arc<RequestHead>) {
+        self.0.lock().log.add_head(position, head);
+    }
+
+    /// Starts to keep sent messages. That is useful only if the node reports on them.
+    pub(super) fn start_keeping(&self) {
+        self.0.lock().log.limit = Some(MAX_COPY);
+    }
+
+    /// Discards the stream's first `total` messages.
+    pub(super) fn settle(&self, total: usize) {
+        self.0.lock().log.discard_before(total);
+    }
+
+    /// Ends the previous body, and returns the head and body of an RPC that continues after
+    /// `settled` messages. Returns `None` if some of the later ones were not kept.
+    pub(super) fn next_rpc(&self, settled: usize) -> Option<(Arc<RequestHead>, Body)> {
         let mut state = self.0.lock();
-        let unsettled = Bytes::copy_from_slice(state.copy.as_ref()?);
+        let (head, unsettled) = state.log.messages_from(settled)?;
 
         state.current += 1;
         if let Some(reader) = state.reader.take() {
             reader.wake();
         }
 
-        Some(Body::new(ResendBody {
+        let body = ResendBody {
             unsettled,
             number: state.current,
             state: Arc::clone(&self.0),
-        }))
-    }
-
-    /// Discards the stream's first `total` messages.
-    pub(super) fn settle(&self, total: usize) {
-        let State { copy, settled, .. } = &mut *self.0.lock();
-        let Some(copy) = copy else {
-            return;
         };
-
-        while *settled < total
-            && let Some((_, len)) = decode_prefix(copy)
-        {
-            copy.advance(PREFIX_BYTES + len);
-            *settled += 1;
-        }
-        if copy.is_empty() {
-            // An idle stream keeps no buffer.
-            *copy = BytesMut::new();
-        }
-    }
-}
-
-impl State {
-    fn keep(&mut self, messages: &[u8]) {
-        match &mut self.copy {
-            Some(copy) if copy.len() + messages.len() <= MAX_COPY_BYTES => {
-                copy.extend_from_slice(messages);
-            }
-            _ => self.copy = None,
-        }
+        Some((head, Body::new(body)))
     }
 }
 
@@ -122,7 +112,157 @@ impl http_body::Body for ResendBody {
         };
 
         let messages = messages.into_bytes();
-        state.keep(&messages);
+        state.log.append(&messages);
         Poll::Ready(Some(Ok(Frame::data(messages))))
+    }
+}
+
+/// A copy of the latest sent messages, and their heads `H`. A message's position is the number of
+/// messages that were sent before it.
+struct Log<H> {
+    /// `None` while no message is kept.
+    limit: Option<Capacity>,
+    /// The messages at the positions `start..end`.
+    copy: BytesMut,
+    start: usize,
+    end: usize,
+    /// The head of the message at `start`, or of an earlier one.
+    head: H,
+    /// The heads of later messages, by position. A position is too high if an earlier message was
+    /// cancelled. So a message never gets the head of a later one, which may be another user's.
+    later_heads: VecDeque<(usize, H)>,
+}
+
+impl<H: Clone> Log<H> {
+    fn new(head: H) -> Self {
+        Self {
+            limit: None,
+            copy: BytesMut::new(),
+            start: 0,
+            end: 0,
+            head,
+            later_heads: VecDeque::new(),
+        }
+    }
+
+    fn add_head(&mut self, position: usize, head: H) {
+        // Cancelled messages must not leave their heads behind without bound.
+        while let Some((last_position, _)) = self.later_heads.back()
+            && *last_position >= position
+        {
+            self.later_heads.pop_back();
+        }
+        self.later_heads.push_back((position, head));
+    }
+
+    /// Appends whole `messages`. At the limit, the log starts again after them.
+    fn append(&mut self, messages: &[u8]) {
+        let mut rest = messages;
+        while let Some((_, len)) = decode_prefix(rest) {
+            rest = &rest[PREFIX_BYTES + len..];
+            self.end += 1;
+        }
+
+        let count = self.end - self.start;
+        let bytes = self.copy.len() + messages.len();
+        match self.limit {
+            Some(limit) if count <= limit.messages && bytes <= limit.bytes => {
+                self.copy.extend_from_slice(messages);
+            }
+            _ => self.discard_before(self.end),
+        }
+    }
+
+    fn discard_before(&mut self, position: usize) {
+        if position >= self.end {
+            // An idle stream keeps no buffer.
+            self.copy = BytesMut::new();
+            self.start = self.end;
+        }
+        while self.start < position
+            && let Some((_, len)) = decode_prefix(&self.copy)
+        {
+            self.copy.advance(PREFIX_BYTES + len);
+            self.start += 1;
+        }
+
+        while let Some((position, head)) = self.later_heads.front()
+            && *position <= self.start
+        {
+            self.head = head.clone();
+            self.later_heads.pop_front();
+        }
+    }
+
+    /// Returns the messages from `position` on and the head of the first, if all were kept.
+    fn messages_from(&mut self, position: usize) -> Option<(H, Bytes)> {
+        self.discard_before(position);
+        (self.start == position).then(|| (self.head.clone(), Bytes::copy_from_slice(&self.copy)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rpc::encode_prefix;
+
+    const LIMIT: Capacity = Capacity {
+        messages: 8,
+        bytes: 300,
+    };
+
+    fn message(id: usize) -> Vec<u8> {
+        let len = id * 37 % 100;
+        [&encode_prefix(false, len)[..], &vec![id as u8; len]].concat()
+    }
+
+    /// The head of each message is its id.
+    #[test]
+    fn log_returns_all_unsettled_messages_or_none_and_never_a_later_head() {
+        for seed in 0..100 {
+            let mut random = fastrand::Rng::with_seed(seed);
+            let cancels = seed % 2 == 1;
+            let mut log = Log::new(0);
+            log.limit = Some(LIMIT);
+
+            let mut queued = VecDeque::new();
+            let mut sent = Vec::new();
+            let mut settled = 0;
+            // The position from which all messages must be kept.
+            let mut kept_from = 0;
+
+            for id in 0..300 {
+                match random.u8(..7) {
+                    0..3 => {
+                        log.add_head(sent.len() + queued.len(), id);
+                        queued.push_back(id);
+                    }
+                    3 if cancels => _ = queued.remove(random.usize(..=queued.len())),
+                    3..6 => {
+                        let batch = Vec::from_iter(queued.drain(..random.usize(..=queued.len())));
+                        log.append(&Vec::from_iter(batch.iter().copied().flat_map(message)));
+                        sent.extend(batch);
+
+                        let kept = &sent[kept_from.max(settled)..];
+                        let bytes = kept.iter().copied().flat_map(message).count();
+                        if kept.len() > LIMIT.messages || bytes > LIMIT.bytes {
+                            kept_from = sent.len();
+                        }
+                    }
+                    _ => settled = random.usize(settled..=sent.len()),
+                }
+
+                let resent = log.messages_from(settled);
+                assert_eq!(resent.is_some(), settled >= kept_from, "seed {seed}");
+                if let Some((head, bytes)) = resent
+                    && let Some(&first) = sent.get(settled)
+                {
+                    let expected =
+                        Vec::from_iter(sent[settled..].iter().copied().flat_map(message));
+                    assert_eq!(bytes, expected, "seed {seed}");
+                    assert!(head == first || (cancels && head < first), "seed {seed}");
+                }
+            }
+        }
     }
 }

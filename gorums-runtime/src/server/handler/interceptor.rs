@@ -99,8 +99,9 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     /// # Errors
     ///
     /// The status fails the call, and the handler does not run. Over plain gRPC, `Unauthenticated`
-    /// and `PermissionDenied` also end the stream of a streaming `multicast`, whose messages share
-    /// their metadata.
+    /// and `PermissionDenied` end the whole stream of a streaming `multicast`, whose messages share
+    /// the metadata of the first. The client then offers the refused message again with its own
+    /// metadata; see `docs/options.md` in the repository.
     fn admit(&self, _method: &MethodDescriptor, _context: &Context) -> Result<(), Status> {
         Ok(())
     }

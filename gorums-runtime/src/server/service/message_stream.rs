@@ -60,15 +60,16 @@ impl MessageStream {
         reports: &mut Reports,
     ) -> Result<(), Status> {
         let mut messages = requests.encoded();
+        let mut is_empty = true;
         while let Some(message) = reports.during(messages.try_next()).await? {
+            is_empty = false;
             self.context.identify_again();
             let context = match self.timeout {
                 Some(timeout) => self.context.for_message(timeout),
                 None => self.context.clone(),
             };
 
-            let interceptors = self.shared.interceptors.as_ref();
-            let request = match Interceptors::admit(interceptors, &context) {
+            let request = match self.admit(&context) {
                 Ok(()) => {
                     let payload = Payload::whole(&message);
                     Ok(self.handler.decode_message(context.method(), payload)?)
@@ -83,7 +84,16 @@ impl MessageStream {
 
             self.handle(context, request, reports).await;
         }
+
+        // An empty stream must not tell an unauthorized caller that it has succeeded.
+        if is_empty && let Err(rejection) = self.admit(&self.context) {
+            return Err(self.refuse(rejection).await);
+        }
         Ok(())
+    }
+
+    fn admit(&self, context: &Context) -> Result<(), Rejection> {
+        Interceptors::admit(self.shared.interceptors.as_ref(), context)
     }
 
     /// Shows the stream's refusal to the interceptors as one call, and returns its final status.
