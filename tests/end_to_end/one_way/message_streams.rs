@@ -144,6 +144,21 @@ async fn backlog_is_handled_once_and_in_order_although_admit_sees_tokens_expire(
 }
 
 #[tokio::test(start_paused = true)]
+async fn messages_that_precede_the_first_response_are_sent_again() {
+    let mut cluster = Cluster::start(0);
+    let check = refusing(Code::Unauthenticated, |checks| checks == 3);
+    let router = cluster.router(1).intercept(Admit(check));
+    let manager = client_of(router, Transport::Grpc).connect().await.unwrap();
+
+    let service = NumberedConfiguration::new(manager.configuration());
+    for number in 0..10 {
+        service.multicast_stream(request(number)).detach();
+    }
+    manager.shutdown(SECOND).await.expect("all are confirmed");
+    assert_eq!(cluster.began_at(1), Vec::from_iter(0..10));
+}
+
+#[tokio::test(start_paused = true)]
 async fn revoked_callers_messages_do_not_pass_under_a_later_token() {
     on_both(async |transport| {
         let revoked_at = Instant::now() + 100 * MS;

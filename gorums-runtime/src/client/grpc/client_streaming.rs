@@ -260,7 +260,7 @@ impl StreamTask {
             return reply(response, head).await.map(drop);
         }
 
-        resender.start_keeping();
+        resender.raise_limit();
         let mut reports = replies(response, head).await?;
         while let Some(report) = reports.message().await? {
             let status = RpcStatus::decode_status(&report).map_err(|_| invalid_report())?;

@@ -22,6 +22,12 @@ const MAX_COPY: Capacity = Capacity {
     bytes: 96 * 1024 * 1024,
 };
 
+/// The limit until the node has said that it reports on messages. Other servers never do.
+const MAX_INITIAL_COPY: Capacity = Capacity {
+    messages: 4096,
+    bytes: 1024 * 1024,
+};
+
 /// The source of the RPCs of one message stream.
 pub(super) struct Resender(Arc<Mutex<State>>);
 
@@ -41,7 +47,7 @@ impl Resender {
     pub(super) fn new(queue: &Arc<Queue>, head: Arc<RequestHead>) -> Self {
         Self(Arc::new(Mutex::new(State {
             queue: QueueBody::new(Arc::clone(queue), queue.stream()),
-            log: Log::new(head),
+            log: Log::new(head, MAX_INITIAL_COPY),
             current: 0,
             reader: None,
         })))
@@ -52,9 +58,9 @@ impl Resender {
         self.0.lock().log.add_head(position, head);
     }
 
-    /// Starts to keep sent messages. That is useful only if the node reports on them.
-    pub(super) fn start_keeping(&self) {
-        self.0.lock().log.limit = Some(MAX_COPY);
+    /// Lets the copy grow, because the node reports on messages.
+    pub(super) fn raise_limit(&self) {
+        self.0.lock().log.limit = MAX_COPY;
     }
 
     /// Discards the stream's first `total` messages.
@@ -120,8 +126,7 @@ impl http_body::Body for ResendBody {
 /// A copy of the latest sent messages, and their heads `H`. A message's position is the number of
 /// messages that were sent before it.
 struct Log<H> {
-    /// `None` while no message is kept.
-    limit: Option<Capacity>,
+    limit: Capacity,
     /// The messages at the positions `start..end`.
     copy: BytesMut,
     start: usize,
@@ -134,9 +139,9 @@ struct Log<H> {
 }
 
 impl<H: Clone> Log<H> {
-    fn new(head: H) -> Self {
+    fn new(head: H, limit: Capacity) -> Self {
         Self {
-            limit: None,
+            limit,
             copy: BytesMut::new(),
             start: 0,
             end: 0,
@@ -165,11 +170,10 @@ impl<H: Clone> Log<H> {
 
         let count = self.end - self.start;
         let bytes = self.copy.len() + messages.len();
-        match self.limit {
-            Some(limit) if count <= limit.messages && bytes <= limit.bytes => {
-                self.copy.extend_from_slice(messages);
-            }
-            _ => self.discard_before(self.end),
+        if count <= self.limit.messages && bytes <= self.limit.bytes {
+            self.copy.extend_from_slice(messages);
+        } else {
+            self.discard_before(self.end);
         }
     }
 
@@ -222,8 +226,7 @@ mod tests {
         for seed in 0..100 {
             let mut random = fastrand::Rng::with_seed(seed);
             let cancels = seed % 2 == 1;
-            let mut log = Log::new(0);
-            log.limit = Some(LIMIT);
+            let mut log = Log::new(0, LIMIT);
 
             let mut queued = VecDeque::new();
             let mut sent = Vec::new();
