@@ -3,9 +3,9 @@
 use gorums_runtime::codegen::NodeCaller;
 use gorums_runtime::tonic::Code;
 use gorums_runtime::{CallOptions, ManagerBuilder, Method, NodeCall, Transport};
-use tests::SECOND;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::request;
+use tests::{SECOND, settle};
 use tokio::time::sleep;
 use tonic_reflection::pb::v1::ServerReflectionRequest;
 use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
@@ -99,12 +99,12 @@ async fn is_message_handled(host: &mut Host) -> bool {
         Some(sender) => sender,
         None => host.member().connect_lazy().await.unwrap(),
     };
-    sleep(10 * SECOND).await;
+    sleep(SECOND).await;
     host.cluster.past_events();
 
     let server = NumberedConfiguration::new(sender.configuration());
     server.multicast_stream(request(1)).detach();
-    sleep(SECOND).await;
+    settle().await;
 
     host.sender = Some(sender);
     host.cluster.began_at(1) == [1]
@@ -113,11 +113,11 @@ async fn is_message_handled(host: &mut Host) -> bool {
 async fn is_client_called(host: &mut Host) -> bool {
     let builder = host.client().serve(host.cluster.router(2));
     let client = builder.connect_lazy().await.unwrap();
-    sleep(SECOND).await;
+    settle().await;
 
     let clients = NumberedConfiguration::new(host.system().clients().configuration());
     clients.multicast(request(1)).detach();
-    sleep(SECOND).await;
+    settle().await;
 
     client.close();
     host.cluster.began_at(2) == [1]
