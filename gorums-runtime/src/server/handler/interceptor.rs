@@ -92,7 +92,7 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     /// also asked for each message of a streaming `multicast`, but only once for an upload or a
     /// reply stream.
     ///
-    /// A refused call still passes through the interceptors, without a request. An answer that one
+    /// A refused call still passes through the interceptors, without a request. A reply that one
     /// of them gives from a cache is discarded. Only this interceptor or an outer one can turn the
     /// refusal into a reply, after `next` has returned it.
     ///
