@@ -9,6 +9,7 @@ use gorums_runtime::errors::{NodeError, NodeErrors};
 use tokio::task::unconstrained;
 
 pub mod authority;
+pub mod closure_replica;
 pub mod courier;
 pub mod disk_replica;
 pub mod faulty;

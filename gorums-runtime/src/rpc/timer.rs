@@ -1,14 +1,14 @@
 //! The timers of deadlines, and their reuse.
 
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 use tokio::runtime::{Handle, Id};
-use tokio::task::unconstrained;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::util::Mutex;
+use crate::util::{Mutex, is_eager_poll, poll_unconstrained};
 
 /// The number of lists in a [`SpareTimers`]. Further threads share them.
 const SHARDS: usize = 8;
@@ -17,7 +17,8 @@ const MAX_SPARE_TIMERS_PER_SHARD: usize = 16;
 
 /// A future that completes at a deadline.
 ///
-/// Repeated polls from one task are cheap, because only the first registers the timer.
+/// Unlike tokio's `Sleep`, it registers and fires even if its task has spent the cooperative
+/// budget. Repeated polls from one task are cheap, because only the first registers the timer.
 #[derive(Debug)]
 pub(crate) enum DeadlineTimer {
     Never,
@@ -25,12 +26,30 @@ pub(crate) enum DeadlineTimer {
     Set(Timer),
 }
 
+impl DeadlineTimer {
+    /// Starts a timer that wakes the current task after `duration`, without a further poll.
+    pub(crate) fn wake_after(duration: Duration, cx: &mut Context<'_>) -> Self {
+        let mut timer = Timer::new(Instant::now() + duration);
+        if timer.register(cx).is_ready() {
+            // The thread was suspended for the whole duration.
+            cx.waker().wake_by_ref();
+        }
+        Self::Set(timer)
+    }
+
+    /// Returns whether a registered timer has fired.
+    #[inline]
+    pub(crate) fn has_fired(&self) -> bool {
+        matches!(self, Self::Set(timer) if timer.sleep.is_elapsed())
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Timer {
     sleep: Pin<Box<Sleep>>,
     /// The runtime that drives `sleep`.
     runtime: Option<Id>,
-    /// The waker registered with `sleep`.
+    /// The waker of the latest poll.
     task: Option<Waker>,
 }
 
@@ -63,10 +82,18 @@ impl Timer {
             }
         }
 
-        // Register the timer even if the task has exhausted its cooperative budget.
-        let outcome = pin!(unconstrained(self.sleep.as_mut())).poll(cx);
         self.task = Some(cx.waker().clone());
-        outcome
+        if !is_eager_poll(cx) {
+            return poll_unconstrained(cx, |cx| self.sleep.as_mut().poll(cx));
+        }
+
+        // This thread may be outside the runtime, which can then shut down at any moment. A poll of
+        // its timer would panic.
+        if self.sleep.deadline() <= Instant::now() {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
+        }
     }
 }
 
@@ -158,8 +185,6 @@ impl SpareTimers {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use futures::FutureExt;
     use tokio::runtime::Builder;
     use tokio::time::{sleep, timeout};

@@ -16,6 +16,7 @@ use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::delay::delayable;
+use super::poll::poll_eagerly;
 use super::poll_on_wake::PollOnWake;
 
 /// The background tasks of a manager or a node: connections and detached calls.
@@ -82,17 +83,12 @@ impl Tasks {
         self.runtime.spawn(delayable(until_closed)).abort_handle()
     }
 
-    /// Like [`spawn`](Self::spawn), but polls `task` once before it returns.
+    /// Like [`spawn`](Self::spawn), but polls `task` once first, so that tasks start in order.
     pub(crate) fn start(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
         let mut task = task.boxed();
 
-        // Polling here keeps tasks in start order. Skip it if the group is closed, because timers
-        // panic after their runtime has shut down.
         if !self.is_closed() {
-            let runtime = self.runtime.enter();
-            let has_ended = task.as_mut().now_or_never().is_some();
-            drop(runtime);
-
+            let has_ended = poll_eagerly(&mut task, &self.runtime).is_ready();
             if has_ended {
                 // The caller still needs a handle.
                 return self.spawn_boxed(ready(()).boxed());

@@ -2,6 +2,7 @@
 
 mod aggregate;
 mod aliases;
+mod busy_tasks;
 mod cancellation;
 mod correctable;
 mod correctable_stream;

@@ -12,7 +12,7 @@ use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::CallOptions;
 use crate::rpc::{CallOutcome, DynMessage, Envelope, Method, MethodDescriptor, NodeId};
-use crate::util::{Panicked, catch_panic, debug_fields};
+use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 
 /// A started one-way call to all nodes.
 ///
@@ -135,6 +135,23 @@ impl Multicast {
     /// Waits until every request has been sent or has failed, and returns the failures.
     fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Vec<NodeError>> {
         let _span = self.scope.enter();
+        if self.poll_outcomes(cx).is_pending() {
+            ready!(self.scope.poll_parent_cancelled(cx));
+            // A request that was sent must not fail as cancelled.
+            let _ = poll_unconstrained(cx, |cx| self.poll_outcomes(cx));
+
+            let status = ParentCancelled::status();
+            for mut sending in self.sending.drain(..) {
+                self.scope.observer.sent(sending.node_id(), Err(&status));
+                self.failed.push(sending.cancel(status.clone()));
+            }
+        }
+
+        Poll::Ready(std::mem::take(&mut self.failed))
+    }
+
+    /// Records the requests that have been sent or have failed, until none is left.
+    fn poll_outcomes(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.sending.retain_mut(|sending| {
             let Poll::Ready(sent) = sending.poll_sent(cx) else {
                 return true;
@@ -148,16 +165,11 @@ impl Multicast {
             false
         });
 
-        if !self.sending.is_empty() {
-            ready!(self.scope.poll_parent_cancelled(cx));
-            let status = ParentCancelled::status();
-            for mut sending in self.sending.drain(..) {
-                self.scope.observer.sent(sending.node_id(), Err(&status));
-                self.failed.push(sending.cancel(status.clone()));
-            }
+        if self.sending.is_empty() {
+            Poll::Ready(())
+        } else {
+            Poll::Pending
         }
-
-        Poll::Ready(std::mem::take(&mut self.failed))
     }
 
     /// Lets the call continue in the background.

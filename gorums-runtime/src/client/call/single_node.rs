@@ -20,7 +20,7 @@ use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
 use crate::rpc::{AnyMessage, CallOutcome, DynMessage, Method, MethodDescriptor};
-use crate::util::{Mutex, Panicked, debug_fields};
+use crate::util::{Mutex, Panicked, debug_fields, poll_eagerly};
 
 /// A call to one node that has not started. Configure it, then await it.
 ///
@@ -130,12 +130,11 @@ impl<M: Method> NodeCall<M> {
     /// ```
     pub fn send(self) -> NodeCallFuture<M> {
         let runtime = self.setup.node.tasks().runtime().clone();
-        let _runtime = runtime.enter();
 
         let mut call = self.into_future();
-        match (&mut call).now_or_never() {
-            Some(outcome) => NodeCallFuture(Either::Right(future::ready(outcome))),
-            None => call,
+        match poll_eagerly(&mut call, &runtime) {
+            Poll::Ready(outcome) => NodeCallFuture(Either::Right(future::ready(outcome))),
+            Poll::Pending => call,
         }
     }
 

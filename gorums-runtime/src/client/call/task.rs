@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use crate::client::fan_out::unbox;
 use crate::client::nested::Waiter;
 use crate::client::node::STARTED_CALL;
-use crate::util::{Panicked, delayable};
+use crate::util::{Panicked, delayable, poll_eagerly};
 
 /// The task of a started call. Its owner must [cancel](Self::cancel) it on drop.
 #[derive(Debug)]
@@ -51,17 +51,14 @@ fn spawn(
 ) -> (JoinHandle<AnyOutput>, Waiter) {
     // The first poll sends the requests. Leaving it to the task would let a later call overtake
     // this one.
-    let early_outcome = {
-        let _runtime = runtime.enter();
-        (&mut call).now_or_never()
-    };
+    let early_outcome = poll_eagerly(&mut call, runtime);
 
     let waiter = Waiter::new();
     let task_waiter = waiter.clone();
     let task = runtime.spawn(delayable(async move {
         match early_outcome {
-            Some(outcome) => outcome,
-            None => task_waiter.run(call).await,
+            Poll::Ready(outcome) => outcome,
+            Poll::Pending => task_waiter.run(call).await,
         }
     }));
     (task, waiter)
@@ -141,5 +138,28 @@ impl<T> CallTask<T> {
 
     pub(crate) fn waiter(&self) -> &Waiter {
         &self.waiter
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+    use std::time::Duration;
+
+    use tokio::runtime::Builder;
+
+    use super::*;
+    use crate::rpc::Deadline;
+
+    #[test]
+    fn call_with_a_deadline_fails_if_its_runtime_ends_during_the_start() {
+        let runtime = Builder::new_current_thread().enable_time().build().unwrap();
+        let handle = runtime.handle().clone();
+        drop(runtime);
+
+        let call = Deadline::after(Some(Duration::from_secs(3600))).timer();
+        let mut task = CallTask::start(call, &handle);
+        let outcome = poll_fn(|cx| task.poll(cx)).now_or_never();
+        assert!(matches!(outcome, Some(Err(TaskError::RuntimeShutDown))));
     }
 }

@@ -13,7 +13,7 @@ use crate::client::node::Node;
 use crate::client::node_state::{Attempt, DrainToken, Latency, Scrutiny};
 use crate::client::stream::{Event, Reply};
 use crate::rpc::{Deadline, MethodDescriptor, Transport};
-use crate::util::{Panicked, catch_panic};
+use crate::util::{Panicked, catch_panic, poll_unconstrained};
 
 /// The concurrent RPCs of one call.
 pub(super) type Rpcs = FuturesUnordered<Rpc>;
@@ -136,7 +136,9 @@ impl Future for Rpc {
             return Poll::Ready(None);
         };
 
-        let next = match catch_panic(|| replies.poll_next_unpin(cx)) {
+        // After `Pending`, the call's timers conclude that no reply has arrived.
+        let polled = catch_panic(|| poll_unconstrained(cx, |cx| replies.poll_next_unpin(cx)));
+        let next = match polled {
             Ok(next) => ready!(next),
             Err(Panicked(message)) => {
                 let text = format!("the call panicked: {message}");

@@ -10,14 +10,13 @@ use std::task::{Context, Poll};
 
 use bytes::{Bytes, BytesMut};
 use http::StatusCode;
-use tokio::task::coop::cooperative;
 use tonic::body::Body;
 use tonic::client::Grpc;
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Request, Status, Streaming};
 
 use super::headers::{ENCODING, RequestHead};
-use crate::net::channel::sanitize_response;
+use crate::net::channel::{poll_response_frame, sanitize_response};
 use crate::rpc::{AnyMessage, MessageSize, PREFIX_BYTES, decode_prefix, status};
 
 /// The gRPC status. It is in the headers only in a trailers-only response.
@@ -46,8 +45,7 @@ where
     let (parts, body) = response.into_parts();
     let mut body = pin!(body);
     let mut received = Received::default();
-    // A node can send empty frames forever. `cooperative` yields so that deadlines still fire.
-    while let Some(frame) = cooperative(poll_fn(|cx| body.as_mut().poll_frame(cx))).await {
+    while let Some(frame) = poll_fn(|cx| poll_response_frame(body.as_mut(), cx)).await {
         let trailers = match frame?.into_data() {
             Ok(data) => {
                 received.push(data, head.max_message_size())?;
@@ -198,6 +196,7 @@ mod tests {
 
     use http::HeaderValue;
     use http_body::Frame;
+    use tokio::task::unconstrained;
     use tokio::time::Instant;
 
     use super::*;
@@ -260,7 +259,7 @@ mod tests {
             }
 
             let short = std::time::Duration::from_millis(20);
-            let reply = tokio::time::timeout(short, reply(response, &head));
+            let reply = tokio::time::timeout(short, unconstrained(reply(response, &head)));
             assert!(reply.await.is_err());
         }
     }

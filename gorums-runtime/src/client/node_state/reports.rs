@@ -8,6 +8,7 @@ use std::task::{Context, Poll, ready};
 
 use futures::{FutureExt, Stream, StreamExt};
 use tokio::sync::broadcast;
+use tokio::task::unconstrained;
 use tokio_stream::wrappers::BroadcastStream;
 use tokio_stream::wrappers::errors::BroadcastStreamRecvError;
 use tokio_util::sync::WaitForCancellationFutureOwned;
@@ -83,7 +84,16 @@ impl Stream for NodeErrors {
     type Item = NodeError;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        while let Poll::Ready(next) = self.errors.poll_next_unpin(cx) {
+        // Checked first, so that the errors from before the close are in the buffer.
+        let is_closed = self.closing.poll_unpin(cx).is_ready();
+        loop {
+            let next = if is_closed {
+                // A spent cooperative budget must not look like an empty buffer.
+                unconstrained(self.errors.next()).now_or_never().flatten()
+            } else {
+                ready!(self.errors.poll_next_unpin(cx))
+            };
+
             match next {
                 Some(Ok(report)) if self.concerns(&report.error) => {
                     return Poll::Ready(Some(report.error.clone()));
@@ -93,9 +103,6 @@ impl Stream for NodeErrors {
                 None => return Poll::Ready(None),
             }
         }
-
-        ready!(self.closing.poll_unpin(cx));
-        Poll::Ready(None)
     }
 }
 

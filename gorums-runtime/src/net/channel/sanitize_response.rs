@@ -1,13 +1,13 @@
 //! Makes responses safe for tonic to read.
 
-use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName};
 use http_body::{Frame, SizeHint};
-use tokio::task::coop::cooperative;
+use tokio::task::coop::poll_proceed;
+use tokio::task::yield_now;
 use tonic::Status;
 use tonic::body::Body;
 
@@ -42,6 +42,26 @@ pub(crate) fn sanitize_response(
     response
 }
 
+/// Polls for the next frame of a response, and charges it to the task's cooperative budget.
+///
+/// A call reads outside that budget, up to its size limit. A node can send empty frames for ever,
+/// so this yields after each of those.
+pub(crate) fn poll_response_frame(
+    body: Pin<&mut impl http_body::Body<Data = Bytes, Error = Status>>,
+    cx: &mut Context<'_>,
+) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+    let budget = ready!(poll_proceed(cx));
+    let next = ready!(body.poll_frame(cx));
+    budget.made_progress();
+
+    if let Some(Ok(frame)) = &next
+        && frame.data_ref().is_some_and(Bytes::is_empty)
+    {
+        ready!(pin!(yield_now()).poll(cx));
+    }
+    Poll::Ready(next)
+}
+
 /// Removes or repairs headers that tonic 0.14 would panic on or misread.
 fn sanitize_headers(headers: &mut HeaderMap) {
     status::sanitize(headers);
@@ -70,11 +90,7 @@ impl<F: Fn(Status) -> Status + Unpin> http_body::Body for SanitizedBody<F> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        // tonic 0.14 loops while frames are ready, so endless empty frames would starve other
-        // tasks.
-        let body = &mut self.body;
-        let next = cooperative(poll_fn(|cx| Pin::new(&mut *body).poll_frame(cx)));
-        let frame = ready!(pin!(next).poll(cx));
+        let frame = ready!(poll_response_frame(Pin::new(&mut self.body), cx));
 
         Poll::Ready(frame.map(|frame| {
             let mut frame = frame.map_err(&self.explain)?;

@@ -60,7 +60,7 @@ impl PrefacedIo {
         let read = match written {
             Ok(()) => reading.await,
             // The node may have sent a TLS alert before closing.
-            Err(error) => match reading.now_or_never() {
+            Err(error) => match unconstrained(reading).now_or_never() {
                 Some(Ok(1)) => Ok(1),
                 Some(Err(alert)) if TlsError::is_in(&alert) => Err(alert),
                 _ => Err(error),

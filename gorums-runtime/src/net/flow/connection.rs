@@ -13,7 +13,7 @@ use super::filter::{Filter, Write, first_slice};
 use crate::net::io::{
     BoxedConnection, Connection, Heartbeat, IoBudget, PingSettings, Probe, ReadShare, Watchdog,
 };
-use crate::util::Flag;
+use crate::util::{Flag, poll_unconstrained};
 
 /// A connection that passes its bytes through a [`Filter`], charges them to an I/O budget and
 /// enforces the keepalive timeouts.
@@ -108,7 +108,9 @@ impl Http2Io {
         if self.filter.can_insert() {
             self.filter.inserted.push_refusal();
             // Without the frame, the client assumes that its requests may have been handled.
-            let _ = self.poll_output(cx, Output::Flush, |io, cx| io.poll_flush(cx));
+            let _ = poll_unconstrained(cx, |cx| {
+                self.poll_output(cx, Output::Flush, |io, cx| io.poll_flush(cx))
+            });
         }
     }
 

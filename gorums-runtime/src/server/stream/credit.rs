@@ -1,13 +1,11 @@
 //! Grants credit to a stream's client; see [`SendCredit`](crate::wire::SendCredit).
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
-use tokio::time::{Sleep, sleep};
-
 use crate::net::flow::{LinkInfo, WindowSizer};
+use crate::rpc::DeadlineTimer;
 use crate::util::{MemoryBudget, Purpose, Reservation};
 use crate::wire::{
     Grant, INITIAL_CREDIT_BYTES, MAX_BATCH_BYTES, REPORT_STEP_BYTES, REQUEST_COST_BYTES, Usage,
@@ -53,7 +51,7 @@ pub(super) struct Grantor {
 
 /// The next check for unused credit.
 struct IdleCheck {
-    timer: Pin<Box<Sleep>>,
+    timer: DeadlineTimer,
     /// The credit that the client had used when the timer started.
     used: u64,
 }
@@ -149,8 +147,7 @@ impl Grantor {
     /// Takes back the credit of an idle client, if others could not get a full window.
     #[inline]
     pub(super) fn poll_idle(&mut self, cx: &mut Context<'_>) -> Option<Grant> {
-        // A timer that has not elapsed was polled by this task before, and will wake it.
-        let due_check = self.idle_check.take_if(|check| check.timer.is_elapsed());
+        let due_check = self.idle_check.take_if(|check| check.timer.has_fired());
         if self.idle_check.is_some() || self.reservation.bytes() == 0 {
             return None;
         }
@@ -167,11 +164,8 @@ impl Grantor {
             return Some(Grant(self.granted));
         }
 
-        let mut timer = Box::pin(sleep(IDLE_INTERVAL));
-        // Registers the waker.
-        let _ = timer.as_mut().poll(cx);
         self.idle_check = Some(IdleCheck {
-            timer,
+            timer: DeadlineTimer::wake_after(IDLE_INTERVAL, cx),
             used: self.usage.used,
         });
         None
@@ -195,6 +189,9 @@ impl Grantor {
 mod tests {
     use std::collections::VecDeque;
     use std::task::Waker;
+
+    use tokio::task::coop::{consume_budget, has_budget_remaining};
+    use tokio::time::sleep;
 
     use super::*;
     use crate::wire::SendCredit;
@@ -417,6 +414,21 @@ mod tests {
             assert_eq!(server.poll_idle(&mut cx), None);
             sleep(IDLE_INTERVAL * 2 / 3).await;
         }
+        assert!(server.poll_idle(&mut cx).is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn busy_task_still_checks_for_unused_credit() {
+        let mut server = Model::new().server;
+        window_after(&mut server, 10 << 20, 0);
+        let _others = Reservation::new(server.reservation.budget(), 30 << 20);
+        while has_budget_remaining() {
+            consume_budget().await;
+        }
+
+        let mut cx = Context::from_waker(Waker::noop());
+        assert_eq!(server.poll_idle(&mut cx), None);
+        sleep(2 * IDLE_INTERVAL).await;
         assert!(server.poll_idle(&mut cx).is_some());
     }
 }

@@ -1,12 +1,10 @@
 //! Detects head-of-line blocking: a slow handler that holds up the requests behind it.
 
-use std::pin::Pin;
 use std::task;
 use std::time::Duration;
 
-use tokio::time::{Sleep, sleep};
-
 use crate::observe::telemetry;
+use crate::rpc::DeadlineTimer;
 use crate::server::handler::Context;
 
 /// Time between checks while requests are queued.
@@ -29,7 +27,7 @@ const CHECKS_BEFORE_DEADLOCK: u32 = 51;
 #[derive(Debug, Default)]
 pub(super) struct BlockingDetector {
     /// Timer for the next check, while requests are queued.
-    next: Option<Pin<Box<Sleep>>>,
+    next: Option<DeadlineTimer>,
     /// The number of checks that found the same handler blocking.
     checks: u32,
     /// The backlog length when the client was last notified.
@@ -76,16 +74,13 @@ impl BlockingDetector {
     ) -> Blocking {
         match (&self.next, holder) {
             (None, None) => Blocking::default(),
-            // The timer was polled by this task before, and will wake it.
-            (Some(next), _) if !next.is_elapsed() => Blocking::default(),
+            (Some(next), _) if !next.has_fired() => Blocking::default(),
             (Some(_), None) => {
                 *self = Self::default();
                 Blocking::default()
             }
             (_, Some(holder)) => {
-                let next = self.next.insert(Box::pin(sleep(CHECK_INTERVAL)));
-                // Registers the waker.
-                let _ = next.as_mut().poll(cx);
+                self.next = Some(DeadlineTimer::wake_after(CHECK_INTERVAL, cx));
 
                 self.checks = self.checks.saturating_add(1);
                 if self.checks == CHECKS_BEFORE_LOG {
