@@ -17,6 +17,8 @@ pub(crate) struct History {
     pub(crate) calls: Vec<Call>,
     /// In the order in which the handlers started.
     pub(crate) runs: Vec<Run>,
+    /// The indices of the runs that enqueued a command inside `release_while`, in that order.
+    pub(crate) commands: Vec<usize>,
     pub(crate) disruptions: Vec<Disruption>,
     pub(crate) reports: Vec<Report>,
     /// The disjoint periods in which some task was stalled, in order.

@@ -7,6 +7,7 @@ use std::time::Duration;
 use gorums_runtime::server::Semaphore;
 use gorums_runtime::tonic::{Code, Status, Streaming};
 use gorums_runtime::{Context, NodeId, ReplySink};
+use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
@@ -164,6 +165,8 @@ impl Handler<'_> {
     async fn finish(&self) -> Result<(), Status> {
         if self.sometimes(Feature::ReleasingHandlers, 2) {
             self.ctx.release();
+        } else if self.sometimes(Feature::ReleasingHandlers, 2) {
+            self.ctx.release_while(self.enqueue_command()).await;
         }
         self.delay().await;
         self.use_disk().await?;
@@ -189,6 +192,14 @@ impl Handler<'_> {
             self.record(RunEnd::Succeeded);
             Ok(())
         }
+    }
+
+    /// Acts like a send to a worker's channel, which needs a unit of tokio's budget, and then waits
+    /// for the worker.
+    async fn enqueue_command(&self) {
+        consume_budget().await;
+        self.replica.world.history().commands.push(self.run);
+        yield_now().await;
     }
 
     async fn delay(&self) {

@@ -129,6 +129,8 @@ features! {
     BufferLimits: 35,
     /// Clients check node ids, as systems always do.
     CheckedIds: 50,
+    /// Tasks often run with little or none of tokio's cooperative budget.
+    SpentBudgets: 50,
 }
 
 impl Feature {

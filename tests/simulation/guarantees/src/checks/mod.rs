@@ -39,7 +39,9 @@ pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> 
     };
     checker.members_handle_own_requests();
     checker.at_most_once();
-    checker.in_order();
+    checker.in_order(&history.runs, "handled");
+    let commands = history.commands.iter().map(|&run| &history.runs[run]);
+    checker.in_order(commands, "enqueued");
     for (id, call) in history.calls.iter().enumerate() {
         checker.replies_are_complete(id, call);
         checker.servers_count_once(id, call);
@@ -135,9 +137,9 @@ impl Checker<'_> {
     }
 
     /// Order.
-    fn in_order(&self) {
+    fn in_order<'r>(&self, runs: impl IntoIterator<Item = &'r Run>, verb: &str) {
         let mut latest = BTreeMap::new();
-        for run in &self.history.runs {
+        for run in runs {
             let (id, node, call) = (run.call, run.node, &self.history.calls[run.call]);
             let sequence = (call.process, call.plan.lane, node, run.process);
             if self.is_ordered(call)
@@ -146,7 +148,7 @@ impl Checker<'_> {
                 && !self.explains_overtaking(call, &self.history.calls[previous], node)
             {
                 self.fail(format!(
-                    "in order: node {node} handled call {id} after call {previous}"
+                    "in order: node {node} {verb} call {id} after call {previous}"
                 ));
             }
         }
