@@ -143,6 +143,8 @@ async fn updates_start_with_the_latest_value() {
         gates[2].open();
         assert_eq!(updates.next().await, Some((Arc::new(3), 3)));
         assert_eq!(updates.next().await, None);
+        // A `select!` loop polls the stream again after its end.
+        assert_eq!(updates.next().await, None);
         let all: Vec<_> = call.updates().collect().await;
         assert_eq!(all, [(Arc::new(3), 3)]);
     })

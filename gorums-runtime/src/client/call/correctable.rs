@@ -3,7 +3,7 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use futures::Stream;
+use futures::{Stream, StreamExt};
 use tokio::sync::watch;
 
 use super::decide::{Decide, Tally};
@@ -137,6 +137,7 @@ impl<T> Correctable<T> {
             }
             Some((latest?, (receiver, version, waiter)))
         })
+        .fuse()
     }
 
     /// Returns whether the call's task was dropped before it published a result.
