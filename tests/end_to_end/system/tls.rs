@@ -536,3 +536,21 @@ async fn a_name_with_a_trailing_dot_matches_a_certificate_without_one() {
         .tls(authority.credentials(&["client"]));
     read_no_qc(client).await.expect("a reply");
 }
+
+#[cfg(unix)]
+#[tokio::test]
+async fn member_at_a_unix_socket_calls_itself() {
+    on_both(async |transport| {
+        let directory = tempfile::tempdir().expect("a directory");
+        let address = format!("unix:{}/member", directory.path().display());
+        let builder = System::builder(1, [(1, address)]).tls(Authority::new().member(1));
+        let builder = builder.manager(|manager| manager.transport(transport));
+        let system = builder.bind().await.expect("a free path");
+        let _running = system.serve(Member::server(&system)).expect("it serves");
+
+        let itself = register(&system).nodes().next().expect("a node");
+        let reply = itself.read_no_qc(ReadRequest {}).await.expect("a reply");
+        assert_eq!(reply.value, "1");
+    })
+    .await;
+}
