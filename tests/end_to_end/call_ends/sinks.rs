@@ -269,3 +269,21 @@ async fn failure_of_a_stored_sink_ends_a_waiting_send() {
         assert_eq!(outcome, (accepted, Code::Aborted), "{kind:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn producer_that_passes_on_the_error_of_send_reports_the_timeout() {
+    let host = Host::of(service(async |call: Call| {
+        let sink = call.sink.expect("a scan");
+        tokio::spawn(async move {
+            call.ctx.cancelled().await;
+            sink.fail(sink.send(row(1)).await.expect_err("too late"));
+        });
+        sleep(2 * SECOND).await;
+        Ok(0)
+    }));
+
+    for kind in ClientKind::ALL {
+        let outcome = host.client(kind).await.scan(Some(SECOND)).await;
+        assert_eq!(outcome, (0, Code::DeadlineExceeded), "{kind:?}");
+    }
+}

@@ -96,6 +96,12 @@ impl StreamEnd {
         }
 
         match (self.0.cause.get(), result) {
+            // The producer has merely passed on the error of `send`.
+            (Some(Cause::Failed(status)), _)
+                if status.code() == Code::Cancelled && context.is_interrupted() =>
+            {
+                Err(context.interruption())
+            }
             (Some(Cause::Failed(status)), _) => Err(status.clone()),
             (_, Err(status)) if status.code() != Code::Cancelled => Err(status),
             (Some(Cause::Unsendable(status)), _) => Err(status.clone()),
