@@ -1,5 +1,6 @@
 //! The end of a server, a manager or a runtime.
 
 mod draining;
+mod races;
 mod runtime_end;
 mod stragglers;

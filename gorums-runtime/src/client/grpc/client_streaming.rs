@@ -290,6 +290,7 @@ impl StreamTask {
 
         let (sent, _queued) = stream.unconfirmed();
         if sent > 0 {
+            info.record_loss(sent);
             info.report_loss(sent, &status);
         }
         if !is_reported && !info.is_closed() {

@@ -157,9 +157,10 @@ struct Unfinished {
 }
 
 impl Unfinished {
-    fn at(node: &Node, lost: usize) -> Option<Self> {
+    fn at(node: &Node, lost: fn(&Node) -> usize) -> Option<Self> {
         let calls = node.info().drain.calls();
-        let one_way = node.unconfirmed_messages() + lost;
+        // In this order, because an unconfirmed message may become a lost one meanwhile.
+        let one_way = node.unconfirmed_messages() + lost(node);
         (calls + one_way > 0).then(|| Self {
             node: node.id(),
             calls,
@@ -174,7 +175,7 @@ impl ShutdownError {
     fn check(nodes: &Configuration, lost: fn(&Node) -> usize, removed: usize) -> Result<(), Self> {
         let nodes: Vec<_> = nodes
             .nodes()
-            .filter_map(|node| Unfinished::at(node, lost(node)))
+            .filter_map(|node| Unfinished::at(node, lost))
             .collect();
         if nodes.is_empty() && removed == 0 {
             return Ok(());
