@@ -20,4 +20,5 @@ mod shutdown;
 mod system;
 mod test_kit;
 mod tls;
+mod values;
 mod wire;

@@ -21,6 +21,13 @@ const TONIC_SIZE_ERROR: [&str; 3] = [
     " bytes",
 ];
 
+/// Like [`TONIC_SIZE_ERROR`], for a message that tonic refuses to send.
+const TONIC_SEND_SIZE_ERROR: [&str; 3] = [
+    "Error, encoded message length too large: found ",
+    " bytes, the limit is: ",
+    " bytes",
+];
+
 /// The text of tonic 0.14's error for an oversized compressed message, split around the limit.
 const TONIC_DECOMPRESSION_ERROR: [&str; 2] = [
     "Error decompressing: size limit, of ",
@@ -161,7 +168,7 @@ impl MessageSize {
     /// cannot exceed an equal limit at the peer.
     pub(crate) fn explain(self, status: Status, kind: &str) -> Status {
         let message = status.message();
-        if let Some((bytes, limit)) = parse_size_error(message)
+        if let Some((bytes, limit)) = parse_size_error(message, TONIC_SIZE_ERROR)
             && limit == self.max_frame_bytes()
         {
             return self.exceeded(kind, bytes);
@@ -174,11 +181,19 @@ impl MessageSize {
 
         status
     }
+
+    /// Like [`explain`](Self::explain), for a request that tonic has refused to send.
+    pub(crate) fn explain_unsent(self, status: Status) -> Status {
+        match parse_size_error(status.message(), TONIC_SEND_SIZE_ERROR) {
+            Some((bytes, limit)) if limit == self.max_bytes => self.exceeded("request", bytes),
+            _ => status,
+        }
+    }
 }
 
 /// Extracts the size and the limit from tonic's error text.
-fn parse_size_error(message: &str) -> Option<(usize, usize)> {
-    let [before, between, after] = TONIC_SIZE_ERROR;
+fn parse_size_error(message: &str, text: [&str; 3]) -> Option<(usize, usize)> {
+    let [before, between, after] = text;
     let sizes = message.strip_prefix(before)?.strip_suffix(after)?;
     let (bytes, limit) = sizes.split_once(between)?;
     Some((bytes.parse().ok()?, limit.parse().ok()?))

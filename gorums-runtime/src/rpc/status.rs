@@ -7,6 +7,7 @@ pub(crate) use limits::{bounded, check_headers, sendable, shortened, size};
 use std::error::Error;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
@@ -170,7 +171,23 @@ pub(crate) fn maybe_sent(status: Status) -> Status {
     if may_be_handled(&status) {
         return status;
     }
-    Status::new(status.code(), status.message())
+
+    let details = Bytes::copy_from_slice(status.details());
+    let metadata = status.metadata().clone();
+    Status::with_details_and_metadata(status.code(), status.message(), details, metadata)
+}
+
+/// Replaces the code `Ok` in the error of a handler or an interceptor, because the caller would
+/// take it for a success. tonic's client reports the missing reply as `Internal` too.
+pub(crate) fn never_ok(error: Status) -> Status {
+    if error.code() != Code::Ok {
+        return error;
+    }
+
+    let message = error.message();
+    Status::internal(format!(
+        "the replica returned an error with the code Ok: {message}"
+    ))
 }
 
 /// Returns whether this process made `status` from an error of the transport or of a connection

@@ -64,6 +64,9 @@ pub(crate) struct RpcStatus {
     /// Encoded `google.protobuf.Any` values.
     #[prost(bytes = "bytes", repeated, tag = "3")]
     details: Vec<Bytes>,
+    /// An extension with the bytes of [`Status::details`], unless the other fields encode to them.
+    #[prost(bytes = "bytes", tag = "2047")]
+    exact_details: Bytes,
 }
 
 impl<'a> StreamMessage<'a> {
@@ -238,11 +241,7 @@ impl Extras {
             return None;
         }
 
-        let details = if status.details.is_empty() {
-            Bytes::new()
-        } else {
-            status.encode_to_vec().into()
-        };
+        let details = status.to_details();
         let mut failure = Status::with_details(code, status.message.clone(), details);
 
         let entries = entries.filter(|(key, _)| *key != END);
@@ -307,6 +306,23 @@ impl RpcStatus {
             code: status.code().into(),
             message: status.message().to_string(),
             details: details.unwrap_or_default(),
+            exact_details: Bytes::new(),
+        }
+    }
+
+    /// Adds the original `details` if the receiver could not restore them from the other fields.
+    pub(crate) fn set_exact_details(&mut self, details: &[u8]) {
+        if self.details.len() > MAX_STATUS_DETAILS || self.to_details() != details {
+            self.exact_details = Bytes::copy_from_slice(details);
+        }
+    }
+
+    /// Returns the bytes for [`Status::details`].
+    fn to_details(&self) -> Bytes {
+        if self.exact_details.is_empty() && !self.details.is_empty() {
+            self.encode_to_vec().into()
+        } else {
+            self.exact_details.clone()
         }
     }
 }
@@ -320,7 +336,9 @@ pub(crate) fn replace_entries<'a>(
     let headers: &mut HeaderMap = metadata.as_mut();
     let entries = entries.into_iter().filter_map(|(key, value)| {
         let key = key.parse::<HeaderName>().ok()?;
-        Some((key, value.parse::<HeaderValue>().ok()?))
+        // Parsing a string would accept only ASCII.
+        let value = HeaderValue::from_bytes(value.as_bytes()).ok()?;
+        Some((key, value))
     });
 
     // A key can repeat in `entries`, so remove all old values before adding any.

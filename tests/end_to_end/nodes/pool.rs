@@ -7,13 +7,14 @@ use gorums_runtime::calls::MulticastCall;
 use gorums_runtime::codegen::Caller;
 use gorums_runtime::errors::{ManagerError, QuorumCallErrorKind};
 use gorums_runtime::{Configuration, Manager, Membership, NodeId};
+use tests::closure_replica::first_node;
 use tests::network::Network;
 use tests::register::ReadRequest;
 use tests::register::register_gorums::methods::Write;
 use tests::register::register_gorums::{RegisterConfiguration, RegisterNode};
 use tests::replica::{Behaviour, Cluster, Gate, arrived, handled};
 use tests::spec::{Count, state};
-use tests::{on_both, settle};
+use tests::{numbered_replica, on_both, settle};
 use tonic::Code;
 
 async fn manager(cluster: &Cluster, replicas: u8) -> Manager {
@@ -520,6 +521,26 @@ async fn moving_a_node_fails_in_flight_calls_and_reconnects_immediately() {
             before.elapsed()
         );
         register.read_no_qc(ReadRequest {}).await.expect("a reply");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn stored_tonic_client_follows_a_moved_node() {
+    on_both(async |transport| {
+        let mut cluster = numbered_replica::Cluster::start_on(transport, 2);
+        let manager = cluster.network.manager(1).connect().await;
+        let manager = manager.expect("a manager");
+        let mut client = first_node(&manager.configuration()).client();
+
+        for (replica, number) in [1, 2, 1, 2].into_iter().zip(0..) {
+            let moved = manager.set_address(Network::id(1), &Network::address(replica));
+            moved.expect("a free address");
+
+            let request = numbered_replica::request(number);
+            client.call(request).await.expect("a reply");
+            assert_eq!(cluster.began_at(replica), [number]);
+        }
     })
     .await;
 }

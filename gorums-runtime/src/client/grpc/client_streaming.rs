@@ -323,6 +323,7 @@ pub(crate) async fn upload(
     let head = RequestHead::new(envelope, Arc::clone(options));
     let (mut client, request, path) = head.open(channel, requests).await?;
     let reply = client.client_streaming(request, path, head.codec()).await;
+    let reply = reply.map_err(|status| options.max_message_size.explain_unsent(status));
 
     // tonic at the server reports an oversized request in the same words.
     let kind = match envelope.method.max_reply_bytes() {

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use h2::Reason;
 use http_body::{Frame, SizeHint};
 use tokio_util::sync::{CancellationToken, DropGuard, WaitForCancellationFutureOwned};
-use tonic::Status;
 use tonic::body::Body;
+use tonic::{Code, Status};
 
 use crate::util::{Panicked, catch_panic};
 
@@ -24,13 +24,13 @@ pub(super) struct RequestBody {
     call: CancellationToken,
     cancelled: Pin<Box<WaitForCancellationFutureOwned>>,
     node_closed: CancellationToken,
-    panic: Arc<OnceLock<Panicked>>,
+    failure: Arc<OnceLock<Status>>,
 }
 
 /// A guard that cancels a [`RequestBody`]. hyper 1 would keep sending the body after its response
 /// has been dropped.
 pub(super) struct RequestGuard {
-    panic: Arc<OnceLock<Panicked>>,
+    failure: Arc<OnceLock<Status>>,
     _cancel: DropGuard,
 }
 
@@ -40,7 +40,7 @@ impl RequestBody {
             .try_with(CancellationToken::child_token)
             .unwrap_or_default();
         let guard = RequestGuard {
-            panic: Arc::default(),
+            failure: Arc::default(),
             _cancel: call.clone().drop_guard(),
         };
 
@@ -49,21 +49,16 @@ impl RequestBody {
             cancelled: Box::pin(call.clone().cancelled_owned()),
             call,
             node_closed,
-            panic: Arc::clone(&guard.panic),
+            failure: Arc::clone(&guard.failure),
         };
         (body, guard)
     }
 }
 
 impl RequestGuard {
-    /// Replaces the error of a reset stream with its cause, if the source has panicked.
+    /// Replaces the error of a reset stream with its cause, if the source has failed.
     pub(super) fn explain(&self, status: Status) -> Status {
-        match self.panic.get() {
-            Some(Panicked(message)) => {
-                Status::internal(format!("the request stream panicked: {message}"))
-            }
-            None => status,
-        }
+        self.failure.get().cloned().unwrap_or(status)
     }
 }
 
@@ -83,8 +78,9 @@ impl http_body::Body for RequestBody {
         // This runs in a task of hyper, whose panic would reach neither end of the call.
         let frame = match catch_panic(|| Pin::new(&mut self.source).poll_frame(cx)) {
             Ok(polled) => ready!(polled),
-            Err(panic) => {
-                self.panic.get_or_init(|| panic);
+            Err(Panicked(message)) => {
+                let status = Status::internal(format!("the request stream panicked: {message}"));
+                self.failure.get_or_init(|| status);
                 return reset();
             }
         };
@@ -92,6 +88,14 @@ impl http_body::Body for RequestBody {
         // A caller that gives up also closes its source, perhaps after the check above.
         if self.call.is_cancelled() || self.node_closed.is_cancelled() {
             return reset();
+        }
+
+        // tonic rejects an oversized message with this code. Other errors stem from a forwarded
+        // body, and count as a broken stream.
+        if let Some(Err(status)) = &frame
+            && status.code() == Code::OutOfRange
+        {
+            self.failure.get_or_init(|| status.clone());
         }
         Poll::Ready(frame).map_err(Into::into)
     }

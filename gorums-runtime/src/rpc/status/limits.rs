@@ -5,6 +5,8 @@ use http::HeaderMap;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
+use crate::rpc::identity_headers::remove_identity;
+use crate::rpc::transport_headers::remove_transport_headers;
 use crate::util::truncate;
 
 /// The length to which a status message is truncated.
@@ -47,8 +49,13 @@ pub(crate) fn bounded(mut status: Status) -> Status {
     }
 }
 
-/// Truncates an outgoing status so that every client accepts it.
-pub(crate) fn sendable(status: Status) -> Status {
+/// Prepares an outgoing status so that every client accepts it. A status from another call has the
+/// headers of that call's response.
+pub(crate) fn sendable(mut status: Status) -> Status {
+    let metadata = status.metadata_mut().as_mut();
+    remove_identity(metadata);
+    remove_transport_headers(metadata);
+
     shortened(&status).unwrap_or(status)
 }
 

@@ -22,7 +22,7 @@ use tower::service_fn;
 use self::response_body::{Detached, detach};
 use crate::net::io::mark_bulk;
 use crate::observe::metrics::HandlerMeter;
-use crate::rpc::status::sendable;
+use crate::rpc::status::{never_ok, sendable};
 use crate::rpc::{AnyCodec, AnyMessage, MessageSize, MethodDescriptor};
 use crate::server::handler::{
     AnySink, Context, HandlerFuture, Interceptors, ReplySink, ReplyStream, ResponseSink,
@@ -283,7 +283,7 @@ impl PlainCall {
             let handler = RunToCompletion::new(context, timeout, handler, &shared);
             let (reply, bytes) = reply_size.observe(handler, reply_len, &mut reserved).await;
 
-            let reply = reply.map_err(sendable)?;
+            let reply = reply.map_err(never_ok).map_err(sendable)?;
             size_limit.check("reply", bytes)?;
             if bytes > MAX_SMALL_REPLY_BYTES {
                 let quota = shared.quotas.quota(peer, &shared.limits);

@@ -251,6 +251,12 @@ fn truncated() -> Status {
     Status::internal("the request ended in the middle of a message")
 }
 
+fn several_requests() -> Status {
+    Status::internal(
+        "the method takes one request, but the call has more; check that both ends use the same proto",
+    )
+}
+
 /// Parses `grpc-encoding`. tonic has already rejected unsupported values.
 pub(crate) fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
     match name.as_bytes() {
@@ -262,7 +268,7 @@ pub(crate) fn encoding_of(name: &HeaderValue) -> Option<CompressionEncoding> {
     }
 }
 
-/// The body of a call with one request. It ignores any data after that.
+/// The body of a call with one request. Any data after that is an error.
 struct SingleRequest {
     assembler: Assembler,
     body: Body,
@@ -275,9 +281,15 @@ impl http_body::Body for SingleRequest {
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> PolledFrame {
         let Self { assembler, body } = self.get_mut();
         if assembler.stage == Stage::Delivered {
+            if assembler.has_input() {
+                return Poll::Ready(Some(Err(several_requests())));
+            }
+
             let frame = ready!(Pin::new(body).poll_frame(cx)?);
-            let emptied = frame.map(|frame| frame.map_data(|_| Bytes::new()));
-            return Poll::Ready(emptied.map(Ok));
+            return Poll::Ready(frame.map(|frame| match frame.data_ref() {
+                Some(data) if !data.is_empty() => Err(several_requests()),
+                _ => Ok(frame),
+            }));
         }
 
         let polled = assembler.poll_frame(cx, |cx| Pin::new(&mut *body).poll_frame(cx));

@@ -6,10 +6,10 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures::future::{Either, OptionFuture, join, pending, select};
-use futures::{FutureExt, TryStreamExt};
+use futures::{FutureExt, TryFutureExt, TryStreamExt};
 use tonic::Status;
 
-use crate::rpc::status::is_about_credentials;
+use crate::rpc::status::{is_about_credentials, never_ok};
 use crate::rpc::{AnyMessage, Deadline, DeadlineTimer};
 use crate::server::handler::{
     AnyHandler, Context, HandlerFuture, HandlerTimeout, Interceptors, Rejection, ReplySink,
@@ -137,7 +137,7 @@ impl MessageStream {
         let method = context.method();
         let interceptors = self.shared.interceptors.clone();
         let handling = Arc::clone(&self.handler).run_decoded(interceptors, context, request);
-        guarded(method, handling).boxed()
+        guarded(method, handling).map_err(never_ok).boxed()
     }
 
     /// Waits for a handler that has exceeded its timeout. Once it lets later messages overtake it,

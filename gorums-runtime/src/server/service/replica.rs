@@ -253,7 +253,7 @@ impl Replica {
 
         let interceptors = self.shared.interceptors.clone();
         Interceptors::refuse(interceptors, context, name, rejection)
-            .map(|status| status::sendable(status).into_http())
+            .map(|status| status::sendable(status::never_ok(status)).into_http())
     }
 }
 

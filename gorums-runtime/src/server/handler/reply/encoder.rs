@@ -1,8 +1,9 @@
 //! Encodes replies and errors for a node stream.
 
-use tonic::Status;
+use tonic::metadata::MetadataMap;
+use tonic::{Code, Status};
 
-use crate::rpc::status::shortened;
+use crate::rpc::status::{never_ok, sendable};
 use crate::rpc::{Deadline, Encode, MessageSize, MethodDescriptor};
 use crate::wire::{CallId, END, GrpcFrame, MessageHeader, MethodName, Queue, ReplyTo, RpcStatus};
 
@@ -45,20 +46,28 @@ impl ReplyEncoder {
         Ok(())
     }
 
-    /// Encodes an error reply. Returns `None` if it is too large to send.
+    /// Encodes an error reply. Returns `None` if there is nothing that can be sent.
     pub(crate) fn failure(self, status: &Status) -> Option<GrpcFrame> {
-        let shorter = shortened(status);
-        let status = shorter.as_ref().unwrap_or(status);
+        // As in gRPC, this code is the normal end of a stream.
+        if status.code() == Code::Ok && self.method.streams_replies() {
+            return self.end();
+        }
 
-        let encoded = RpcStatus::from_status(status);
+        let status = sendable(never_ok(status.clone()));
+        let metadata = self.extended.then(|| utf8_entries(status.metadata()));
+        let mut encoded = RpcStatus::from_status(&status);
+        if self.extended {
+            encoded.set_exact_details(status.details());
+        }
+
         let header = MessageHeader {
             status: Some(&encoded),
-            metadata: self.extended.then(|| status.metadata()),
+            metadata: metadata.as_ref(),
             ..self.final_header()
         };
 
         let frame = header.encode_empty().or_else(|_| {
-            // The status metadata cannot be encoded. Send the code and message without it.
+            // The metadata exceeds the limits. Send the rest of the status without it.
             let bare = MessageHeader {
                 metadata: None,
                 ..header
@@ -102,13 +111,22 @@ impl ReplyEncoder {
     }
 }
 
+/// Returns the entries of `metadata` that a node stream can carry.
+fn utf8_entries(metadata: &MetadataMap) -> MetadataMap {
+    let entries = metadata.as_ref().iter();
+    let headers = entries
+        .filter(|(_, value)| str::from_utf8(value.as_bytes()).is_ok())
+        .map(|(key, value)| (key.clone(), value.clone()));
+    MetadataMap::from_headers(headers.collect())
+}
+
 /// Encodes an error reply for a request that has no handler.
 pub(crate) fn failure(
     call_id: u64,
     method: MethodName<'_>,
     status: &Status,
 ) -> Result<GrpcFrame, Status> {
-    let status = RpcStatus::from_status(status);
+    let status = RpcStatus::from_status(&never_ok(status.clone()));
     let header = MessageHeader {
         call_id,
         method: Some(method),
