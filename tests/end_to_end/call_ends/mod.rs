@@ -6,3 +6,4 @@ mod handlers;
 mod sinks;
 mod sources;
 mod table;
+mod uploads;

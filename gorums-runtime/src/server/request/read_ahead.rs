@@ -18,6 +18,10 @@ use crate::util::{ByteBudget, Reservation};
 /// whole connection when the total is too high.
 const SMALL_FRAME_BYTES: usize = 256;
 
+/// The fewest bytes of large frames per small frame in a bulk upload. Its small frames are only the
+/// ends of messages and windows, and too few for h2 to close the connection.
+const MIN_BULK_BYTES_PER_SMALL_FRAME: usize = 4096;
+
 /// Bytes of large frames to read ahead in one step, to reach any small frames behind them. Beyond
 /// that, HTTP/2 flow control applies backpressure.
 const READ_AHEAD_STEP_BYTES: usize = 1024 * 1024;
@@ -37,8 +41,10 @@ type Next = Option<Result<Frame<Bytes>, Status>>;
 /// A buffer that moves request data out of h2 before the handler asks for it.
 pub(crate) struct ReadAhead {
     bytes: BytesMut,
-    /// Buffered bytes that arrived in large frames.
+    /// The bytes of large frames since the buffer was last empty.
     large: usize,
+    /// The number of small frames in that time.
+    small_frames: usize,
     /// The current limit on `large`.
     max_large: usize,
     /// Expires when `max_large` may be raised.
@@ -67,6 +73,7 @@ impl ReadAhead {
         Self {
             bytes: BytesMut::new(),
             large: 0,
+            small_frames: 0,
             max_large: READ_AHEAD_STEP_BYTES,
             pause: None,
             end: None,
@@ -132,6 +139,7 @@ impl ReadAhead {
             self.bytes = BytesMut::new();
             self.memory.set(0);
             self.large = 0;
+            self.small_frames = 0;
             self.max_large = READ_AHEAD_STEP_BYTES;
         }
         self.pause = None;
@@ -142,6 +150,9 @@ impl ReadAhead {
     /// Returns whether another large frame may be read. At the limit, it raises the limit by one
     /// step once the handler has been idle for [`READ_AHEAD_INTERVAL`].
     fn poll_room_for_large(&mut self, cx: &mut Context<'_>) -> bool {
+        if self.is_bulk() && self.bytes.len() >= self.limits.backlog_bytes {
+            return false;
+        }
         if self.large < self.max_large {
             return true;
         }
@@ -160,17 +171,26 @@ impl ReadAhead {
         is_over
     }
 
+    /// Returns whether the rest of the upload can wait in h2 when the buffer is full.
+    fn is_bulk(&self) -> bool {
+        self.large / MIN_BULK_BYTES_PER_SMALL_FRAME >= self.small_frames
+    }
+
     fn push(&mut self, data: &[u8]) -> Result<(), Overflow> {
+        if data.len() >= SMALL_FRAME_BYTES {
+            self.large += data.len();
+        } else {
+            self.small_frames += 1;
+        }
+
+        // A bulk upload may exceed the limit by one frame, and then waits.
         let is_full = self.bytes.len() + data.len() > self.limits.backlog_bytes;
-        if !self.bytes.is_empty() && (is_full || self.reservation.is_full()) {
+        if !self.bytes.is_empty() && !self.is_bulk() && (is_full || self.reservation.is_full()) {
             return Err(Overflow);
         }
 
         let capacity = self.bytes.capacity();
         self.bytes.extend_from_slice(data);
-        if data.len() >= SMALL_FRAME_BYTES {
-            self.large += data.len();
-        }
 
         self.reservation.set(self.bytes.len());
         // The part that the handler has read is freed only when the buffer moves.
