@@ -9,7 +9,7 @@ use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, Server};
 #[cfg(unix)]
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::task::block_in_place;
+use tokio::task::spawn_blocking;
 
 mod register {
     gorums_runtime::include_proto!("register");
@@ -56,8 +56,12 @@ impl RegisterReplica for Replica {
         let _permit = self.disk.acquire(ctx).await?;
         if written.timestamp > self.state.lock().unwrap().timestamp {
             // Make the write durable before acknowledging it.
-            block_in_place(|| save(&self.dir, &written))
-                .map_err(|error| Status::internal(error.to_string()))?;
+            let dir = self.dir.clone();
+            let state = written.clone();
+            let saving = spawn_blocking(move || save(&dir, &state));
+            let saved = saving.await.map_err(|error| Status::internal(error.to_string()))?;
+            saved.map_err(|error| Status::internal(error.to_string()))?;
+
             *self.state.lock().unwrap() = written;
         }
         Ok(WriteResponse {})
