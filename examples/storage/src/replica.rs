@@ -1,7 +1,6 @@
 //! A replica's state and handlers.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use gorums_runtime::prost_types::Timestamp;
@@ -50,31 +49,19 @@ impl Replica {
     }
 
     fn write(&self, request: WriteRequest) -> WriteResponse {
-        let response = self.store(request.clone());
-        if response.new {
-            self.0.watchers.report(request);
+        let mut registers = self.registers();
+        if let Some(stored) = registers.get(&request.key)
+            && written_at(&request.time) <= written_at(&stored.time)
+        {
+            return WriteResponse { new: false };
         }
-        response
-    }
 
-    fn store(&self, request: WriteRequest) -> WriteResponse {
-        let WriteRequest { key, value, time } = request;
-        let register = Register { value, time };
+        let WriteRequest { key, value, time } = request.clone();
+        registers.insert(key, Register { value, time });
 
-        let new = match self.registers().entry(key) {
-            Entry::Vacant(entry) => {
-                entry.insert(register);
-                true
-            }
-            Entry::Occupied(mut entry) => {
-                let newer = written_at(&register.time) > written_at(&entry.get().time);
-                if newer {
-                    entry.insert(register);
-                }
-                newer
-            }
-        };
-        WriteResponse { new }
+        // Report under the lock, so that the report of a later write cannot overtake this one.
+        self.0.watchers.report(request);
+        WriteResponse { new: true }
     }
 
     fn registers(&self) -> MutexGuard<'_, HashMap<String, Register>> {
@@ -179,3 +166,6 @@ pub(crate) fn services(clients: Clients, system: Option<&System>) -> Router {
         .add_replica(MembershipReplicaServer::new(replica))
         .clients(clients)
 }
+
+#[cfg(test)]
+mod tests;

@@ -33,10 +33,11 @@ impl Watchers {
             Status::failed_precondition("watch requires a client that accepts reverse calls")
         })?;
 
-        // Forget the watches of clients that have disconnected.
-        let connected = self.clients.connectivity().connected();
+        // Forget the watches of clients that have disconnected. A new client could be missing from
+        // `connectivity()`, or from a configuration that was read before taking the lock.
         let mut keys = self.keys();
-        keys.retain(|id, _| connected.contains(id));
+        let connected = self.clients.configuration();
+        keys.retain(|&id, _| connected.contains(id));
 
         let watched = keys.entry(caller.id()).or_default();
         if watched.len() >= MAX_KEYS_PER_CLIENT {
