@@ -288,7 +288,13 @@ impl RaftSnapshotBuilder<Types> for Builder {
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<Types, Vec<u8>>> {
         let snapshot = self.snapshot.clone().map_err(io::Error::other)?;
-        self.machine.state().snapshot = Some(snapshot.clone());
+
+        // openraft runs the builder in another task, and may have installed a newer snapshot since.
+        let mut state = self.machine.state();
+        let stored = state.snapshot.as_ref();
+        if stored.is_none_or(|stored| stored.meta.last_log_id <= snapshot.meta.last_log_id) {
+            state.snapshot = Some(snapshot.clone());
+        }
         Ok(snapshot)
     }
 }

@@ -48,3 +48,25 @@ async fn only_periodic_snapshots_of_a_large_state_are_skipped() {
         assert!(makes_snapshot_after(&mut machine, 5000, 200).await);
     }
 }
+
+#[tokio::test]
+async fn late_builder_keeps_a_newer_installed_snapshot() -> std::io::Result<()> {
+    let mut leader = StateMachine::default();
+    assert!(makes_snapshot_after(&mut leader, 5, 1).await);
+    assert!(makes_snapshot_after(&mut leader, 10, 2).await);
+    let newer = leader.get_current_snapshot().await?.expect("a snapshot");
+    assert_eq!(newer.meta.last_log_id.map(|id| id.index), Some(9));
+
+    let mut follower = StateMachine::default();
+    assert!(makes_snapshot_after(&mut follower, 5, 1).await);
+    let mut builder = follower.get_snapshot_builder().await;
+
+    let data = newer.snapshot.clone();
+    follower.install_snapshot(&newer.meta, data).await?;
+    builder.build_snapshot().await?;
+
+    let current = follower.get_current_snapshot().await?.expect("a snapshot");
+    assert_eq!(current.meta, newer.meta);
+    assert_eq!(current.snapshot, newer.snapshot);
+    Ok(())
+}
