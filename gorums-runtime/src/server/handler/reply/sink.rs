@@ -16,8 +16,10 @@ use crate::util::debug_fields;
 ///
 /// The stream succeeds once the handler has returned `Ok` and the sink is dropped, so the handler
 /// may store the sink or move it to a task. The stream fails if the handler returns an error, or if
-/// the sink's owner calls [`fail`](Self::fail) or panics. An aborted task, or a panic that drops
-/// only one of several `Arc`s of the sink, looks like a normal end.
+/// the sink's owner calls [`fail`](Self::fail) or panics. A task that is aborted or outlives its
+/// runtime looks like a normal end, unless it has a
+/// [guard](crate::guide::replicas#sending-from-another-task). So does a panic that drops only one
+/// of several `Arc`s of the sink.
 ///
 /// **Call [`release`](crate::Context::release) before you store a sink**, or make the method
 /// `concurrent`. Otherwise, the client's next request on a node stream waits until the sink is
