@@ -12,6 +12,7 @@ use tokio::task::yield_now;
 use tokio::time::sleep;
 
 use crate::caller::{self, CALL_KEY};
+use crate::delays::{BUDGET_UNITS, spend_budget};
 use crate::history::{Run, RunEnd};
 use crate::network::Host;
 use crate::payload;
@@ -163,10 +164,14 @@ struct Handler<'a> {
 
 impl Handler<'_> {
     async fn finish(&self) -> Result<(), Status> {
+        if self.sometimes(Feature::SpentBudgets, 2) {
+            spend_budget(BUDGET_UNITS);
+        }
+        if self.sometimes(Feature::Workers, 1) {
+            self.ctx.release_while(self.enqueue_command()).await;
+        }
         if self.sometimes(Feature::ReleasingHandlers, 2) {
             self.ctx.release();
-        } else if self.sometimes(Feature::ReleasingHandlers, 2) {
-            self.ctx.release_while(self.enqueue_command()).await;
         }
         self.delay().await;
         self.use_disk().await?;

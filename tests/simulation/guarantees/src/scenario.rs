@@ -131,6 +131,8 @@ features! {
     CheckedIds: 50,
     /// Tasks often run with little or none of tokio's cooperative budget.
     SpentBudgets: 50,
+    /// Handlers pass their commands to a worker, inside `release_while`.
+    Workers: 25,
 }
 
 impl Feature {
