@@ -464,3 +464,27 @@ fn hedging_survives_shutdown_of_the_runtime_that_started_the_call() {
     let replies = second.block_on(tests::soon("a replacement", call));
     assert_eq!(replies.expect("two replies").len(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn call_whose_nodes_are_all_removed_has_the_errors_that_explain_its_failure() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [silent(), silent()]);
+        let manager = cluster.network.manager(2).connect().await.expect("all up");
+        let nodes = manager.configuration();
+        let any_node = Quorums::at_least(1, nodes.node_ids()).expect("two nodes");
+
+        let caller = Caller::new(nodes.clone(), ());
+        let read = AggregateCall::<Read>::new(&caller, ReadRequest {});
+        let read = read
+            .with_thrifty(&Thrifty::uniform(&any_node))
+            .threshold(1)
+            .start();
+        for id in nodes.node_ids() {
+            manager.remove_node(id).expect("a node");
+        }
+
+        let error = read.await.expect_err("no node is left");
+        assert_eq!(error.errors().len(), 2, "{error}");
+    })
+    .await;
+}

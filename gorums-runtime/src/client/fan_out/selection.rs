@@ -190,9 +190,8 @@ impl Selection {
             return Vec::new();
         }
 
-        // Even if all nodes are closed, the call contacts its first quorum to get their errors.
-        let is_closed =
-            nodes.iter().all(|node| node.tasks().is_closed()) && states.iter().any(is_contacted);
+        // Even if the manager is closed, the call contacts its first quorum to get their errors.
+        let is_closed = is_manager_closed(nodes) && states.iter().any(is_contacted);
         if states.iter().all(is_contacted) || self.deadline.had_passed(now) || is_closed {
             self.wake_at = None;
             return Vec::new();
@@ -518,6 +517,13 @@ impl Selection {
         let at = self.last_chance.as_ref()?.at;
         (now < at).then_some(at)
     }
+}
+
+/// Returns whether all `nodes` are closed, and not merely removed. A call still contacts removed
+/// nodes, because only their errors explain its failure.
+fn is_manager_closed(nodes: &[Node]) -> bool {
+    nodes.iter().all(|node| node.tasks().is_closed())
+        && nodes.iter().any(|node| node.info().removed.get().is_none())
 }
 
 fn is_contacted(state: &RequestState) -> bool {
