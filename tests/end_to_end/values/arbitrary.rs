@@ -160,15 +160,18 @@ async fn check(seed: u64, kind: PathKind, path: &Path, tonic: &Tonic) {
 
     forward(&mut metadata, rng);
     forward(status.metadata_mut(), rng);
+
+    let transport = kind.transport();
     let is_streamed = rng.bool();
     let arrived = if is_streamed {
         path.exchange_streamed(&metadata, &status).await
+    } else if transport == Transport::Grpc && rng.bool() {
+        path.exchange_by_tonic(&metadata, &status).await
     } else {
         path.exchange(&metadata, &status).await
     };
     let case = &format!("seed {seed}, {kind:?}, streamed: {is_streamed}: {arrived:?}");
 
-    let transport = kind.transport();
     let mut values = expected_entries.iter();
     if !values.all(|(_, value)| can_carry(transport, value)) {
         let refusal = arrived.status.expect(case);

@@ -1,13 +1,13 @@
-//! Values that could pass for a success, or for the response of another server.
+//! Values that could pass for something else, such as a success or another server's response.
 
 use std::future::ready;
 
 use futures::{StreamExt, stream};
-use gorums_runtime::codegen::ProstCodec;
+use gorums_runtime::codegen::{Caller, ProstCodec};
 use gorums_runtime::testing::{self, Link, Servers};
-use gorums_runtime::{Context, NodeId, Server, SystemBuilder, Transport};
+use gorums_runtime::{AggregateCall, Context, Method, NodeId, Server, SystemBuilder, Transport};
 use tests::closure_replica::{first_node, service};
-use tests::guard::Admit;
+use tests::guard::{Admit, Intercept};
 use tests::numbered::Reply;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, request};
@@ -115,4 +115,31 @@ async fn method_with_one_request_refuses_several() {
             assert_eq!(cluster.past_events(), []);
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusal_of_an_unknown_method_keeps_its_details() {
+    const DETAILS: &str = r#"{"leader": 3}"#;
+
+    on_both(async |transport| {
+        let redirect =
+            Intercept(|_: &Context| Err(Status::with_details(Code::Aborted, "", DETAILS.into())));
+        let server = Server::new(Cluster::start(0).service(1)).intercept(redirect);
+        let servers = Servers::start([(server, Link::new())]);
+        let manager = servers.client().transport(transport).connect().await;
+        let caller = Caller::new(manager.expect("a manager").configuration(), ());
+
+        let outcome = AggregateCall::<Unknown>::new(&caller, ()).majority().await;
+        let error = outcome.expect_err("a refusal");
+        assert_eq!(error.errors()[0].status().details(), DETAILS.as_bytes());
+    })
+    .await;
+}
+
+struct Unknown;
+
+impl Method for Unknown {
+    type Request = ();
+    type Reply = ();
+    const PATH: &str = "/numbered.Numbered/Unknown";
 }

@@ -61,6 +61,10 @@ impl Handler {
     }
 }
 
+fn tonic_request(metadata: &MetadataMap) -> tonic::Request<Request> {
+    tonic::Request::from_parts(metadata.clone(), Default::default(), Request::default())
+}
+
 /// A tonic client that is connected to a tonic server.
 pub(super) struct Tonic {
     handler: Handler,
@@ -93,11 +97,8 @@ impl Tonic {
     }
 
     pub(super) async fn exchange(&self, metadata: &MetadataMap, status: &Status) -> Values {
-        let call = async {
-            let mut request = tonic::Request::new(Request::default());
-            *request.metadata_mut() = metadata.clone();
-            self.client.clone().call(request).await.err()
-        };
+        let mut client = self.client.clone();
+        let call = client.call(tonic_request(metadata)).map(Result::err);
         self.handler.exchange(status, call).await
     }
 }
@@ -188,6 +189,17 @@ impl Path {
             let error = call.with_metadata(metadata.clone()).await.err()?;
             Some(error.into_status())
         };
+        self.handler.exchange(status, call).await
+    }
+
+    /// Makes a call with the node's tonic client.
+    pub(super) async fn exchange_by_tonic(
+        &self,
+        metadata: &MetadataMap,
+        status: &Status,
+    ) -> Values {
+        let mut client = first_node(&self.nodes).client();
+        let call = client.call(tonic_request(metadata)).map(Result::err);
         self.handler.exchange(status, call).await
     }
 

@@ -15,7 +15,7 @@ use tonic::Status;
 use crate::rpc::Encode;
 use crate::server::handler::{
     AnyHandler, AnySink, Context, HandlerFuture, HandlerTimeout, Interceptors, ReplyEncoder,
-    StreamEnd, StreamSink, failed, failure, panicked,
+    StreamEnd, StreamSink, failed, panicked,
 };
 use crate::server::request::undecodable;
 use crate::util::catch_panic;
@@ -287,7 +287,7 @@ impl Answer {
             Self::Unknown(name) => {
                 // The name may be large, and the slot outlives the call.
                 let name = std::mem::take(name);
-                failure(encoder.call_id, MethodName::Received(&name), status).ok()
+                encoder.failure_of(MethodName::Received(&name), status)
             }
             _ => encoder.failure(status),
         };

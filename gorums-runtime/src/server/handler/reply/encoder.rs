@@ -52,7 +52,11 @@ impl ReplyEncoder {
         if status.code() == Code::Ok && self.method.streams_replies() {
             return self.end();
         }
+        self.failure_of(MethodName::Descriptor(self.method), status)
+    }
 
+    /// Encodes an error reply that names `method`, which the server may not know.
+    pub(crate) fn failure_of(self, method: MethodName<'_>, status: &Status) -> Option<GrpcFrame> {
         let status = sendable(never_ok(status.clone()));
         let metadata = self.extended.then(|| utf8_entries(status.metadata()));
         let mut encoded = RpcStatus::from_status(&status);
@@ -61,6 +65,7 @@ impl ReplyEncoder {
         }
 
         let header = MessageHeader {
+            method: Some(method),
             status: Some(&encoded),
             metadata: metadata.as_ref(),
             ..self.final_header()
@@ -126,7 +131,7 @@ pub(crate) fn failure(
     method: MethodName<'_>,
     status: &Status,
 ) -> Result<GrpcFrame, Status> {
-    let status = RpcStatus::from_status(&never_ok(status.clone()));
+    let status = RpcStatus::from_status(status);
     let header = MessageHeader {
         call_id,
         method: Some(method),
