@@ -267,6 +267,9 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
 
     /// Starts the call in a background task and returns a handle to its result. A node's first step
     /// may begin after this method has returned.
+    ///
+    /// If another thread shuts the manager's runtime down meanwhile, a step's timer can panic. That
+    /// fails its node.
     pub fn start(self) -> QuorumCallHandle<O> {
         let method = self.call.0.method;
         let runtime = self.call.0.configuration.tasks().runtime().clone();

@@ -47,6 +47,9 @@ macro_rules! option_methods {
         /// unfinished checks, and does not check later replies unless `with_rest` yields them. A
         /// panic fails only that node.
         ///
+        /// Checks, like the steps of `each`, run only while the call is polled. If it may stay
+        /// unpolled until its deadline, as in a `buffered` stream, `start` it.
+        ///
         /// A rejected reply is not retried. It appears among the call's errors and the manager's
         /// [`node_errors`](crate::Manager::node_errors), and a thrifty call replaces and demotes
         /// its node. Interceptors see the outcome of the check, except on
