@@ -1,8 +1,8 @@
-//! Reads the statuses of responses, and maps transport failures to gRPC statuses.
+//! Reads and prepares the statuses of responses, and maps transport failures to gRPC statuses.
 
 mod limits;
 
-pub(crate) use limits::{bounded, check_headers, sendable, shortened, size};
+pub(crate) use limits::{bounded, check_headers, shortened, size};
 
 use std::error::Error;
 use std::sync::Arc;
@@ -16,6 +16,8 @@ use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
 use self::limits::MAX_STATUS_MESSAGE_BYTES;
 use super::deadline::Deadline;
+use super::identity_headers::remove_identity;
+use super::transport_headers::remove_transport_headers;
 use crate::util::truncate;
 
 /// The header that carries the details of a status.
@@ -175,6 +177,16 @@ pub(crate) fn maybe_sent(status: Status) -> Status {
     let details = Bytes::copy_from_slice(status.details());
     let metadata = status.metadata().clone();
     Status::with_details_and_metadata(status.code(), status.message(), details, metadata)
+}
+
+/// Prepares an outgoing status so that every client accepts it. A status from another call has the
+/// headers of that call's response.
+pub(crate) fn sendable(mut status: Status) -> Status {
+    let metadata = status.metadata_mut().as_mut();
+    remove_identity(metadata);
+    remove_transport_headers(metadata);
+
+    shortened(&status).unwrap_or(status)
 }
 
 /// Replaces the code `Ok` in the error of a handler or an interceptor, because the caller would

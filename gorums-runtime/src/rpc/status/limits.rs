@@ -5,8 +5,6 @@ use http::HeaderMap;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use crate::rpc::identity_headers::remove_identity;
-use crate::rpc::transport_headers::remove_transport_headers;
 use crate::util::truncate;
 
 /// The length to which a status message is truncated.
@@ -47,16 +45,6 @@ pub(crate) fn bounded(mut status: Status) -> Status {
     } else {
         truncate_to(&status, MAX_STATUS_MESSAGE_BYTES, MAX_STATUS_DETAILS_BYTES)
     }
-}
-
-/// Prepares an outgoing status so that every client accepts it. A status from another call has the
-/// headers of that call's response.
-pub(crate) fn sendable(mut status: Status) -> Status {
-    let metadata = status.metadata_mut().as_mut();
-    remove_identity(metadata);
-    remove_transport_headers(metadata);
-
-    shortened(&status).unwrap_or(status)
 }
 
 /// Returns a truncated copy of `status` if it is too large to send.
@@ -203,7 +191,8 @@ mod tests {
             "%".repeat(1 << 20),
         ] {
             let details = Bytes::from(vec![7; 2000]);
-            let sent = sendable(Status::with_details(Code::Aborted, text, details));
+            let status = Status::with_details(Code::Aborted, text, details);
+            let sent = shortened(&status).unwrap_or(status);
             assert!(encoded_len(&sent) <= MAX_SENT_STATUS_BYTES);
             assert_eq!(sent.code(), Code::Aborted);
             assert!(sent.message().contains(" bytes cut] "), "{sent}");
