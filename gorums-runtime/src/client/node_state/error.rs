@@ -63,7 +63,7 @@ impl NodeError {
     /// A message longer than 4 KiB is truncated in the middle, and details or metadata larger than
     /// 16 KiB are dropped. A note in square brackets marks either change.
     ///
-    /// The metadata has the [reserved keys](crate::CallOptions::with_metadata) of a request, and a
+    /// The same metadata keys are [reserved](crate::CallOptions::with_metadata) as in a request. A
     /// node stream drops the values that are not UTF-8. With Gorums for Go, only the details of a
     /// `google.rpc.Status` arrive. Over plain gRPC, the refusal of one message of a streaming
     /// `multicast` keeps only its code and message.
