@@ -14,6 +14,7 @@ use gorums_runtime::Transport;
 use gorums_runtime::bench::Encoded;
 use iai_callgrind::{library_benchmark, library_benchmark_group, main};
 
+use subjects::load::{Case, Load};
 use subjects::proto::Payload;
 use subjects::quorum_call::Cluster;
 use subjects::quorum_function::State;
@@ -74,10 +75,41 @@ fn thousand_streamed_replies(scanner: Scanner) -> Scanner {
     scanner
 }
 
+#[library_benchmark]
+#[bench::instant(Load::start(Case::Instant, 3))]
+#[bench::ordered_worker(Load::start(Case::OrderedWorker, 3))]
+#[bench::concurrent_worker(Load::start(Case::ConcurrentWorker, 3))]
+#[bench::metadata(Load::start(Case::Metadata, 3))]
+#[bench::changing_metadata(Load::start(Case::ChangingMetadata, 3))]
+#[bench::interceptor(Load::start(Case::Interceptor, 3))]
+#[bench::each(Load::start(Case::Each, 3))]
+#[bench::hedged(Load::start(Case::Hedged, 3))]
+fn concurrent_calls(load: Load) -> Load {
+    load.run();
+    load
+}
+
+#[library_benchmark]
+#[bench::majority_30(Load::start(Case::Instant, 30))]
+#[bench::majority_300(Load::start(Case::Instant, 300))]
+#[bench::is_majority_30(Load::start(Case::IsMajority, 30))]
+#[bench::is_majority_300(Load::start(Case::IsMajority, 300))]
+#[bench::matching_30(Load::start(Case::Matching, 30))]
+#[bench::matching_300(Load::start(Case::Matching, 300))]
+#[bench::weights_30(Load::start(Case::WeightsWithNodeDown, 30))]
+#[bench::weights_300(Load::start(Case::WeightsWithNodeDown, 300))]
+#[bench::hedged_30(Load::start(Case::Hedged, 30))]
+#[bench::hedged_300(Load::start(Case::Hedged, 300))]
+#[bench::three_of_1000(Load::start(Case::ThreeNodes, 1000))]
+fn concurrent_calls_to_many_nodes(load: Load) -> Load {
+    load.run();
+    load
+}
+
 library_benchmark_group!(
     name = hot_path;
     benchmarks = encode_envelope, decode_envelope, decide, hundred_quorum_calls, hundred_calls_to_one_node,
-        thousand_streamed_replies
+        thousand_streamed_replies, concurrent_calls, concurrent_calls_to_many_nodes
 );
 
 main!(library_benchmark_groups = hot_path);

@@ -8,6 +8,7 @@ use divan::Bencher;
 use divan::counter::ItemsCount;
 use gorums_runtime::Transport;
 
+use subjects::load::{Case, Load};
 use subjects::quorum_call::Cluster;
 use subjects::reply_stream::Scanner;
 use subjects::{envelope, quorum_function};
@@ -57,6 +58,34 @@ fn call_to_one_node(bencher: Bencher<'_, '_>) {
 fn thousand_streamed_replies(bencher: Bencher<'_, '_>) {
     let scanner = Scanner::over(Transport::NodeStream);
     bencher.bench_local(|| scanner.scan(1000));
+}
+
+#[divan::bench(args = [
+    Case::Instant,
+    Case::OrderedWorker,
+    Case::ConcurrentWorker,
+    Case::Metadata,
+    Case::ChangingMetadata,
+    Case::Interceptor,
+    Case::Each,
+    Case::Hedged,
+])]
+fn concurrent_calls(bencher: Bencher<'_, '_>, case: Case) {
+    let load = Load::start(case, 3);
+    bencher.bench_local(|| load.run());
+}
+
+#[divan::bench(sample_count = 10, args = [
+    Case::Instant,
+    Case::IsMajority,
+    Case::Matching,
+    Case::WeightsWithNodeDown,
+    Case::Hedged,
+    Case::ThreeNodes,
+])]
+fn concurrent_calls_to_300_nodes(bencher: Bencher<'_, '_>, case: Case) {
+    let load = Load::start(case, 300);
+    bencher.bench_local(|| load.run());
 }
 
 #[divan::bench(args = [250, 500, 1000, 2000], sample_count = 10, sample_size = 1)]

@@ -5,6 +5,7 @@ mod bare;
 mod client;
 mod compare;
 mod error;
+mod jobs;
 mod links;
 mod load;
 mod memory;

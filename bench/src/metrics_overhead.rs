@@ -49,6 +49,7 @@ fn setup(args: &args::Metrics, metrics: bool) -> Setup {
         metrics,
         timeout: args::TIMEOUT_MS,
         tls: None,
+        jobs: false,
     }
 }
 

@@ -123,6 +123,7 @@ mod tests {
             metrics: true,
             timeout: 13,
             tls: Some("a.pem".into()),
+            jobs: false,
         }
     }
 

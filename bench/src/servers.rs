@@ -9,14 +9,18 @@ use gorums_runtime::server::{Router, StreamLimits, recommended_server};
 use gorums_runtime::{Context, Server as GrpcServer};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tonic::service::interceptor::InterceptedService;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
 use crate::args::{Server, Setup};
 use crate::bare::BareServer;
 use crate::error::Error;
+use crate::jobs::{CallCounter, JobHandler};
 use crate::proto::Payload;
 use crate::proto::bench_gorums::{BenchReplica, BenchReplicaServer};
+use crate::proto::jobs_gorums::JobsReplicaServer;
+use crate::proto::plain_jobs_server::PlainJobsServer;
 use crate::proto::plain_server::{Plain, PlainServer};
 use crate::storage::storage_gorums::{StorageReplica, StorageReplicaServer};
 use crate::storage::{ReadRequest, ReadResponse, WriteRequest, WriteResponse};
@@ -137,7 +141,8 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
         delay,
         max_delayed: MAX_HANDLERS,
     };
-    let router = Router::new()
+    let jobs = JobHandler::start(delay);
+    let mut router = Router::new()
         .add_replica(BenchReplicaServer::new(echo))
         .add_replica(StorageReplicaServer::new(Register::default()))
         // For clients without --tonic-remotes.
@@ -146,11 +151,14 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
         .max_message_size(usize::MAX)
         // A slow server must run all handlers that `memory` starts.
         .stream_limits(StreamLimits::new().handlers(MAX_HANDLERS));
-    let router = if args.metrics {
-        metrics::server(router)?
-    } else {
-        router
-    };
+    if args.jobs {
+        router = router
+            .add_replica(JobsReplicaServer::new(jobs.clone()))
+            .intercept(CallCounter::default());
+    }
+    if args.metrics {
+        router = metrics::server(router)?;
+    }
     let mut server = GrpcServer::new(router);
     if let Some(path) = &args.tls {
         server = server.tls(tls::load(path)?)?;
@@ -166,11 +174,14 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
     if let Some(address) = &args.tonic_addr {
         let (listener, address) = listen(address).await?;
         addresses.push(address);
+        let plain_jobs = PlainJobsServer::new(jobs).max_decoding_message_size(usize::MAX);
+        let plain_jobs = InterceptedService::new(plain_jobs, CallCounter::default());
         // The baselines get our window and frame sizes, but none of our connection handling.
         let served = recommended_server(tonic::transport::Server::builder())
             // The hand-written client resets a stream in most calls.
             .http2_max_local_error_reset_streams(Some(usize::MAX))
             .add_service(plain)
+            .add_service(plain_jobs)
             .add_service(bare)
             .serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true)));
         serving.spawn(async {
@@ -253,6 +264,7 @@ impl Servers {
             .args(["--delay", &delay.to_string()])
             .args(["--replicas", &replicas.to_string()])
             .args(setup.metrics.then_some("--metrics"))
+            .args(setup.jobs.then_some("--jobs"))
             .args(
                 setup
                     .tls

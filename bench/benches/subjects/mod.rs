@@ -1,6 +1,7 @@
 //! The code that is measured.
 
 pub(crate) mod envelope;
+pub(crate) mod load;
 pub(crate) mod quorum_call;
 pub(crate) mod quorum_function;
 pub(crate) mod reply_stream;

@@ -84,7 +84,7 @@ impl BenchQuorumSpec for All {
 pub(super) async fn connect_to_replicas(
     n: u32,
     transport: Transport,
-    server: fn() -> Server,
+    server: impl Fn() -> Server,
 ) -> Manager {
     let mut listeners = Vec::new();
     for _ in 0..n {
@@ -96,8 +96,10 @@ pub(super) async fn connect_to_replicas(
         .transport(transport)
         .addresses((1..=n).map(|port| format!("127.0.0.1:{port}")))
         .connector(move |address| {
+            let Some(listener) = listeners.get(usize::from(address.port()) - 1) else {
+                return ready(Err(io::ErrorKind::ConnectionRefused.into()));
+            };
             let (client, server) = tokio::io::duplex(PIPE_BYTES);
-            let listener = &listeners[usize::from(address.port()) - 1];
             let accepted = listener.unbounded_send(io::Result::Ok(server));
             ready(accepted.map(|()| client).map_err(io::Error::other))
         });

@@ -383,6 +383,10 @@ pub(crate) struct Server {
     #[arg(long)]
     pub(crate) metrics: bool,
 
+    /// Also serve `--call ordered-job` and `concurrent-job`; their interceptor slows down all calls
+    #[arg(long)]
+    pub(crate) jobs: bool,
+
     /// Require mutual TLS, with the self-signed certificate and key in this PEM file
     #[arg(long, value_name = "FILE")]
     pub(crate) tls: Option<PathBuf>,
@@ -440,6 +444,10 @@ pub(crate) struct Setup {
     /// gorums-rs, and not for `compare`
     #[arg(long, value_name = "FILE")]
     pub(crate) tls: Option<PathBuf>,
+
+    /// Whether spawned servers get `--jobs`. It follows from the type of call.
+    #[arg(skip)]
+    pub(crate) jobs: bool,
 }
 
 impl Setup {
@@ -634,9 +642,18 @@ pub(crate) enum Call {
     StorageRead,
     /// A quorum write of a payload-sized value on `proto.Storage`
     StorageWrite,
+    /// A quorum call that passes an interceptor, and whose ordered handler checks a token and
+    /// awaits a worker; servers at --remotes need --jobs, and tonic needs --tonic-remotes
+    OrderedJob,
+    /// The same with a concurrent handler; over plain gRPC and with tonic, both are concurrent
+    ConcurrentJob,
 }
 
 impl Call {
+    pub(crate) fn is_job(self) -> bool {
+        matches!(self, Self::OrderedJob | Self::ConcurrentJob)
+    }
+
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Quorum => "quorum call",
@@ -648,6 +665,8 @@ impl Call {
             Self::Unicast => "unicast",
             Self::StorageRead => "storage read",
             Self::StorageWrite => "storage write",
+            Self::OrderedJob => "ordered job",
+            Self::ConcurrentJob => "concurrent job",
         }
     }
 }

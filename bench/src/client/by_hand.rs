@@ -5,20 +5,25 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use tonic::Request;
+use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
+use tonic::{Extensions, Request, Response, Status};
 
 use super::channel::channel;
 use super::load::text;
 use crate::error::Error;
+use crate::jobs;
 use crate::proto::Payload;
 use crate::proto::plain_client::PlainClient;
+use crate::proto::plain_jobs_client::PlainJobsClient;
 use crate::servers::Servers;
 
 /// The clients that tonic generates, one for each server.
 #[derive(Clone)]
 pub(crate) struct ByHand {
     clients: Arc<[PlainClient<Channel>]>,
+    job_clients: Arc<[PlainJobsClient<Channel>]>,
+    job_metadata: MetadataMap,
     quorum: usize,
     timeout: Option<Duration>,
 }
@@ -30,12 +35,18 @@ impl ByHand {
         timeout: Option<Duration>,
     ) -> Result<Self, Error> {
         let mut clients = Vec::new();
+        let mut job_clients = Vec::new();
         for address in servers.tonic() {
-            let client = PlainClient::new(channel(address).await?);
+            let channel = channel(address).await?;
+            let client = PlainClient::new(channel.clone());
             clients.push(client.max_decoding_message_size(usize::MAX));
+            let job_client = PlainJobsClient::new(channel);
+            job_clients.push(job_client.max_decoding_message_size(usize::MAX));
         }
         Ok(Self {
             clients: clients.into(),
+            job_clients: job_clients.into(),
+            job_metadata: jobs::metadata(),
             quorum,
             timeout,
         })
@@ -47,28 +58,51 @@ impl ByHand {
         payload: &Payload,
     ) -> impl Future<Output = Result<(), String>> + Send + use<> {
         let calls = self.clients.iter().map(|client| {
-            let (mut client, mut request) = (client.clone(), Request::new(payload.clone()));
-            if let Some(timeout) = self.timeout {
-                // tonic enforces it at both ends.
-                request.set_timeout(timeout);
-            }
+            let mut client = client.clone();
+            let request = self.request(payload, MetadataMap::new());
             async move { client.echo(request).await }
         });
-        let mut calls: FuturesUnordered<_> = calls.collect();
-        let quorum = self.quorum;
-        async move {
-            let mut replies = 0;
-            let mut error = None;
-            while let Some(reply) = calls.next().await {
-                match reply {
-                    Ok(_) => replies += 1,
-                    Err(status) => error = Some(status),
-                }
-                if replies == quorum {
-                    return Ok(());
-                }
-            }
-            Err(error.map_or_else(|| "no quorum".to_string(), text))
+        wait_for_quorum(calls.collect(), self.quorum)
+    }
+
+    /// Like [`call`](Self::call), for a [job](crate::jobs).
+    pub(crate) fn run_job(
+        &self,
+        payload: &Payload,
+    ) -> impl Future<Output = Result<(), String>> + Send + use<> {
+        let calls = self.job_clients.iter().map(|client| {
+            let mut client = client.clone();
+            let request = self.request(payload, self.job_metadata.clone());
+            async move { client.run(request).await }
+        });
+        wait_for_quorum(calls.collect(), self.quorum)
+    }
+
+    fn request(&self, payload: &Payload, metadata: MetadataMap) -> Request<Payload> {
+        let mut request = Request::from_parts(metadata, Extensions::new(), payload.clone());
+        if let Some(timeout) = self.timeout {
+            // tonic enforces it at both ends.
+            request.set_timeout(timeout);
+        }
+        request
+    }
+}
+
+/// Waits until `quorum` calls have succeeded, and cancels the others.
+async fn wait_for_quorum(
+    mut calls: FuturesUnordered<impl Future<Output = Result<Response<Payload>, Status>>>,
+    quorum: usize,
+) -> Result<(), String> {
+    let mut replies = 0;
+    let mut error = None;
+    while let Some(reply) = calls.next().await {
+        match reply {
+            Ok(_) => replies += 1,
+            Err(status) => error = Some(status),
+        }
+        if replies == quorum {
+            return Ok(());
         }
     }
+    Err(error.map_or_else(|| "no quorum".to_string(), text))
 }

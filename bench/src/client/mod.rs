@@ -59,6 +59,9 @@ impl Client {
     pub(crate) fn run_load<L: Load>(self, load: L, call: Call) -> L::Output {
         match self {
             Self::Ours(ours) => ours.run_load(load, call),
+            Self::ByHand(client) if call.is_job() => {
+                load.of(move |payload| client.run_job(payload))
+            }
             Self::ByHand(client) => load.of(move |payload| client.call(payload)),
             Self::Bare(client) => load.of(move |payload| client.call(&payload.data)),
             Self::Tcp(client) => load.of(move |payload| client.call(&payload.data)),
@@ -73,6 +76,7 @@ impl Client {
     pub(crate) fn check(system: System, call: Call) -> Result<(), Error> {
         match (system, call) {
             (System::Streams | System::Grpc, _) | (_, Call::Quorum) => Ok(()),
+            (System::Tonic, _) if call.is_job() => Ok(()),
             _ => Err(Error::NoSuchCall {
                 system: system.name(),
                 call: call.name(),

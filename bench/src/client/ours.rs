@@ -4,17 +4,18 @@ use std::future::IntoFuture;
 use std::time::SystemTime;
 
 use futures::{FutureExt, TryFutureExt};
-use gorums_runtime::{Correction, Manager, Replies, Transport};
+use gorums_runtime::{CallOptions, Correction, Manager, Replies, Transport};
 
 use super::load::{Load, text};
 use crate::args::{Call, Setup, System};
 use crate::error::Error;
 use crate::proto::Payload;
 use crate::proto::bench_gorums::{BenchConfiguration, BenchNode, BenchQuorumSpec};
+use crate::proto::jobs_gorums::JobsConfiguration;
 use crate::servers::Servers;
 use crate::storage::storage_gorums::{StorageConfiguration, StorageQuorumSpec};
 use crate::storage::{ReadRequest, ReadResponse, WriteRequest, WriteResponse};
-use crate::{metrics, tls};
+use crate::{jobs, metrics, tls};
 
 /// A quorum spec that waits for a fixed number of replies.
 #[derive(Debug)]
@@ -74,6 +75,8 @@ pub(crate) struct Ours {
     bench: BenchConfiguration<Count>,
     first: BenchNode,
     storage: StorageConfiguration<Count>,
+    jobs: JobsConfiguration,
+    quorum: usize,
 }
 
 /// The key of all reads and writes.
@@ -108,10 +111,14 @@ impl Ours {
         let first = bench.nodes().next();
         let first = first.ok_or(Error::NoServer)?;
         let storage = StorageConfiguration::new(manager.configuration()).with_spec(Count(quorum));
+        let job_options = CallOptions::new().with_metadata(jobs::metadata());
+        let jobs = JobsConfiguration::new(manager.configuration()).with_options(job_options);
         Ok(Self {
             bench,
             first,
             storage,
+            jobs,
+            quorum,
         })
     }
 
@@ -120,6 +127,8 @@ impl Ours {
             bench,
             first,
             storage,
+            jobs,
+            quorum,
         } = self;
         match call {
             Call::Quorum => load.of(move |payload| {
@@ -161,6 +170,14 @@ impl Ours {
                     value: "v".repeat(payload.data.len()),
                     time: Some(SystemTime::now().into()),
                 });
+                call.into_future().map_ok(drop).map_err(text)
+            }),
+            Call::OrderedJob => load.of(move |payload| {
+                let call = jobs.ordered(payload.clone()).threshold(quorum);
+                call.into_future().map_ok(drop).map_err(text)
+            }),
+            Call::ConcurrentJob => load.of(move |payload| {
+                let call = jobs.concurrent(payload.clone()).threshold(quorum);
                 call.into_future().map_ok(drop).map_err(text)
             }),
         }

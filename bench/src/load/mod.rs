@@ -38,7 +38,11 @@ pub(crate) fn runtime(setup: &Setup) -> Result<Runtime, Error> {
 /// Measures one system, and prints the results.
 pub(crate) fn run(args: &Run) -> Result<(), Error> {
     Client::check(args.system, args.call)?;
-    let mut servers = Servers::start(&args.setup, args.n.into(), args.slow)?;
+    let setup = Setup {
+        jobs: args.call.is_job(),
+        ..args.setup.clone()
+    };
+    let mut servers = Servers::start(&setup, args.n.into(), args.slow)?;
     let quorum = args.quorum_of(servers.grpc.len())?;
     let measured = measure(args, &servers, quorum)?;
     servers.check_running()?;
