@@ -87,7 +87,7 @@ fn classes(rules: &[Rule], nodes: usize) -> Vec<Vec<usize>> {
                     }
                 }
                 Rule::Weights { of, .. } => {
-                    for node in of {
+                    for node in of.iter() {
                         roles[node.position].push((leaf_index, node.weight));
                     }
                 }

@@ -36,6 +36,7 @@ mod system;
 mod universe;
 mod verdict;
 mod votes;
+mod weight_table;
 mod weights;
 
 pub use acknowledged::Acknowledged;

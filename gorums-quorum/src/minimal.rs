@@ -3,7 +3,8 @@
 use std::collections::HashSet;
 use std::ops::ControlFlow;
 
-use crate::rule::{Rule, Weight};
+use crate::rule::Rule;
+use crate::weight_table::Weight;
 use crate::{NodeSet, QuorumSystem, Quorums};
 
 /// The minimal quorums of a system, as returned by [`Quorums::minimal`].

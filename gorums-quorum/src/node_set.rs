@@ -30,7 +30,12 @@ impl NodeSet {
 
     /// Creates the set of the positions `0..nodes`.
     pub fn first(nodes: usize) -> Self {
-        (0..nodes).collect()
+        let mut words = SmallVec::with_capacity(nodes.div_ceil(WORD_BITS));
+        for start in (0..nodes).step_by(WORD_BITS) {
+            let bits = WORD_BITS.min(nodes - start);
+            words.push(u64::MAX >> (WORD_BITS - bits));
+        }
+        Self { words }
     }
 
     /// Adds a position and returns whether it was newly inserted.
@@ -116,12 +121,13 @@ impl NodeSet {
 
     /// Iterates over the positions in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = usize> + '_ {
-        self.words.iter().enumerate().flat_map(|(index, &word)| {
-            // Each step clears the lowest set bit.
-            let rest = std::iter::successors(Some(word), |rest| Some(rest & rest.wrapping_sub(1)));
-            let ones = rest.take_while(|&rest| rest != 0);
-            ones.map(move |rest| index * WORD_BITS + rest.trailing_zeros() as usize)
-        })
+        positions(self.words.iter().copied())
+    }
+
+    /// Iterates over the positions that are also in `other`.
+    pub(crate) fn intersection(&self, other: &Self) -> impl Iterator<Item = usize> {
+        let pairs = self.words.iter().zip(&other.words);
+        positions(pairs.map(|(a, b)| a & b))
     }
 
     fn trim(&mut self) {
@@ -129,6 +135,16 @@ impl NodeSet {
             self.words.pop();
         }
     }
+}
+
+/// Iterates over the positions of the set bits of `words`, in ascending order.
+fn positions(words: impl Iterator<Item = u64>) -> impl Iterator<Item = usize> {
+    words.enumerate().flat_map(|(index, word)| {
+        // Each step clears the lowest set bit.
+        let rest = std::iter::successors(Some(word), |rest| Some(rest & rest.wrapping_sub(1)));
+        let ones = rest.take_while(|&rest| rest != 0);
+        ones.map(move |rest| index * WORD_BITS + rest.trailing_zeros() as usize)
+    })
 }
 
 impl FromIterator<usize> for NodeSet {
@@ -189,5 +205,12 @@ mod tests {
         both.extend_from(&long);
         assert!(short.is_subset(&both) && long.is_subset(&both));
         assert_eq!(both.len(), 3);
+    }
+
+    #[test]
+    fn first_equals_the_collected_range() {
+        for nodes in 0..=5 * WORD_BITS + 1 {
+            assert_eq!(NodeSet::first(nodes), (0..nodes).collect());
+        }
     }
 }

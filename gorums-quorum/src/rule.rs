@@ -1,6 +1,7 @@
 //! The threshold tree that represents a quorum system.
 
 use crate::NodeSet;
+use crate::weight_table::{Weight, WeightTable};
 
 /// A tree of thresholds over node positions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -8,16 +9,9 @@ pub(crate) enum Rule {
     /// At least `min` of these nodes.
     Nodes { min: usize, of: NodeSet },
     /// Nodes with a combined weight of at least `min`.
-    Weights { min: u128, of: Box<[Weight]> },
+    Weights { min: u128, of: WeightTable },
     /// At least `min` of these rules.
     Rules { min: usize, of: Box<[Rule]> },
-}
-
-/// A node and its weight.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Weight {
-    pub(crate) position: usize,
-    pub(crate) weight: u64,
 }
 
 /// A set of nodes or its complement.
@@ -28,10 +22,10 @@ pub(crate) enum Selection<'a> {
 }
 
 impl Selection<'_> {
-    fn contains(self, position: usize) -> bool {
+    fn weight(self, of: &WeightTable) -> u128 {
         match self {
-            Self::In(set) => set.contains(position),
-            Self::NotIn(set) => !set.contains(position),
+            Self::In(set) => of.weigh(set),
+            Self::NotIn(set) => of.total() - of.weigh(set),
         }
     }
 
@@ -140,10 +134,7 @@ impl Rule {
     pub(crate) fn is_satisfied_by(&self, selection: Selection<'_>) -> bool {
         match self {
             Self::Nodes { min, of } => selection.count(of) >= *min,
-            Self::Weights { min, of } => {
-                let selected = of.iter().filter(|node| selection.contains(node.position));
-                selected.map(|node| u128::from(node.weight)).sum::<u128>() >= *min
-            }
+            Self::Weights { min, of } => selection.weight(of) >= *min,
             Self::Rules { min, of } => {
                 let satisfied = of.iter().filter(|rule| rule.is_satisfied_by(selection));
                 satisfied.take(*min).count() == *min
@@ -158,13 +149,10 @@ impl Rule {
                 min: of.len() + 1 - min,
                 of: of.clone(),
             },
-            Self::Weights { min, of } => {
-                let total: u128 = of.iter().map(|node| u128::from(node.weight)).sum();
-                Self::Weights {
-                    min: total + 1 - min,
-                    of: of.clone(),
-                }
-            }
+            Self::Weights { min, of } => Self::Weights {
+                min: of.total() + 1 - min,
+                of: of.clone(),
+            },
             Self::Rules { min, of } => Self::Rules {
                 min: of.len() + 1 - min,
                 of: of.iter().map(Self::dual).collect(),

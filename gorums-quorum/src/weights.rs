@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::rule::{Rule, Weight};
+use crate::rule::Rule;
+use crate::weight_table::Weight;
 use crate::{QuorumError, Quorums, Universe};
 
 /// The weight that a quorum requires, either absolute or as a fraction of the total.
