@@ -173,8 +173,6 @@ impl<R, T, F: Fn(&mut Replies<R>) -> Option<T>> Ending<R> for Decision<F> {
 /// The aggregation of [`AggregateCall::matching`](crate::AggregateCall::matching).
 pub struct MatchingReplies<S, K, F> {
     system: S,
-    /// The nodes of the system that are not in the call's configuration.
-    absent: NodeSet,
     state: Mutex<MatchingState<S, K, F>>,
 }
 
@@ -183,6 +181,10 @@ struct MatchingState<S, K, F> {
     groups: Matching<S, K>,
     /// The number of replies already added to `groups`.
     counted: usize,
+    /// The nodes of the system that are lost, or are not in the call's configuration.
+    unavailable: NodeSet,
+    /// The number of lost nodes already added to `unavailable`.
+    counted_lost: usize,
     /// The position of the node that completed the first quorum. Disjoint quorums may form during a
     /// grace period.
     winner: Option<usize>,
@@ -205,11 +207,12 @@ impl<S: QuorumSystem<Node = NodeId> + Clone, K: Eq, F> MatchingReplies<S, K, F> 
     pub(super) fn new(system: &S, key: F, nodes: &Configuration) -> Self {
         Self {
             system: system.clone(),
-            absent: absent(system, nodes),
             state: Mutex::new(MatchingState {
                 key,
                 groups: Matching::new(system.clone()),
                 counted: 0,
+                unavailable: absent(system, nodes),
+                counted_lost: 0,
                 winner: None,
             }),
         }
@@ -276,9 +279,14 @@ where
     }
 
     fn reachable(&self, _: &Replies<R>, rest: &Outstanding<'_>) -> bool {
-        let mut lost = positions(&self.system, rest.lost().iter().copied());
-        lost.extend_from(&self.absent);
-        self.state.lock().groups.verdict(&lost) != Verdict::Impossible
+        let state = &mut *self.state.lock();
+        let newly_lost = rest.lost().iter().skip(state.counted_lost).copied();
+        state
+            .unavailable
+            .extend_from(&positions(&self.system, newly_lost));
+        state.counted_lost = rest.lost().len();
+
+        state.groups.verdict(&state.unavailable) != Verdict::Impossible
     }
 
     fn selects_replies(&self) -> bool {

@@ -25,6 +25,8 @@ pub(super) struct Attempts {
     /// Indexed like the nodes of the call.
     nodes: Box<[NodeAttempt]>,
     retry: Option<Retry>,
+    /// Whether any node has backed off.
+    has_backed_off: bool,
     timer: Option<(Instant, DeadlineTimer)>,
     /// Set until a call that waited for admission has sent its first requests.
     pub(super) waited: Option<Box<Waiting>>,
@@ -73,6 +75,7 @@ impl Attempts {
         Box::new(Self {
             nodes: attempts.collect(),
             retry,
+            has_backed_off: false,
             timer: None,
             waited,
         })
@@ -129,10 +132,15 @@ impl Attempts {
     pub(super) fn back_off(&mut self, index: usize, node: &Node) {
         let closed = node.tasks().closed().clone().cancelled_owned();
         self.nodes[index].closed = Some(Box::pin(closed));
+        self.has_backed_off = true;
     }
 
     /// Polls for a node that has closed during its back-off.
     pub(super) fn poll_closed(&mut self, cx: &mut Context<'_>) -> Poll<usize> {
+        if !self.has_backed_off {
+            return Poll::Pending;
+        }
+
         for (index, attempt) in self.nodes.iter_mut().enumerate() {
             let Some(closed) = &mut attempt.closed else {
                 continue;

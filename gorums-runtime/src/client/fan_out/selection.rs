@@ -142,8 +142,8 @@ impl Selection {
     }
 
     /// Records the first reply of `node`, which was in `state`.
-    pub(super) fn record_reply(&self, node: &Node, state: RequestState, latency: Duration) {
-        self.thrifty.record_latency(node.id(), latency);
+    pub(super) fn record_reply(&self, node: &Node, state: RequestState, sent_at: Instant) {
+        self.thrifty.record_reply(node.id(), sent_at);
         if state == RequestState::InFlight {
             // Not all nodes are slow any more.
             self.thrifty.budget().forgive();
@@ -166,7 +166,7 @@ impl Selection {
 
     /// Returns the time at which a request that is sent to `node` at `now` becomes late.
     pub(super) fn late_at(&self, node: &Node, now: Instant) -> Option<Instant> {
-        let delay = self.thrifty.delay(node.id())?;
+        let delay = self.thrifty.delay(node.id(), now)?;
         let after_delay = now.checked_add(delay);
         after_delay
             .into_iter()
@@ -210,7 +210,7 @@ impl Selection {
         }
 
         let view = self.view(states, nodes, now);
-        let contacts = if view.uncontacted().len() == nodes.len() {
+        let contacts = if !states.iter().any(is_contacted) {
             self.first_quorum(&view)
         } else if needs_replacement {
             view.uncontacted_in(self.cheapest_quorum(&view, |_| false))
@@ -286,7 +286,7 @@ impl Selection {
         for (node, standing) in view.nodes.iter().zip(&view.standings) {
             let delay = self
                 .thrifty
-                .delay(node.id())
+                .delay(node.id(), view.now)
                 .map(|delay| delay.min(max_delay).max(TIMER_RESOLUTION));
             let lateness = delay.and_then(|delay| standing.latency.checked_sub(delay));
             let is_overtaken = lateness

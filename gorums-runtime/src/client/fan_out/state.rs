@@ -87,6 +87,7 @@ pub(super) struct CallState {
     nodes: SmallVec<[RequestState; INLINE_NODES]>,
     /// The number of pending nodes, so that a poll need not count them.
     pending: usize,
+    uncontacted: usize,
     has_reply: bool,
     started_at: Instant,
     /// `None` for an ordinary call, which sends all its requests once, at the start.
@@ -101,6 +102,10 @@ struct Policy {
     /// `None` unless the call is thrifty and undecided.
     selection: Option<Selection>,
     histories: Box<[History]>,
+    /// No node is due before this time, so a poll need not visit the nodes.
+    first_due_at: Option<Instant>,
+    /// `false` if no request is `Late`, so a reply need not visit the nodes either.
+    may_have_late: bool,
 }
 
 /// The attempts at one node.
@@ -146,12 +151,15 @@ impl CallState {
                 retry,
                 selection,
                 histories: vec![history; nodes].into(),
+                first_due_at: None,
+                may_have_late: false,
             })
         });
 
         Self {
             nodes: SmallVec::from_elem(RequestState::NotContacted, nodes),
             pending: 0,
+            uncontacted: nodes,
             has_reply: false,
             started_at,
             policy,
@@ -168,6 +176,12 @@ impl CallState {
     #[inline]
     pub(super) fn pending(&self) -> usize {
         self.pending
+    }
+
+    /// Returns the number of nodes that are `NotContacted`.
+    #[inline]
+    pub(super) fn uncontacted(&self) -> usize {
+        self.uncontacted
     }
 
     /// Returns whether any node has replied.
@@ -276,7 +290,7 @@ impl CallState {
         if let Some(policy) = &mut self.policy
             && matches!(self.nodes[index], RequestState::BackingOff { .. })
         {
-            policy.histories[index].due_at = Some(now);
+            policy.set_due(index, Some(now));
         }
     }
 
@@ -325,16 +339,7 @@ impl CallState {
     /// Returns the requests that are due at `now`. The caller must [`send`](Self::send) or
     /// [`skip`](Self::skip) each of them.
     pub(super) fn next_action(&mut self, nodes: &[Node], now: Instant) -> Option<Action> {
-        // A node whose time has come is either late now, or at the end of its back-off.
-        let mut retry = None;
-        for index in 0..self.nodes.len() {
-            if self.due_at(index).is_some_and(|at| at <= now) {
-                match self.nodes[index] {
-                    RequestState::InFlight => self.set(index, RequestState::Late),
-                    _ => retry = retry.or(Some(Action::Retry(index))),
-                }
-            }
-        }
+        let retry = self.advance_to(now).map(Action::Retry);
 
         if let Some(selection) = &mut self.policy.as_mut()?.selection {
             let contacts = selection.next(&self.nodes, nodes, now);
@@ -347,11 +352,34 @@ impl CallState {
 
     /// Returns the time at which an action may become due without an event.
     pub(super) fn wake_at(&self) -> Option<Instant> {
-        let selection = self.policy.as_ref()?.selection.as_ref();
-        (0..self.nodes.len())
+        let policy = self.policy.as_ref()?;
+        let next_choice_at = policy.selection.as_ref().and_then(Selection::wake_at);
+        policy.first_due_at.into_iter().chain(next_choice_at).min()
+    }
+
+    /// Marks the requests that are late at `now`. Returns the first node whose back-off has ended.
+    fn advance_to(&mut self, now: Instant) -> Option<usize> {
+        if now < self.policy.as_ref()?.first_due_at? {
+            return None;
+        }
+
+        let mut retry = None;
+        for index in 0..self.nodes.len() {
+            if self.due_at(index).is_some_and(|at| at <= now) {
+                match self.nodes[index] {
+                    RequestState::InFlight => self.set(index, RequestState::Late),
+                    _ => retry = retry.or(Some(index)),
+                }
+            }
+        }
+
+        let first_due_at = (0..self.nodes.len())
             .filter_map(|index| self.due_at(index))
-            .chain(selection.and_then(Selection::wake_at))
-            .min()
+            .min();
+        let policy = self.policy.as_mut()?;
+        policy.first_due_at = first_due_at;
+        policy.may_have_late = self.nodes.contains(&RequestState::Late);
+        retry
     }
 
     fn due_at(&self, index: usize) -> Option<Instant> {
@@ -377,6 +405,7 @@ impl CallState {
 
         self.pending += usize::from(state.is_pending());
         self.pending -= usize::from(before.is_pending());
+        self.uncontacted -= usize::from(before == RequestState::NotContacted);
         debug_assert!(self.pending > 0 || !self.nodes.iter().any(|node| node.is_pending()));
 
         if before != state
@@ -401,14 +430,21 @@ impl Policy {
         }
 
         let selection = self.selection.as_ref();
+        let is_probe = selection.is_some_and(|selection| selection.is_probe(index));
+        let late_at = selection.and_then(|selection| selection.late_at(node, now));
         history.sent_at = now;
-        history.due_at = selection.and_then(|selection| selection.late_at(node, now));
+        self.set_due(index, late_at);
 
-        if is_first && selection.is_some_and(|selection| selection.is_probe(index)) {
+        if is_first && is_probe {
             RequestState::Probing
         } else {
             RequestState::InFlight
         }
+    }
+
+    fn set_due(&mut self, index: usize, at: Option<Instant>) {
+        self.histories[index].due_at = at;
+        self.first_due_at = self.first_due_at.into_iter().chain(at).min();
     }
 
     /// Reports a node's first reply to the selection, with the late requests that it overtook.
@@ -419,7 +455,10 @@ impl Policy {
         };
 
         let sent_at = self.histories[index].sent_at;
-        selection.record_reply(&nodes[index], states[index], sent_at.elapsed());
+        selection.record_reply(&nodes[index], states[index], sent_at);
+        if !self.may_have_late {
+            return;
+        }
 
         for ((state, history), node) in states.iter().zip(&self.histories).zip(nodes) {
             if *state == RequestState::Late && history.sent_at < sent_at {
@@ -439,8 +478,6 @@ impl Policy {
         history.may_be_handled |= may_be_handled(status);
 
         let due_at = now + retry.backoff.delay(history.failures);
-        history.due_at = Some(due_at);
-
         let may_retry = history.failures < retry.max_attempts
             && retry.codes.contains(status.code())
             && !self.deadline.had_passed(due_at)
@@ -449,6 +486,7 @@ impl Policy {
             return false;
         }
 
+        self.set_due(index, Some(due_at));
         match &node.health().retry_budget {
             Some(budget) => budget.take(1) == 1,
             None => true,

@@ -6,10 +6,12 @@ mod strategy;
 pub(crate) use strategy::Pick;
 pub use strategy::StrategyError;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use gorums_quorum::Quorums;
+use tokio::time::Instant;
 use tonic::Code;
 
 use self::percentile::Percentile;
@@ -113,7 +115,12 @@ impl Thrifty {
     /// Use this, for example, to prefer the local zone. Replacements follow the same order, and
     /// nodes that are not listed come last.
     pub fn in_order(system: &Quorums<NodeId>, nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        Self::with(system, Strategy::InOrder(nodes.into_iter().collect()))
+        let mut positions = BTreeMap::new();
+        for node in nodes {
+            let position = positions.len();
+            positions.entry(node).or_insert(position);
+        }
+        Self::with(system, Strategy::InOrder(positions))
     }
 
     /// Picks a random quorum of `system` to spread the load.
@@ -241,17 +248,18 @@ impl Thrifty {
     }
 
     /// Returns the hedging delay for `node`, or `None` if hedging is disabled.
-    pub(crate) fn delay(&self, node: NodeId) -> Option<Duration> {
+    pub(crate) fn delay(&self, node: NodeId, now: Instant) -> Option<Duration> {
         Some(match self.0.delay.as_ref()? {
             Delay::Fixed(delay) => *delay,
-            Delay::Percentile(percentile) => percentile.of(node),
+            Delay::Percentile(percentile) => percentile.of(node, now),
         })
     }
 
     /// Adds a sample to the percentile that determines the hedging delay.
-    pub(crate) fn record_latency(&self, node: NodeId, latency: Duration) {
+    pub(crate) fn record_reply(&self, node: NodeId, sent_at: Instant) {
         if let Some(Delay::Percentile(percentile)) = &self.0.delay {
-            percentile.add(node, latency);
+            let now = Instant::now();
+            percentile.add(node, now - sent_at, now);
         }
     }
 
@@ -266,11 +274,11 @@ impl Thrifty {
 
     /// Returns the position of `node` in the user's order, if the strategy has one.
     pub(crate) fn position(&self, node: NodeId) -> Option<usize> {
-        let Strategy::InOrder(order) = &self.0.strategy else {
+        let Strategy::InOrder(positions) = &self.0.strategy else {
             return None;
         };
-        let position = order.iter().position(|id| *id == node);
-        Some(position.unwrap_or(order.len()))
+        let position = positions.get(&node).copied();
+        Some(position.unwrap_or(positions.len()))
     }
 
     /// Returns whether a node that failed with `code` should be replaced.

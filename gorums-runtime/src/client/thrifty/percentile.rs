@@ -1,6 +1,6 @@
 //! Percentiles of recent latencies.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -15,7 +15,7 @@ pub(super) struct Percentile {
     share: f64,
     /// The result until there are enough samples.
     pub(super) fallback: Duration,
-    windows: Mutex<HashMap<NodeId, Window>>,
+    windows: Mutex<BTreeMap<NodeId, Window>>,
 }
 
 impl Percentile {
@@ -27,17 +27,20 @@ impl Percentile {
         }
     }
 
-    pub(super) fn of(&self, node: NodeId) -> Duration {
+    pub(super) fn of(&self, node: NodeId, now: Instant) -> Duration {
         let mut windows = self.windows.lock();
         let measured = windows
             .get_mut(&node)
-            .and_then(|window| window.percentile(self.share));
+            .and_then(|window| window.percentile(self.share, now));
         measured.unwrap_or(self.fallback)
     }
 
-    pub(super) fn add(&self, node: NodeId, latency: Duration) {
+    pub(super) fn add(&self, node: NodeId, latency: Duration, now: Instant) {
         let mut windows = self.windows.lock();
-        windows.entry(node).or_insert_with(Window::new).add(latency);
+        windows
+            .entry(node)
+            .or_insert_with(Window::new)
+            .add(latency, now);
     }
 }
 
@@ -61,9 +64,18 @@ const BUCKETS: usize = (u64::BITS * SUB_BUCKETS) as usize;
 /// A histogram of the latencies of the last ten to twenty seconds.
 #[derive(Debug)]
 struct Window {
-    started_at: Instant,
+    /// The end of the current half.
+    ends_at: Instant,
     current: Half,
     previous: Half,
+    cursor: Cursor,
+}
+
+/// The bucket of the last percentile. The next search starts there, and rarely has to move.
+#[derive(Debug, Default)]
+struct Cursor {
+    bucket: usize,
+    samples_below: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -75,49 +87,59 @@ struct Half {
 impl Window {
     fn new() -> Self {
         Self {
-            started_at: Instant::now(),
+            ends_at: Instant::now() + HALF_WINDOW,
             current: Half::new(),
             previous: Half::new(),
+            cursor: Cursor::default(),
         }
     }
 
-    fn add(&mut self, latency: Duration) {
-        self.slide();
-        self.current.counts[bucket(latency)] += 1;
+    fn add(&mut self, latency: Duration, now: Instant) {
+        self.slide(now);
+
+        let bucket = bucket(latency);
+        self.current.counts[bucket] += 1;
         self.current.total += 1;
+        if bucket < self.cursor.bucket {
+            self.cursor.samples_below += 1;
+        }
     }
 
     /// Returns the `share` quantile of the latencies, or `None` if there are too few samples.
-    fn percentile(&mut self, share: f64) -> Option<Duration> {
-        self.slide();
+    fn percentile(&mut self, share: f64, now: Instant) -> Option<Duration> {
+        self.slide(now);
         let total = self.current.total + self.previous.total;
         if total < MIN_SAMPLES {
             return None;
         }
 
+        // The rank is in `1..=total`, so the cursor stays within the buckets.
         let rank = (f64::from(total) * share).ceil() as u32;
-        let mut samples = 0;
-        for bucket in 0..BUCKETS {
-            samples += self.current.counts[bucket] + self.previous.counts[bucket];
-            if samples >= rank {
-                return Some(upper_bound(bucket));
-            }
+        let samples_in = |bucket: usize| self.current.counts[bucket] + self.previous.counts[bucket];
+        let cursor = &mut self.cursor;
+        while cursor.samples_below >= rank {
+            cursor.bucket -= 1;
+            cursor.samples_below -= samples_in(cursor.bucket);
         }
-        None
+        while cursor.samples_below + samples_in(cursor.bucket) < rank {
+            cursor.samples_below += samples_in(cursor.bucket);
+            cursor.bucket += 1;
+        }
+        Some(upper_bound(cursor.bucket))
     }
 
-    fn slide(&mut self) {
-        let elapsed = self.started_at.elapsed();
-        if elapsed < HALF_WINDOW {
+    fn slide(&mut self, now: Instant) {
+        if now < self.ends_at {
             return;
         }
 
         std::mem::swap(&mut self.current, &mut self.previous);
         self.current.clear();
-        if elapsed >= 2 * HALF_WINDOW {
+        if now >= self.ends_at + HALF_WINDOW {
             self.previous.clear();
         }
-        self.started_at = Instant::now();
+        self.ends_at = now + HALF_WINDOW;
+        self.cursor = Cursor::default();
     }
 }
 
@@ -151,9 +173,9 @@ fn upper_bound(bucket: usize) -> Duration {
     let power = bucket as u32 / SUB_BUCKETS;
     let sub_bucket = bucket as u32 % SUB_BUCKETS;
 
-    let mantissa = 1.0 + f64::from(sub_bucket + 1) / f64::from(SUB_BUCKETS);
-    let nanoseconds = mantissa * 2f64.powi(power as i32);
-    Duration::from_nanos(nanoseconds as u64)
+    let mantissa = u128::from(SUB_BUCKETS + sub_bucket + 1);
+    let nanoseconds = (mantissa << power) / u128::from(SUB_BUCKETS);
+    Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX))
 }
 
 #[cfg(test)]
@@ -164,12 +186,12 @@ mod tests {
     async fn percentile_error_is_at_most_one_eighth() {
         let mut window = Window::new();
         for micros in 1..=1000 {
-            window.add(Duration::from_micros(micros));
+            window.add(Duration::from_micros(micros), Instant::now());
         }
 
         for (share, exact) in [(0.5, 500), (0.9, 900), (0.99, 990)] {
             let exact = Duration::from_micros(exact);
-            let percentile = window.percentile(share);
+            let percentile = window.percentile(share, Instant::now());
             assert!(percentile >= Some(exact), "{percentile:?}");
             assert!(percentile <= Some(exact.mul_f64(1.126)), "{percentile:?}");
         }
@@ -179,29 +201,58 @@ mod tests {
     async fn extreme_latencies_have_buckets() {
         let mut window = Window::new();
         for _ in 0..100 {
-            window.add(Duration::ZERO);
+            window.add(Duration::ZERO, Instant::now());
         }
-        assert!(window.percentile(0.99) < Some(Duration::from_nanos(10)));
+        assert!(window.percentile(0.99, Instant::now()) < Some(Duration::from_nanos(10)));
 
         for _ in 0..100 {
-            window.add(Duration::MAX);
+            window.add(Duration::MAX, Instant::now());
         }
-        assert!(window.percentile(0.99) > Some(Duration::from_secs(3600)));
+        assert!(window.percentile(0.99, Instant::now()) > Some(Duration::from_secs(3600)));
     }
 
     #[tokio::test(start_paused = true)]
     async fn percentile_needs_enough_recent_samples() {
         let mut window = Window::new();
         for _ in 0..99 {
-            window.add(Duration::from_millis(1));
+            window.add(Duration::from_millis(1), Instant::now());
         }
-        assert_eq!(window.percentile(0.5), None);
+        assert_eq!(window.percentile(0.5, Instant::now()), None);
 
         tokio::time::advance(HALF_WINDOW).await;
-        window.add(Duration::from_millis(1));
-        assert!(window.percentile(0.5).is_some());
+        window.add(Duration::from_millis(1), Instant::now());
+        assert!(window.percentile(0.5, Instant::now()).is_some());
 
         tokio::time::advance(HALF_WINDOW).await;
-        assert_eq!(window.percentile(0.5), None);
+        assert_eq!(window.percentile(0.5, Instant::now()), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn percentile_follows_the_sorted_samples() {
+        for seed in 0..20 {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let share = [f64::MIN_POSITIVE, 0.5, 0.95, 1.0 - f64::EPSILON][seed as usize % 4];
+            let mut window = Window::new();
+            let mut now = Instant::now();
+            let mut previous = Vec::new();
+
+            for _ in 0..5 {
+                let mut current = Vec::new();
+                for _ in 0..rng.usize(1..150) {
+                    let latency = Duration::from_nanos(rng.u64(..) >> rng.u32(..u64::BITS));
+                    window.add(latency, now);
+                    current.push(bucket(latency));
+
+                    let mut sorted = [&previous[..], &current].concat();
+                    sorted.sort_unstable();
+                    let rank = (sorted.len() as f64 * share).ceil() as usize;
+                    let has_enough = sorted.len() >= MIN_SAMPLES as usize;
+                    let expected = has_enough.then(|| upper_bound(sorted[rank - 1]));
+                    assert_eq!(window.percentile(share, now), expected, "seed {seed}");
+                }
+                previous = current;
+                now += HALF_WINDOW;
+            }
+        }
     }
 }

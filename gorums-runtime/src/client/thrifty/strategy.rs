@@ -1,5 +1,6 @@
 //! The strategies by which a thrifty call picks its first quorum.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gorums_quorum::Quorums;
@@ -15,7 +16,8 @@ const CALLS_PER_RANDOM_PICK: u8 = 64;
 #[derive(Clone, Debug)]
 pub(super) enum Strategy {
     Fastest,
-    InOrder(Arc<[NodeId]>),
+    /// The position of each node in the user's order.
+    InOrder(BTreeMap<NodeId, usize>),
     Uniform,
     Distribution(Arc<Distribution>),
 }
