@@ -331,7 +331,7 @@ impl RpcStatus {
 /// valid headers.
 pub(crate) fn replace_entries<'a>(
     metadata: &mut MetadataMap,
-    entries: impl IntoIterator<Item = (&'a str, &'a str), IntoIter: Clone>,
+    entries: impl IntoIterator<Item = (&'a str, &'a str)>,
 ) {
     let headers: &mut HeaderMap = metadata.as_mut();
     let entries = entries.into_iter().filter_map(|(key, value)| {
@@ -340,9 +340,10 @@ pub(crate) fn replace_entries<'a>(
         let value = HeaderValue::from_bytes(value.as_bytes()).ok()?;
         Some((key, value))
     });
+    let entries: Vec<(HeaderName, HeaderValue)> = entries.collect();
 
     // A key can repeat in `entries`, so remove all old values before adding any.
-    for (key, _) in entries.clone() {
+    for (key, _) in &entries {
         headers.remove(key);
     }
     for (key, value) in entries {

@@ -171,3 +171,31 @@ async fn error_with_unencodable_metadata_keeps_its_code_and_message() {
     assert_eq!(error.status().code(), Code::NotFound);
     assert_eq!(error.status().message(), "nobody");
 }
+
+#[tokio::test(start_paused = true)]
+async fn call_never_sees_the_metadata_of_another() {
+    let keys = Behaviour::AnswerMetadata(&["tenant", "zone"]);
+    let cluster = Cluster::start(Transport::NodeStream, [keys]);
+    let mut clients = Vec::new();
+    for zone in ["north", "south"] {
+        let headers = metadata(&[("tenant", "none"), ("zone", zone)]);
+        let builder = cluster.network.manager(1).metadata(headers);
+        clients.push((zone, register(builder).await));
+    }
+
+    let mut rng = fastrand::Rng::with_seed(1);
+    for _ in 0..300 {
+        let (zone, register) = &clients[rng.usize(..2)];
+        let padding = "x".repeat([0, 100, 5000][rng.usize(..3)]);
+        let tenant = format!("{padding}{}", rng.u8(..2));
+
+        let (own, expected) = if rng.bool() {
+            let mut own = MetadataMap::new();
+            own.insert("tenant", tenant.parse().expect("it is ASCII"));
+            (own, format!("{tenant} {zone}"))
+        } else {
+            (metadata(&[("trace", "1")]), format!("none {zone}"))
+        };
+        assert_eq!(read(register, own).await, expected);
+    }
+}

@@ -4,12 +4,14 @@ mod auth;
 mod clients;
 mod hop;
 mod id_registry;
+mod metadata;
 
 pub(crate) use auth::{Identity, Member, Members};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
 pub(crate) use hop::Hop;
 pub(crate) use id_registry::{Process, Registration};
+pub(crate) use metadata::MergedMetadata;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -24,11 +26,12 @@ use tonic::transport::server::TcpConnectInfo;
 use tonic::transport::server::TlsConnectInfo;
 
 use self::auth::Claim;
+use self::metadata::MetadataCache;
 use crate::client::node::Node;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{PeerCertificate, PeerCertificates};
 use crate::rpc::NodeId;
-use crate::wire::{Receipt, Receipts};
+use crate::wire::{RawMetadata, Receipt, Receipts};
 
 /// Request extension with the node for calling the client back.
 #[derive(Clone)]
@@ -44,6 +47,7 @@ pub(crate) enum CallbackNode {
 #[derive(Debug)]
 pub(crate) struct Peer {
     pub(super) metadata: MetadataMap,
+    merged: MetadataCache,
     pub(super) extensions: Extensions,
     /// The client's id, if it was a member of the server's system when the request arrived.
     pub(super) member: Option<NodeId>,
@@ -66,6 +70,7 @@ impl Peer {
 
         let peer = Self {
             metadata,
+            merged: MetadataCache::default(),
             extensions,
             member,
             claim,
@@ -75,6 +80,11 @@ impl Peer {
             certificates: OnceLock::new(),
         };
         (peer, message)
+    }
+
+    /// Returns the stream's headers, overridden by the `entries` of one of its calls.
+    pub(super) fn metadata_with(&self, entries: &RawMetadata) -> Arc<MergedMetadata> {
+        self.merged.merge(&self.metadata, entries)
     }
 
     /// Returns the client's id, if it is a member of the server's system now.
