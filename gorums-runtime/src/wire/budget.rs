@@ -300,21 +300,12 @@ impl ReplySize {
         reservation: &mut Option<Reservation>,
     ) -> (F::Output, usize) {
         let start = Instant::now();
-        let mut handler = pin!(handler);
+        let handler = pin!(handler);
 
-        let hold_up = (TOLERANCE_FACTOR * self.usual_time()).clamp(MIN_HOLD_UP, MAX_HOLD_UP);
-        let in_time = match reservation {
-            Some(_) => timeout(hold_up, &mut handler).await,
-            None => Ok(handler.as_mut().await),
-        };
-
-        let reply = match in_time {
-            Ok(reply) => reply,
-            Err(_) => {
-                self.record(0);
-                *reservation = None;
-                handler.await
-            }
+        let reply = match reservation {
+            // Boxed, so that the timer does not enlarge the task of every handler.
+            Some(_) => Box::pin(self.run_reserved(handler, reservation)).await,
+            None => handler.await,
         };
 
         let bytes = len(&reply);
@@ -325,6 +316,22 @@ impl ReplySize {
         }
 
         (reply, bytes)
+    }
+
+    /// Runs a `handler`, and drops its `reservation` if it takes unusually long.
+    async fn run_reserved<F: Future + Unpin>(
+        &self,
+        mut handler: F,
+        reservation: &mut Option<Reservation>,
+    ) -> F::Output {
+        let hold_up = (TOLERANCE_FACTOR * self.usual_time()).clamp(MIN_HOLD_UP, MAX_HOLD_UP);
+        if let Ok(reply) = timeout(hold_up, &mut handler).await {
+            return reply;
+        }
+
+        self.record(0);
+        *reservation = None;
+        handler.await
     }
 }
 
