@@ -48,7 +48,7 @@ impl ProvedIdentity {
 ///
 /// A node can copy another's instance id but not its proof, so it cannot make the other's replies
 /// look like duplicates.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ServerId(NonZeroU64);
 
 impl ServerId {

@@ -8,5 +8,6 @@ mod node_streams;
 mod recommended_server;
 mod replica;
 mod replica_messages;
+mod reply_batches;
 mod serving;
 mod size_limits;
