@@ -280,7 +280,7 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
     fn begin(self) -> Result<(RunningCall, EachPlan<T, O>), QuorumCallError> {
         let inbox = Inbox {
             slot: Slot::for_steps(),
-            replies: Replies::of(self.call.0.configuration.size()),
+            replies: Replies::for_call(self.call.0.configuration.size()),
         };
         let mut plan = EachPlan {
             ending: self.ending,
