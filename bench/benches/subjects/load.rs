@@ -21,7 +21,7 @@ use super::proto::reads_gorums::{ReadsConfiguration, ReadsReplica, ReadsReplicaS
 use super::quorum_call::connect_to_replicas;
 use work::{CallCounter, Worker, check_token};
 
-const CALLERS: usize = 64;
+const CALLERS: u32 = 64;
 const CALLS_PER_CALLER: usize = 10;
 
 const TIME_PER_YIELD: Duration = Duration::from_micros(50);
@@ -176,7 +176,7 @@ impl Client {
         let weights = Quorums::weights(stakes, Share::more_than(2, 3));
         let thrifty = Thrifty::fastest(&majority);
         let options = match case {
-            Case::Metadata => CallOptions::new().with_metadata(work::metadata()),
+            Case::Metadata => CallOptions::new().with_metadata(work::metadata(0)),
             _ => CallOptions::new(),
         };
 
@@ -192,15 +192,14 @@ impl Client {
         }
     }
 
-    async fn call(&self, caller: usize) -> Result<(), QuorumCallError> {
+    async fn call(&self, caller: u32) -> Result<(), QuorumCallError> {
         let request = payload(16);
         match self.case {
             Case::Instant | Case::Metadata | Case::Interceptor => {
                 self.reads.read(request).majority().await.map(drop)
             }
             Case::ChangingMetadata => {
-                let mut metadata = work::metadata();
-                metadata.insert("tenant", caller.into());
+                let metadata = work::metadata(caller);
                 let call = self.reads.read(request).with_metadata(metadata);
                 call.majority().await.map(drop)
             }

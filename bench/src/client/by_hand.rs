@@ -23,7 +23,6 @@ use crate::servers::Servers;
 pub(crate) struct ByHand {
     clients: Arc<[PlainClient<Channel>]>,
     job_clients: Arc<[PlainJobsClient<Channel>]>,
-    job_metadata: MetadataMap,
     quorum: usize,
     timeout: Option<Duration>,
 }
@@ -46,7 +45,6 @@ impl ByHand {
         Ok(Self {
             clients: clients.into(),
             job_clients: job_clients.into(),
-            job_metadata: jobs::metadata(),
             quorum,
             timeout,
         })
@@ -70,9 +68,10 @@ impl ByHand {
         &self,
         payload: &Payload,
     ) -> impl Future<Output = Result<(), String>> + Send + use<> {
+        let metadata = jobs::metadata();
         let calls = self.job_clients.iter().map(|client| {
             let mut client = client.clone();
-            let request = self.request(payload, self.job_metadata.clone());
+            let request = self.request(payload, metadata.clone());
             async move { client.run(request).await }
         });
         wait_for_quorum(calls.collect(), self.quorum)

@@ -4,7 +4,7 @@ use std::future::IntoFuture;
 use std::time::SystemTime;
 
 use futures::{FutureExt, TryFutureExt};
-use gorums_runtime::{CallOptions, Correction, Manager, Replies, Transport};
+use gorums_runtime::{Correction, Manager, Replies, Transport};
 
 use super::load::{Load, text};
 use crate::args::{Call, Setup, System};
@@ -111,8 +111,7 @@ impl Ours {
         let first = bench.nodes().next();
         let first = first.ok_or(Error::NoServer)?;
         let storage = StorageConfiguration::new(manager.configuration()).with_spec(Count(quorum));
-        let job_options = CallOptions::new().with_metadata(jobs::metadata());
-        let jobs = JobsConfiguration::new(manager.configuration()).with_options(job_options);
+        let jobs = JobsConfiguration::new(manager.configuration());
         Ok(Self {
             bench,
             first,
@@ -173,11 +172,17 @@ impl Ours {
                 call.into_future().map_ok(drop).map_err(text)
             }),
             Call::OrderedJob => load.of(move |payload| {
-                let call = jobs.ordered(payload.clone()).threshold(quorum);
+                let call = jobs
+                    .ordered(payload.clone())
+                    .with_metadata(jobs::metadata())
+                    .threshold(quorum);
                 call.into_future().map_ok(drop).map_err(text)
             }),
             Call::ConcurrentJob => load.of(move |payload| {
-                let call = jobs.concurrent(payload.clone()).threshold(quorum);
+                let call = jobs
+                    .concurrent(payload.clone())
+                    .with_metadata(jobs::metadata())
+                    .threshold(quorum);
                 call.into_future().map_ok(drop).map_err(text)
             }),
         }

@@ -12,8 +12,13 @@ use crate::proto::Payload;
 use crate::proto::jobs_gorums::JobsReplica;
 use crate::proto::plain_jobs_server::PlainJobs;
 
-pub(crate) use work::{CallCounter, metadata};
+pub(crate) use work::CallCounter;
 use work::{Worker, check_token};
+
+/// Returns the metadata of a new job. It changes, so that our server cannot reuse the last job's.
+pub(crate) fn metadata() -> MetadataMap {
+    work::metadata(fastrand::u32(..))
+}
 
 /// The handler of jobs.
 #[derive(Clone)]

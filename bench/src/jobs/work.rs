@@ -14,10 +14,10 @@ const MAX_QUEUED_JOBS: usize = 1024;
 const TOKEN: &str = "0123456789abcdef";
 
 /// Returns the two metadata entries of a call.
-pub(crate) fn metadata() -> MetadataMap {
+pub(crate) fn metadata(request_id: u32) -> MetadataMap {
     let mut metadata = MetadataMap::new();
     metadata.insert("token", MetadataValue::from_static(TOKEN));
-    metadata.insert("tenant", MetadataValue::from_static("bench"));
+    metadata.insert("request-id", request_id.into());
     metadata
 }
 
@@ -29,7 +29,7 @@ pub(crate) fn check_token(metadata: &MetadataMap) -> Result<(), Status> {
     }
 }
 
-/// A handle to a task that echoes messages, in place of a state machine or a disk's writer.
+/// A handle to a task that echoes messages, in place of a state machine.
 #[derive(Clone)]
 pub(crate) struct Worker<T>(mpsc::Sender<Job<T>>);
 
