@@ -8,13 +8,19 @@ use tokio::time::Instant;
 /// The number of consecutive batches of one message after which there is probably only one caller.
 const SINGLE_BATCHES: u8 = 4;
 
-/// The limit on yields before one batch, even if the queue keeps growing. The count starts again
-/// with each [expected](Linger::expect_more) reply.
+/// The limit on yields before one batch, even if the queue keeps growing.
 const MAX_YIELDS: u8 = 2;
 
 /// The time after which the writer does not yield again. A yield takes long if other tasks keep the
 /// thread busy.
 const MAX_DURATION: Duration = Duration::from_millis(1);
+
+/// The time for which the writer gathers the replies of a [`Pipeline`]: that of several writes. With
+/// more, one batch could hold the replies of all callers, and the server would idle for a round trip.
+const MAX_GATHER_DURATION: Duration = Duration::from_micros(100);
+
+/// The number of consecutive quick handlers from which the next one is probably quick too.
+const MIN_QUICK_HANDLERS: u8 = 4;
 
 /// The policy by which a writer yields before it takes a batch, so that concurrent callers can add
 /// to that batch.
@@ -31,14 +37,23 @@ pub(super) struct Linger {
     pipeline: Option<Box<Pipeline>>,
 }
 
-/// The recent handlers of a stream that have replied one at a time.
-#[derive(Debug)]
+/// The ordered handlers of a stream that wait for another task. They reply one at a time, so their
+/// batches look like those of a single caller.
+#[derive(Debug, Default)]
 struct Pipeline {
-    returned_at: Instant,
-    /// The number of consecutive handlers that took less than [`MAX_DURATION`].
+    returned_at: Option<Instant>,
+    /// The number of consecutive handlers that took less than [`MAX_GATHER_DURATION`].
     quick_handlers: u8,
     /// The waker from the writer's last yield.
     writer: Option<Waker>,
+}
+
+impl Pipeline {
+    /// Returns whether the handler that follows the last one has been quick so far.
+    fn is_quick(&self, now: Instant) -> bool {
+        self.returned_at
+            .is_some_and(|at| now - at < MAX_GATHER_DURATION)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -54,6 +69,11 @@ enum State {
     },
     /// The writer takes batches until the queue is empty.
     Writing,
+    /// Like `Yielding`, for the replies of a [`Pipeline`].
+    Gathering { since: Instant, messages: usize },
+    /// Like `Writing`, but the batches do not count as a sign of several callers. That would start
+    /// the longer waits of `Yielding`.
+    Gathered,
 }
 
 impl Linger {
@@ -64,37 +84,24 @@ impl Linger {
     }
 
     /// Records that an ordered handler has returned after a wait, and that requests are queued
-    /// behind it. Such replies arrive one at a time, so they look like those of a single caller.
+    /// behind it.
     pub(super) fn expect_more(&mut self, now: Instant) {
-        let pipeline = self.pipeline.get_or_insert_with(|| {
-            Box::new(Pipeline {
-                returned_at: now,
-                quick_handlers: 0,
-                writer: None,
-            })
-        });
-
-        if now - pipeline.returned_at >= MAX_DURATION {
-            pipeline.quick_handlers = 0;
-            self.batches = 0;
-        } else if pipeline.quick_handlers < SINGLE_BATCHES {
-            pipeline.quick_handlers += 1;
+        let pipeline = self.pipeline.get_or_insert_default();
+        pipeline.quick_handlers = if pipeline.is_quick(now) {
+            pipeline.quick_handlers.saturating_add(1)
         } else {
-            self.batches = SINGLE_BATCHES;
-            // On a thread with many streams, one yield lets only a few of these handlers run.
-            if let State::Yielding { yields, .. } = &mut self.state {
-                *yields = 1;
-            }
-        }
-        pipeline.returned_at = now;
+            0
+        };
+        pipeline.returned_at = Some(now);
     }
 
-    /// Returns the writer if it has yielded for too long. Handlers that keep the thread busy would
-    /// otherwise delay it for dozens of polls.
+    /// Returns the writer if it has gathered replies for too long. Handlers that keep the thread busy
+    /// would otherwise delay it for dozens of polls.
     pub(super) fn take_overdue_writer(&mut self, now: Instant) -> Option<Waker> {
-        let pipeline = self.pipeline.as_mut()?;
         match self.state {
-            State::Yielding { since, .. } if now - since >= MAX_DURATION => pipeline.writer.take(),
+            State::Gathering { since, .. } if now - since >= MAX_GATHER_DURATION => {
+                self.pipeline.as_mut()?.writer.take()
+            }
             _ => None,
         }
     }
@@ -123,19 +130,44 @@ impl Linger {
                 yields: yields + 1,
                 messages: queued,
             },
+            State::Idle if self.expects_reply() => State::Gathering {
+                since: Instant::now(),
+                messages: queued,
+            },
+            State::Gathering { since, messages }
+                if queued > messages && since.elapsed() < MAX_GATHER_DURATION =>
+            {
+                State::Gathering {
+                    since,
+                    messages: queued,
+                }
+            }
+            State::Gathering { .. } | State::Gathered => State::Gathered,
             _ => State::Writing,
         };
 
-        let is_yielding = matches!(self.state, State::Yielding { .. });
-        if is_yielding && let Some(pipeline) = &mut self.pipeline {
+        if let State::Gathering { .. } = self.state
+            && let Some(pipeline) = &mut self.pipeline
+        {
             pipeline.writer = Some(writer.clone());
         }
-        is_yielding
+        matches!(self.state, State::Yielding { .. } | State::Gathering { .. })
+    }
+
+    #[inline]
+    fn expects_reply(&self) -> bool {
+        self.pipeline.as_ref().is_some_and(|pipeline| {
+            pipeline.quick_handlers >= MIN_QUICK_HANDLERS && pipeline.is_quick(Instant::now())
+        })
     }
 
     /// Records that the writer takes a batch from a queue of `queued` messages.
     #[inline]
     pub(super) fn record_batch(&mut self, queued: usize) {
+        if let State::Gathered = self.state {
+            return;
+        }
+
         self.batches = match queued {
             0 | 1 => self.batches.saturating_sub(1),
             _ => SINGLE_BATCHES,

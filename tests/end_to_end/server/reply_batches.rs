@@ -24,22 +24,30 @@ enum Job {
         steps: u32,
     },
     Sleeping,
+    /// Awaits a task that computes for this long.
+    Computing(Duration),
 }
 
 impl Job {
     async fn run(self) {
         match self {
-            Self::Quick => tokio::spawn(async {}).await.expect("no panic"),
+            Self::Quick => compute(Duration::ZERO).await,
             Self::Blocking { steps } => {
                 for _ in 0..steps {
-                    // The first poll moves the clock.
-                    let step = tokio::spawn(async { advance(SLOW).now_or_never() });
-                    step.await.expect("no panic");
+                    compute(SLOW).await;
                 }
             }
+            Self::Computing(time) => compute(time).await,
             Self::Sleeping => sleep(SLOW).await,
         }
     }
+}
+
+/// Awaits a task that blocks the thread for `time`.
+async fn compute(time: Duration) {
+    // The first poll moves the clock.
+    let task = tokio::spawn(async move { advance(time).now_or_never() });
+    task.await.expect("no panic");
 }
 
 /// The moment at which a reply reached its caller.
@@ -136,5 +144,19 @@ async fn batch_waits_for_at_most_one_more_blocking_step_than_a_single_reply() {
             let delay = delay_before(quick, Job::Blocking { steps }).await;
             assert!(delay <= single + SLOW, "{delay:?} after {quick} quick jobs");
         }
+    }
+}
+
+/// A longer wait would leave the server without requests while a batch and its successors travel.
+#[tokio::test(start_paused = true)]
+async fn batch_gathers_replies_for_a_tenth_of_a_millisecond() {
+    for micros in [10, 20, 50, 100, 300] {
+        let job = Job::Computing(Duration::from_micros(micros));
+        let batches = count_batches(&pipeline(&[job; 200]).await) as u64;
+        let max_replies_per_batch = 100 / micros + 2;
+        assert!(
+            batches >= 200 / max_replies_per_batch,
+            "{batches} batches of {job:?}"
+        );
     }
 }
