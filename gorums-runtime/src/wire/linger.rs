@@ -15,8 +15,9 @@ const MAX_YIELDS: u8 = 2;
 /// thread busy.
 const MAX_DURATION: Duration = Duration::from_millis(1);
 
-/// The time for which the writer gathers the replies of a [`Pipeline`]: that of several writes. With
-/// more, one batch could hold the replies of all callers, and the server would idle for a round trip.
+/// The time for which the writer gathers the replies of a [`Pipeline`]: that of several writes.
+/// With more, one batch would often hold the replies of all callers, and the server would idle for
+/// a round trip.
 const MAX_GATHER_DURATION: Duration = Duration::from_micros(100);
 
 /// The number of consecutive quick handlers from which the next one is probably quick too.
@@ -95,8 +96,8 @@ impl Linger {
         pipeline.returned_at = Some(now);
     }
 
-    /// Returns the writer if it has gathered replies for too long. Handlers that keep the thread busy
-    /// would otherwise delay it for dozens of polls.
+    /// Returns the writer if it has gathered replies for too long. Handlers that keep the thread
+    /// busy would otherwise delay it for dozens of polls.
     pub(super) fn take_overdue_writer(&mut self, now: Instant) -> Option<Waker> {
         match self.state {
             State::Gathering { since, .. } if now - since >= MAX_GATHER_DURATION => {
