@@ -36,7 +36,7 @@ pub(crate) enum Case {
     ConcurrentWorker,
     /// The handler reads one of the call's two metadata entries.
     Metadata,
-    /// The same, but the other entry differs from call to call.
+    /// The handler reads the token, and the request id differs between consecutive calls.
     ChangingMetadata,
     /// The server has one interceptor.
     Interceptor,

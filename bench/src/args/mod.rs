@@ -645,7 +645,7 @@ pub(crate) enum Call {
     /// A quorum call that passes an interceptor, and whose ordered handler checks a token and
     /// awaits a worker; servers at --remotes need --jobs, and tonic needs --tonic-remotes
     OrderedJob,
-    /// The same with a concurrent handler; over plain gRPC and with tonic, both are concurrent
+    /// Like ordered-job, but with a concurrent handler; only node streams order their handlers
     ConcurrentJob,
 }
 

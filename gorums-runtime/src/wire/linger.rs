@@ -50,7 +50,7 @@ struct Pipeline {
 }
 
 impl Pipeline {
-    /// Returns whether the handler that follows the last one has been quick so far.
+    /// Returns whether the last handler returned within [`MAX_GATHER_DURATION`] before `now`.
     fn is_quick(&self, now: Instant) -> bool {
         self.returned_at
             .is_some_and(|at| now - at < MAX_GATHER_DURATION)

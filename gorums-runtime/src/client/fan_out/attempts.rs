@@ -25,7 +25,7 @@ pub(super) struct Attempts {
     /// Indexed like the nodes of the call.
     nodes: Box<[NodeAttempt]>,
     retry: Option<Retry>,
-    /// Whether any node has backed off.
+    /// Until the first back-off, [`poll_closed`](Self::poll_closed) need not visit the nodes.
     has_backed_off: bool,
     timer: Option<(Instant, DeadlineTimer)>,
     /// Set until a call that waited for admission has sent its first requests.

@@ -63,7 +63,7 @@ impl NodeError {
     /// A message longer than 4 KiB is truncated in the middle, and details or metadata larger than
     /// 16 KiB are dropped. A note in square brackets marks either change.
     ///
-    /// The same metadata keys are [reserved](crate::CallOptions::with_metadata) as in a request. A
+    /// A request's [reserved keys](crate::CallOptions::with_metadata) are reserved here too. A
     /// node stream drops the values that are not UTF-8. With Gorums for Go, only the details of a
     /// `google.rpc.Status` arrive. Over plain gRPC, the refusal of one message of a streaming
     /// `multicast` keeps only its code and message.
