@@ -2,7 +2,6 @@
 
 mod parent;
 mod self_deadlock;
-mod thread_scope;
 
 pub(crate) use parent::{ParentCall, ParentCancelled, Scoped, current, is_nested, record_call};
 pub(crate) use self_deadlock::{BlockingCall, Waiter};

@@ -13,11 +13,10 @@ use tonic::Status;
 use tracing::Span;
 use tracing::span::Entered;
 
-use super::thread_scope::ThreadScope;
 #[cfg(feature = "metrics")]
 use crate::observe::metrics::HandlerTimer;
 use crate::rpc::Deadline;
-use crate::util::debug_fields;
+use crate::util::{ThreadScope, debug_fields};
 
 thread_local! {
     /// The call whose handler is being polled on this thread.

@@ -10,9 +10,8 @@ use futures::task::AtomicWaker;
 use tonic::Status;
 
 use super::parent::is_nested;
-use super::thread_scope::ThreadScope;
 use crate::rpc::NodeId;
-use crate::util::Mutex;
+use crate::util::{Mutex, ThreadScope};
 
 thread_local! {
     /// The call whose handler is being polled on this thread, if it has been blocking its stream.

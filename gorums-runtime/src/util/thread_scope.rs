@@ -1,10 +1,10 @@
-//! Sets a thread-local for the duration of a poll.
+//! Sets a thread-local for the duration of a poll or a function call.
 
 use std::cell::RefCell;
 use std::thread::LocalKey;
 
 /// A guard that swaps a value into a thread-local, and swaps it back on drop, even after a panic.
-pub(super) struct ThreadScope<'a, T: 'static> {
+pub(crate) struct ThreadScope<'a, T: 'static> {
     key: &'static LocalKey<RefCell<T>>,
     /// Holds the thread-local's previous value while the guard is alive.
     slot: &'a mut T,
@@ -12,7 +12,7 @@ pub(super) struct ThreadScope<'a, T: 'static> {
 
 impl<'a, T> ThreadScope<'a, T> {
     #[inline]
-    pub(super) fn enter(key: &'static LocalKey<RefCell<T>>, slot: &'a mut T) -> Self {
+    pub(crate) fn enter(key: &'static LocalKey<RefCell<T>>, slot: &'a mut T) -> Self {
         let mut scope = Self { key, slot };
         scope.swap();
         scope
