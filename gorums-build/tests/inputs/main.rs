@@ -266,6 +266,41 @@ fn newer_go_options_generate_the_same_code_as_their_older_names() {
 }
 
 #[test]
+fn correctable_stream_generates_the_same_code_as_correctable() {
+    let body = "import 'gorums.proto'; message M {} service S {
+        rpc A(M) returns (stream M) { option (gorums.correctable_stream) = true; }
+        rpc B(M) returns (stream M) { option (gorums.correctable_stream) = false; }
+    }";
+    let correctable = body.replace("correctable_stream", "correctable");
+    let expected = Project::new().proto("a.proto", correctable).code();
+
+    let project = Project::new().proto("a.proto", body);
+    assert_eq!(project.code(), expected);
+
+    // In the built-in file, 50002 is `correctable_pr`.
+    let go_v0_1 = b"syntax = 'proto3'; package gorums; import 'google/protobuf/descriptor.proto';
+        extend google.protobuf.MethodOptions {
+            bool qc = 50000; bool correctable = 50001; bool correctable_stream = 50002;
+        }";
+    assert_eq!(project.raw("gorums.proto", go_v0_1).code(), expected);
+}
+
+#[test]
+fn own_option_with_the_name_and_number_of_correctable_stream_is_ignored() {
+    let project = |options: &str| {
+        let body = format!(
+            "import 'gorums.proto'; import 'google/protobuf/descriptor.proto'; message M {{}}
+             extend google.protobuf.MethodOptions {{ optional bool correctable_stream = 471150016; }}
+             service S {{ rpc A(M) returns (stream M) {{ {options} }} }}"
+        );
+        Project::new().proto("a.proto", body)
+    };
+
+    let with_option = project("option (correctable_stream) = true;");
+    assert_eq!(with_option.code(), project("").code());
+}
+
+#[test]
 fn only_wrappers_map_to_primitive_types() {
     for (rust, fields, is_accepted) in [
         ("u64", "optional uint64 n = 1;", true),

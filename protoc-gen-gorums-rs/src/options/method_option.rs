@@ -42,6 +42,7 @@ options! {
     Lane = "lane",
     RemoteCall = "remotecall",
     Scatter = "scatter",
+    CorrectableStream = "correctable_stream",
     MaxRequestBytes = "max_request_bytes",
     MaxReplyBytes = "max_reply_bytes",
 }
@@ -57,6 +58,7 @@ impl MethodOption {
         match self {
             Self::RemoteCall => Self::Rpc,
             Self::Scatter => Self::PerNodeArg,
+            Self::CorrectableStream => Self::CorrectablePr,
             _ => self,
         }
     }

@@ -160,8 +160,8 @@ fn options() -> Vec<(&'static str, bool)> {
 #[test]
 fn golden_protos_cover_every_valid_option_combination() {
     const TOGETHER: [&str; 3] = ["ordered", "concurrent", "lane"];
-    // gorums-build tests that these generate the same code as `rpc` and `per_node_arg`.
-    const ALIASES: [&str; 2] = ["remotecall", "scatter"];
+    // gorums-build tests that these generate the same code as the options that they stand for.
+    const ALIASES: [&str; 3] = ["remotecall", "scatter", "correctable_stream"];
     let options = options();
     assert!(options.len() > 10, "{options:?}");
     let others: Vec<_> = options
