@@ -197,16 +197,16 @@ fn supporting_files(
     Ok(files)
 }
 
-/// Creates a synthetic method for each custom return type, so that prost-build resolves its Rust
-/// path.
+/// Creates a synthetic method for each custom return type that is a message, so that prost-build
+/// resolves its Rust path.
 fn custom_return_types(service: &Service) -> impl Iterator<Item = MethodDescriptorProto> {
     let methods = service.methods.iter();
-    let types = methods.filter_map(|method| method.custom_return_type.clone());
+    let types = methods.filter_map(|method| method.custom_message());
     types.map(|custom_type| MethodDescriptorProto {
         // Only its reply type is used.
         name: Some("custom_return_type".to_owned()),
-        input_type: Some(custom_type.clone()),
-        output_type: Some(custom_type),
+        input_type: Some(custom_type.to_owned()),
+        output_type: Some(custom_type.to_owned()),
         ..Default::default()
     })
 }

@@ -11,6 +11,8 @@ macro_rules! golden {
 
 golden! {
     aggregates
+    associated_type_names
+    associated_types
     calls_trait_names
     comments
     correctables

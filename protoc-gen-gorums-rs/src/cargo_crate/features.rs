@@ -80,7 +80,7 @@ fn custom_type_packages<'a>(package: &Package<'_>, sources: &'a Sources) -> Vec<
         .services
         .iter()
         .flat_map(|service| &service.methods)
-        .filter_map(|method| method.custom_return_type.as_ref()?.strip_prefix('.'))
+        .filter_map(|method| method.custom_message()?.strip_prefix('.'))
         .collect();
     if custom_types.is_empty() {
         return Vec::new();

@@ -119,8 +119,8 @@ fn used_types<'a>(package: &'a Package<'_>, parameters: &Parameters) -> Vec<(&'a
                 used.push((file, method.output_type()));
             }
             for method in &service.methods {
-                if let Some(custom_type) = &method.custom_return_type {
-                    used.push((file, custom_type.as_str()));
+                if let Some(custom_type) = method.custom_message() {
+                    used.push((file, custom_type));
                 }
             }
         }

@@ -3,6 +3,7 @@
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 
+use super::associated_type::AssociatedType;
 use super::doc::doc;
 use super::gorums::Names;
 use super::service_code::{MethodCode, ServiceCode};
@@ -36,6 +37,18 @@ pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<To
         "A mock only needs to implement the methods that a test calls. The default implementations panic.",
     ]);
 
+    // A mock has no quorum spec, so the trait declares the spec's types again.
+    let types = AssociatedType::all(service);
+    let declared_types = types.iter().map(|associated| {
+        associated.declaration(&format!(
+            "A configuration's [`{quorum_spec}::{}`], or the type that a mock returns instead.",
+            associated.name
+        ))
+    });
+    let implemented_types = types
+        .iter()
+        .map(|AssociatedType { name, .. }| quote!(type #name = Q::#name;));
+
     let with_options = format!("{name}::with_options");
     let declared = calls.iter().map(|call| {
         let Call {
@@ -68,6 +81,8 @@ pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<To
         #doc
         #[allow(unused_variables)]
         pub trait #name: Send + Sync {
+            #(#declared_types)*
+
             /// Returns a handle that uses `options` for every call.
             fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
             where
@@ -81,6 +96,8 @@ pub(super) fn calls_trait(service: &ServiceCode<'_>, names: &Names) -> Option<To
 
         #allow
         #implements {
+            #(#implemented_types)*
+
             fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self::with_options(self, options)
             }
@@ -104,7 +121,8 @@ struct Call {
 impl Call {
     /// Builds the trait function for a method. Returns `None` for a streaming RPC to one node.
     fn new(code: &MethodCode<'_>, names: &Names) -> Option<Self> {
-        let MethodCode { reply, output, .. } = code;
+        let reply = &code.reply;
+        let output = code.output.in_trait();
         let form = code.method.form();
         let to_node = matches!(form, Form::Node | Form::Unicast);
         let (client, function) = if to_node {

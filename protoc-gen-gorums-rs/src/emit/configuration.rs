@@ -5,7 +5,7 @@ use quote::{format_ident, quote};
 
 use super::doc::doc;
 use super::gorums::{Names, function_doc};
-use super::service_code::{MethodCode, ServiceCode};
+use super::service_code::{MethodCode, Output, ServiceCode};
 use crate::model::{Form, Start};
 
 /// The documentation of a call that is sent without being awaited.
@@ -130,7 +130,12 @@ fn common(names: &Names) -> TokenStream {
 
 /// Emits the function that calls a method on all nodes. Returns `None` for single-node methods.
 fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
-    let MethodCode { marker, output, .. } = code;
+    let marker = &code.marker;
+    let SpecTerms {
+        generics,
+        output,
+        bound,
+    } = SpecTerms::new(code, names);
     let (returned, call, start) = match code.method.form() {
         Form::Client | Form::Node | Form::Upload | Form::Unicast => return None,
         Form::Multicast => (
@@ -171,11 +176,10 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
 
     // With the bound on the function instead of the `impl`, rustc shows our `with_spec` hint if the
     // spec is missing.
-    let quorum_spec = &names.quorum_spec;
     let needs_spec = code
         .method
         .has_quorum_function()
-        .then(|| quote!(where Q: #quorum_spec,));
+        .then(|| quote!(where Q: #bound,));
 
     let (arguments, passed) = code.arguments();
     let constructor = if code.method.per_node_arg {
@@ -186,12 +190,45 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
 
     Some(quote! {
         #doc
-        pub fn #function(&self, #arguments) -> #returned
+        pub fn #function #generics(&self, #arguments) -> #returned
         #needs_spec
         {
             #call::#constructor(&self.0, #passed) #start
         }
     })
+}
+
+/// The parts of a function's signature that depend on the quorum spec `Q`.
+struct SpecTerms {
+    generics: Option<TokenStream>,
+    /// The result of the quorum function.
+    output: TokenStream,
+    bound: TokenStream,
+}
+
+impl SpecTerms {
+    fn new(code: &MethodCode<'_>, names: &Names) -> Self {
+        let quorum_spec = &names.quorum_spec;
+        let returns_handle = matches!(
+            code.method.form(),
+            Form::Quorum(Start::Made) | Form::Correctable
+        );
+
+        match &code.output {
+            // With `Q::Name` in the return type, rustc omits our `with_spec` hint if the spec is
+            // missing.
+            Output::Associated(name) if returns_handle => Self {
+                generics: Some(quote!(<T>)),
+                output: quote!(T),
+                bound: quote!(#quorum_spec<#name = T>),
+            },
+            output => Self {
+                generics: None,
+                output: output.in_generic_code(),
+                bound: quote!(#quorum_spec),
+            },
+        }
+    }
 }
 
 /// Returns the function's documentation: the proto's comment, or a default.

@@ -106,7 +106,7 @@ fn descriptor(method: &Method) -> Option<TokenStream> {
 }
 
 fn decide(code: &MethodCode<'_>, names: &Names) -> TokenStream {
-    let output = &code.output;
+    let output = code.output.in_generic_code();
     let quorum_spec = &names.quorum_spec;
     let marker = &code.marker;
     let function = format_ident!("{}", code.quorum_function());

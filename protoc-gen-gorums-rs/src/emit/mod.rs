@@ -2,6 +2,7 @@
 //!
 //! All code is a function of a [`ServiceCode`]: the model, with the Rust paths from prost-build.
 
+mod associated_type;
 mod calls_trait;
 mod configuration;
 mod doc;

@@ -3,6 +3,7 @@
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 
+use super::associated_type::AssociatedType;
 use super::doc::doc;
 use super::gorums::Names;
 use super::service_code::{MethodCode, ServiceCode};
@@ -11,6 +12,9 @@ use crate::model::Form;
 /// Emits the trait that declares the service's quorum functions.
 pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let quorum_spec = &names.quorum_spec;
+    let types = AssociatedType::all(service)
+        .into_iter()
+        .map(|associated| associated_type(&associated, names));
     let functions = service
         .methods
         .iter()
@@ -40,9 +44,19 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
         #doc
         #[diagnostic::on_unimplemented(message = #missing, label = #label, note = #note)]
         pub trait #quorum_spec: Send + Sync + 'static {
+            #(#types)*
             #(#functions)*
         }
     }
+}
+
+fn associated_type(associated: &AssociatedType<'_>, names: &Names) -> TokenStream {
+    let links: Vec<String> = associated
+        .methods
+        .iter()
+        .map(|code| link(code, names))
+        .collect();
+    associated.declaration(&format!("The result of {}.", links.join(", ")))
 }
 
 fn function(code: &MethodCode<'_>, names: &Names) -> TokenStream {
@@ -50,13 +64,11 @@ fn function(code: &MethodCode<'_>, names: &Names) -> TokenStream {
     let decision = code.decision();
     let function = format_ident!("{}", code.quorum_function());
 
-    let method = names.configuration_function(code);
-    let method = method.strip_prefix("r#").unwrap_or(&method);
     let verb = match code.method.form() {
         Form::Correctable => "Computes the current result and level of",
         _ => "Computes the result of",
     };
-    let doc = doc(&[format!("{verb} [`{}::{method}`].", names.configuration)]);
+    let doc = doc(&[format!("{verb} {}.", link(code, names))]);
 
     let request = code.method.shows_request().then(|| {
         let request = request.reference();
@@ -67,4 +79,11 @@ fn function(code: &MethodCode<'_>, names: &Names) -> TokenStream {
         #doc
         fn #function(&self, #request replies: &mut gorums_runtime::Replies<#reply>) -> Option<#decision>;
     }
+}
+
+/// Returns a rustdoc link to the method's function on the configuration type.
+fn link(code: &MethodCode<'_>, names: &Names) -> String {
+    let function = names.configuration_function(code);
+    let function = function.strip_prefix("r#").unwrap_or(&function);
+    format!("[`{}::{function}`]", names.configuration)
 }

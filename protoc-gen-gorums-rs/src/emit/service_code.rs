@@ -5,7 +5,7 @@ use quote::{format_ident, quote};
 
 use super::rust_type::RustType;
 use crate::docs::Deprecated;
-use crate::model::{Form, Method, Service};
+use crate::model::{Form, Method, ReturnType, Service};
 use crate::names;
 
 /// A service with its Rust names and types resolved.
@@ -36,13 +36,39 @@ pub(crate) struct MethodCode<'a> {
     pub(crate) comment: Vec<String>,
     pub(crate) request: RustType,
     pub(crate) reply: RustType,
-    /// The return type of the quorum function.
-    pub(crate) output: RustType,
+    pub(crate) output: Output,
+}
+
+/// The return type of a quorum function.
+#[derive(Clone, Debug)]
+pub(crate) enum Output {
+    Message(RustType),
+    /// An associated type of the quorum spec.
+    Associated(Ident),
+}
+
+impl Output {
+    /// Returns the type for code that is generic over the quorum spec `Q`.
+    pub(super) fn in_generic_code(&self) -> TokenStream {
+        match self {
+            Self::Message(message) => quote!(#message),
+            Self::Associated(name) => quote!(Q::#name),
+        }
+    }
+
+    /// Returns the type for a trait that declares the associated types.
+    pub(super) fn in_trait(&self) -> TokenStream {
+        match self {
+            Self::Message(message) => quote!(#message),
+            Self::Associated(name) => quote!(Self::#name),
+        }
+    }
 }
 
 impl<'a> ServiceCode<'a> {
     /// Combines a service's model with the types that prost-build resolved. `resolved` lists the
-    /// service's methods, followed by one synthetic method per custom return type.
+    /// service's methods, followed by one synthetic method per custom return type that is a
+    /// message.
     pub(crate) fn new(
         package: &'a str,
         service: &'a Service,
@@ -53,7 +79,7 @@ impl<'a> ServiceCode<'a> {
         let mut custom_types = resolved.methods.iter().skip(service.methods.len());
         let mut methods = Vec::with_capacity(service.methods.len());
         for (method, resolved_method) in service.methods.iter().zip(&resolved.methods) {
-            let custom_type = if method.custom_return_type.is_some() {
+            let custom_type = if method.custom_message().is_some() {
                 custom_types.next()
             } else {
                 None
@@ -61,9 +87,14 @@ impl<'a> ServiceCode<'a> {
 
             let reply = RustType::new(&resolved_method.output_type, prost_path)?;
             let request = RustType::new(&resolved_method.input_type, prost_path)?;
-            let output = match custom_type {
-                Some(custom_type) => RustType::new(&custom_type.output_type, prost_path)?,
-                None => reply.clone(),
+            let output = match (&method.custom_return_type, custom_type) {
+                (Some(ReturnType::Associated(name)), _) => {
+                    Output::Associated(format_ident!("{name}"))
+                }
+                (_, Some(custom_type)) => {
+                    Output::Message(RustType::new(&custom_type.output_type, prost_path)?)
+                }
+                (_, None) => Output::Message(reply.clone()),
             };
 
             methods.push(MethodCode {
@@ -132,10 +163,10 @@ impl MethodCode<'_> {
 
     /// Returns the quorum function's result type, without the `Option`.
     pub(crate) fn decision(&self) -> TokenStream {
-        let output = &self.output;
+        let output = self.output.in_trait();
         match self.method.form() {
             Form::Correctable => quote!(gorums_runtime::Correction<#output>),
-            _ => quote!(#output),
+            _ => output,
         }
     }
 

@@ -1,6 +1,6 @@
 //! The model of a method.
 
-use super::CallType;
+use super::{CallType, ReturnType};
 
 /// One method of a service.
 #[derive(Clone, Debug)]
@@ -13,8 +13,7 @@ pub(crate) struct Method {
     pub(crate) qf_with_req: bool,
     /// Whether each node gets its own request.
     pub(crate) per_node_arg: bool,
-    /// The full name of the message that the quorum function returns, with a leading dot.
-    pub(crate) custom_return_type: Option<String>,
+    pub(crate) custom_return_type: Option<ReturnType>,
     /// Whether later requests may start while this method's handler runs.
     pub(crate) concurrent: bool,
     /// The name of the connection that carries the method's calls.
@@ -88,6 +87,14 @@ impl Method {
             CallType::QuorumCall => Form::Aggregate(Start::Awaited),
             CallType::Async if has_function => Form::Quorum(Start::Made),
             CallType::Async => Form::Aggregate(Start::Made),
+        }
+    }
+
+    /// Returns the full name of the custom return type with a leading dot, if it is a message.
+    pub(crate) fn custom_message(&self) -> Option<&str> {
+        match self.custom_return_type.as_ref()? {
+            ReturnType::Message(full_name) => Some(full_name),
+            ReturnType::Associated(_) => None,
         }
     }
 

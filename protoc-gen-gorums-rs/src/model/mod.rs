@@ -8,6 +8,7 @@ mod message_names;
 mod method;
 mod package;
 mod read;
+mod return_type;
 mod rules;
 mod service;
 
@@ -16,4 +17,5 @@ pub(crate) use message_names::MessageNames;
 pub(crate) use method::{Form, Method, Shape, Start};
 pub(crate) use package::{Package, is_one_way};
 pub(crate) use read::read;
+pub(crate) use return_type::ReturnType;
 pub(crate) use service::Service;

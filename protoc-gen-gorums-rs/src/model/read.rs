@@ -4,7 +4,7 @@ use prost_types::method_options::IdempotencyLevel;
 use prost_types::{MethodDescriptorProto, MethodOptions, ServiceDescriptorProto, ServiceOptions};
 
 use super::rules::Declared;
-use super::{MessageNames, Method, Package, Service, Shape};
+use super::{MessageNames, Method, Package, ReturnType, Service, Shape};
 use crate::descriptor::{Element, Source, Sources, mirror};
 use crate::options::{MethodOption, Registry};
 use crate::parameters::Parameters;
@@ -104,17 +104,17 @@ impl Reader {
         let custom_return_type = options
             .custom_return_type
             .as_deref()
-            .and_then(|name| self.messages.resolve(file.package(), name));
+            .map(|value| ReturnType::resolve(value, file.package(), &self.messages))
+            .transpose();
 
         let mut errors = declared.broken_rules();
-        if let Some(name) = &options.custom_return_type
-            && custom_return_type.is_none()
-        {
-            errors.push(format!(
-                "`gorums.custom_return_type` refers to unknown message `{name}`; \
-                 import the file that declares it, or write its full name"
-            ));
-        }
+        let custom_return_type = match custom_return_type {
+            Ok(return_type) => return_type,
+            Err(error) => {
+                errors.push(error);
+                None
+            }
+        };
         let call_type = match declared.call_type() {
             Some(call_type) if errors.is_empty() => call_type,
             _ => return Err(errors),

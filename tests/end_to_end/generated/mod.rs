@@ -1,5 +1,6 @@
 //! Generated code, most of it from `golden/`, compiled and run.
 
+mod associated_types;
 mod calls;
 mod code_size;
 mod compiler_messages;

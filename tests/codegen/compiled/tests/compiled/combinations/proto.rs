@@ -212,6 +212,7 @@ impl<'a> Writer<'a> {
                 &format!("rpc Call{index}({requests} {request}) returns ({replies} {reply}) {{\n");
             for option in options {
                 let value = match *option {
+                    "custom_return_type" if self.random.bool() => "'Self::Decision'".to_owned(),
                     "custom_return_type" => format!("'{}'", self.message_type()),
                     _ => "true".to_owned(),
                 };
