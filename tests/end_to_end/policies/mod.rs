@@ -2,7 +2,9 @@
 
 mod each;
 mod endings;
+mod giving_up;
 mod observers;
+mod patience;
 mod quorums;
 mod rest;
 mod retries;

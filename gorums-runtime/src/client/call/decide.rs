@@ -12,7 +12,8 @@ pub trait Decide<Q>: Method {
     type Output: Send + 'static;
 
     /// Returns the result of the call, or `None` if more replies are needed. Called after each
-    /// successful reply.
+    /// successful reply, and on request also after a [failure](Replies::errors) or a
+    /// [wait](Replies::done_waiting).
     fn decide(tally: Tally<'_, Self, Q>) -> Option<Self::Output>;
 
     /// Returns whether the outstanding nodes can still decide the call. If not, the call fails

@@ -3,6 +3,7 @@
 use gorums_quorum::{Matching, NodeSet, QuorumSystem, Verdict};
 
 use super::decide::Outstanding;
+use super::losses::{absent, is_within_reach, positions};
 use super::replies::Replies;
 use crate::client::configuration::Configuration;
 use crate::rpc::NodeId;
@@ -131,29 +132,8 @@ impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
         // A streaming node that replied before it was lost still counts.
         let mut lost = positions(&self.system, rest.lost().iter().copied());
         lost.subtract(&positions(&self.system, replies.node_ids()));
-
-        // Failing early would cancel the requests of a configuration that never had a quorum.
-        if !lost.is_empty() && self.system.is_quorum_without(&self.absent) {
-            lost.extend_from(&self.absent);
-        }
-        self.system.is_quorum_without(&lost)
+        is_within_reach(&self.system, lost, &self.absent)
     }
-}
-
-/// Returns the positions of the nodes of `system` that are not among `nodes`.
-fn absent(system: &impl QuorumSystem<Node = NodeId>, nodes: &Configuration) -> NodeSet {
-    let mut absent = system.universe().all();
-    absent.subtract(&positions(system, nodes.nodes().map(|node| node.id())));
-    absent
-}
-
-/// Returns the positions of those `nodes` that belong to `system`.
-fn positions(
-    system: &impl QuorumSystem<Node = NodeId>,
-    nodes: impl Iterator<Item = NodeId>,
-) -> NodeSet {
-    let universe = system.universe();
-    nodes.filter_map(|node| universe.position(&node)).collect()
 }
 
 /// The aggregation of [`AggregateCall::quorum`](crate::AggregateCall::quorum).

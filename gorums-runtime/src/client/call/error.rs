@@ -34,13 +34,16 @@ struct ErrorDetails {
     contacted: Option<usize>,
     /// Whether no request could be encoded. The call may end before it has each node's error.
     is_unsendable: bool,
+    /// Whether the quorum function has given up.
+    has_given_up: bool,
 }
 
 /// The reason that a quorum call failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum QuorumCallErrorKind {
-    /// The replies did not decide the call, and the remaining nodes cannot change that.
+    /// The replies did not decide the call, and the remaining nodes cannot change that, or the
+    /// quorum function [gave up](Replies::give_up).
     Incomplete,
     /// The call's deadline passed.
     DeadlineExceeded,
@@ -115,6 +118,7 @@ impl QuorumCallError {
             unanswered: Vec::new(),
             contacted: None,
             is_unsendable: false,
+            has_given_up: false,
         }))
     }
 
@@ -145,6 +149,12 @@ impl QuorumCallError {
     /// Records whether the encoding of every request failed.
     pub(crate) fn with_unsendable(mut self, is_unsendable: bool) -> Self {
         self.0.is_unsendable = is_unsendable;
+        self
+    }
+
+    /// Records whether the quorum function has given up.
+    pub(super) fn with_given_up(mut self, has_given_up: bool) -> Self {
+        self.0.has_given_up = has_given_up;
         self
     }
 
@@ -302,6 +312,7 @@ impl fmt::Display for QuorumCallError {
             shortage,
             errors,
             unanswered,
+            has_given_up,
             ..
         } = &*self.0;
 
@@ -312,6 +323,10 @@ impl fmt::Display for QuorumCallError {
         )?;
 
         let mut separator = ':';
+        if *has_given_up && self.kind().lacks_replies() {
+            write!(f, "{separator} the quorum function gave up")?;
+            separator = ';';
+        }
         if !errors.is_empty() {
             write!(f, "{separator} {}", Listed(errors))?;
             separator = ';';
@@ -361,7 +376,7 @@ impl fmt::Display for NodeList<'_> {
 
 impl QuorumCallErrorKind {
     /// Returns whether more replies could have decided the call.
-    fn lacks_replies(self) -> bool {
+    pub(super) fn lacks_replies(self) -> bool {
         matches!(self, Self::Incomplete | Self::DeadlineExceeded)
     }
 }

@@ -14,11 +14,15 @@
 //!
 //! After a node's failure, [`Plan::reachable`] tells whether the remaining nodes could still decide
 //! the call. During a grace period, step 3 is postponed, so that later replies join the result.
+//!
+//! A user's function can also give up, or ask to run again later. Those requests reach the call
+//! through its [`FunctionState`](super::function_state::FunctionState).
 
 use std::sync::Arc;
 
 use super::decide::Outstanding;
 use super::error::QuorumCallError;
+use super::losses::Losses;
 use super::outage::Outage;
 use super::replies::Replies;
 use super::streams::ReplyLimitExceeded;
@@ -54,7 +58,9 @@ pub(super) struct Inbox<R> {
 
 /// An [`Inbox`] of any type. The methods are those of [`Replies`].
 pub(super) trait AnyInbox {
-    fn prepare(&mut self, outage: Option<Arc<Outage>>, observes_failures: bool);
+    fn set_outage(&mut self, outage: Arc<Outage>);
+
+    fn set_losses(&mut self, losses: Losses);
 
     fn allow_streams(&mut self, limit: Capacity);
 
@@ -70,8 +76,12 @@ pub(super) trait AnyInbox {
 }
 
 impl<R: Send + Sync + 'static> AnyInbox for Inbox<R> {
-    fn prepare(&mut self, outage: Option<Arc<Outage>>, observes_failures: bool) {
-        self.replies.prepare(outage, observes_failures);
+    fn set_outage(&mut self, outage: Arc<Outage>) {
+        self.replies.set_outage(outage);
+    }
+
+    fn set_losses(&mut self, losses: Losses) {
+        self.replies.set_losses(losses);
     }
 
     fn allow_streams(&mut self, limit: Capacity) {

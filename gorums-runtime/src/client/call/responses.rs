@@ -381,9 +381,7 @@ impl<M: Method> SuccessfulResponses<M> {
         {
             match response {
                 Ok(reply) => replies.extend([(node, reply)]),
-                Err(_) => {
-                    replies.fail(node);
-                }
+                Err(error) => replies.add_failure(node, Some(error)),
             }
         }
 

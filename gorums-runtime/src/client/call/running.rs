@@ -11,7 +11,9 @@ use tonic::{Code, Status};
 
 use super::decide::Outstanding;
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
+use super::function_state::{CallFacts, FunctionState};
 use super::grace::{Grace, KnownOutcome};
+use super::losses::Losses;
 use super::outage::{self, Outage};
 use super::plan::{Inbox, Plan};
 use super::poll_budget::PollBudget;
@@ -35,9 +37,7 @@ pub(super) struct RunningCall {
     per_node: Option<PerNode>,
     /// The nodes that have replied, in order of arrival.
     nodes: SmallVec<[NodeId; INLINE_NODES]>,
-    errors: Vec<NodeError>,
-    /// The nodes that will send no more replies.
-    lost: Vec<NodeId>,
+    function: FunctionState,
     grace: Option<Box<Grace>>,
     outage: Option<Arc<Outage>>,
     /// `None` for node streams, which fail their requests when the manager closes.
@@ -66,13 +66,19 @@ impl RunningCall {
         let closing =
             is_grpc.then(|| Box::pin(configuration.tasks().closed().clone().cancelled_owned()));
 
+        let fan_out = fan_out(configuration.clone());
+        let facts = CallFacts {
+            configuration,
+            admitted_at: fan_out.scope.started_at,
+            streams_replies: fan_out.method().streams_replies(),
+        };
+
         Self {
-            fan_out: fan_out(configuration),
+            fan_out,
             per_node,
             grace,
             nodes: SmallVec::new(),
-            errors: Vec::new(),
-            lost: Vec::new(),
+            function: FunctionState::new(facts, options.observes_failures),
             outage,
             closing,
             rest: if options.cancel_rest {
@@ -90,9 +96,8 @@ impl RunningCall {
         plan: &mut dyn Plan,
         options: &CallOptions,
     ) -> Result<(), QuorumCallError> {
-        if self.outage.is_some() || options.observes_failures {
-            plan.inbox()
-                .prepare(self.outage.clone(), options.observes_failures);
+        if let Some(outage) = &self.outage {
+            plan.inbox().set_outage(Arc::clone(outage));
         }
         if self.fan_out.method().streams_replies() {
             plan.inbox()
@@ -138,7 +143,9 @@ impl RunningCall {
 
         if !skipped.is_empty() {
             plan.inbox().skip(skipped.len());
-            self.lost.extend(skipped);
+            for node in skipped {
+                self.lose(plan, node, None);
+            }
         }
         Ok(())
     }
@@ -148,7 +155,7 @@ impl RunningCall {
     fn check_reachable(&self, plan: &dyn Plan) -> Result<(), Undecided> {
         let nodes = self.fan_out.pending() + self.fan_out.count(RequestState::NotContacted);
         let streaming = self.fan_out.count(RequestState::Streaming);
-        let rest = Outstanding::new(nodes, streaming, &self.lost);
+        let rest = Outstanding::new(nodes, streaming, self.function.losses.nodes());
         if plan.reachable(&rest) {
             Ok(())
         } else {
@@ -192,7 +199,11 @@ impl RunningCall {
     /// that period.
     #[inline]
     fn poll(&mut self, plan: &mut dyn Plan, cx: &mut Context<'_>) -> Poll<End> {
-        let end = self.poll_responses(plan, cx);
+        let mut end = self.poll_responses(plan, cx);
+        if self.function.is_waiting() {
+            end = self.poll_patience(plan, end, cx);
+        }
+
         let Some(grace) = &mut self.grace else {
             return end;
         };
@@ -214,6 +225,45 @@ impl RunningCall {
             }
         };
         Poll::Ready(decision.unwrap_or(Err(QuorumCallErrorKind::Incomplete.into())))
+    }
+
+    /// Runs a waiting quorum function at its next limit, or before the call comes to an `end` for
+    /// lack of replies.
+    #[cold]
+    fn poll_patience(
+        &mut self,
+        plan: &mut dyn Plan,
+        end: Poll<End>,
+        cx: &mut Context<'_>,
+    ) -> Poll<End> {
+        // The errors of the nodes may arrive before the call notices these causes.
+        let is_aborted = self.fan_out.tasks().is_closed()
+            || self.fan_out.scope.poll_parent_cancelled(cx).is_ready();
+        let Some(patience) = self.function.patience.as_mut().filter(|_| !is_aborted) else {
+            return end;
+        };
+
+        match end {
+            Poll::Pending => {
+                ready!(patience.poll_limit(cx));
+                if let Some(end) = self.decide(plan) {
+                    return Poll::Ready(end);
+                }
+
+                // The next poll starts the timer of a further limit.
+                cx.waker().wake_by_ref();
+                Poll::Pending
+            }
+            Poll::Ready(Err(cause)) if cause.kind.lacks_replies() => {
+                patience.expire();
+                Poll::Ready(match self.function.run(|| plan.decide()) {
+                    Ok(true) => Ok(()),
+                    Ok(false) => Err(cause),
+                    Err(panicked) => Err(panicked.into()),
+                })
+            }
+            Poll::Ready(_) => end,
+        }
     }
 
     /// Processes responses. Those that are ready when the deadline passes or the manager closes
@@ -292,7 +342,10 @@ impl RunningCall {
     ) -> Option<End> {
         match response {
             NodeResponse::Reply => {}
-            NodeResponse::EndOfStream => return self.lose(plan, node),
+            NodeResponse::EndOfStream => {
+                self.lose(plan, node, None);
+                return self.fail_if_unreachable(plan);
+            }
             NodeResponse::Failed(error) => return self.fail(plan, error),
         }
 
@@ -329,7 +382,7 @@ impl RunningCall {
         None
     }
 
-    /// Runs the quorum function. Returns `Some` if it decides or panics.
+    /// Runs the quorum function. Returns `Some` if that ends the call.
     #[inline(always)]
     fn decide(&mut self, plan: &mut dyn Plan) -> Option<End> {
         if self.grace.is_some() {
@@ -340,8 +393,9 @@ impl RunningCall {
             }
         }
 
-        match catch_panic(|| plan.decide()) {
+        match self.function.run(|| plan.decide()) {
             Ok(true) => Some(Ok(())),
+            Ok(false) if self.function.has_given_up => self.fail_after_grace(self.undecided()),
             Ok(false) => None,
             Err(panicked) => Some(Err(panicked.into())),
         }
@@ -368,8 +422,8 @@ impl RunningCall {
     /// Processes a node's error. Returns `Some` if it ends the call.
     fn fail(&mut self, plan: &mut dyn Plan, error: NodeError) -> Option<End> {
         let node = error.node_id();
-        self.errors.push(error);
-        let observes_failures = plan.inbox().fail(node);
+        self.lose(plan, node, Some(error));
+        let observes_failures = plan.inbox().fail(node) || self.function.observes_failures;
 
         // Errors caused by the deadline or a closed manager must not decide the call.
         if observes_failures && self.undecided() == QuorumCallErrorKind::Incomplete {
@@ -379,28 +433,38 @@ impl RunningCall {
             }
         }
 
-        self.lose(plan, node)
+        self.fail_if_unreachable(plan)
     }
 
-    /// Records that a node will send no more replies. Returns `Some` if that ends the call.
-    fn lose(&mut self, plan: &mut dyn Plan, node: NodeId) -> Option<End> {
-        self.lost.push(node);
-        self.fail_if_unreachable(plan)
+    /// Records that a node will send no more replies, with its `error` if it has failed.
+    fn lose(&mut self, plan: &mut dyn Plan, node: NodeId, error: Option<NodeError>) {
+        let has_replied = self.nodes.contains(&node);
+
+        // Shared losses would be copied.
+        plan.inbox().set_losses(Losses::NONE);
+        self.function.losses.add(node, has_replied, error);
+        plan.inbox().set_losses(self.function.losses.clone());
     }
 
     /// Returns `Some` if the remaining nodes cannot decide the call, unless a grace period delays
     /// its end.
     fn fail_if_unreachable(&mut self, plan: &dyn Plan) -> Option<End> {
         let cause = self.check_reachable(plan).err()?;
+        self.fail_after_grace(cause.kind)
+    }
+
+    /// Fails the call with `kind`. Returns `None` if a grace period delays its end.
+    #[cold]
+    fn fail_after_grace(&mut self, kind: QuorumCallErrorKind) -> Option<End> {
         match &mut self.grace {
             Some(grace) if grace.has_begun() => None,
-            Some(grace) if cause.kind == QuorumCallErrorKind::Incomplete => {
+            Some(grace) if kind == QuorumCallErrorKind::Incomplete => {
                 match grace.begin(KnownOutcome::Failure, self.fan_out.scope.started_at) {
                     Ok(()) => None,
                     Err(panicked) => Some(Err(panicked.into())),
                 }
             }
-            _ => Some(Err(cause)),
+            _ => Some(Err(kind.into())),
         }
     }
 
@@ -414,8 +478,8 @@ impl RunningCall {
         }
 
         if self.fan_out.scope.deadline.has_passed() {
-            let has_timeout = self
-                .errors
+            let errors = self.function.losses.errors();
+            let has_timeout = errors
                 .iter()
                 .any(|error| error.code() == Code::DeadlineExceeded);
             // A thrifty call contacts no more nodes after its deadline.
@@ -449,19 +513,19 @@ impl RunningCall {
             .nodes_in(RequestState::is_unanswered)
             .map(Node::id)
             .collect();
+        let mut errors = self.function.losses.errors().to_vec();
         if cause.kind == QuorumCallErrorKind::DeadlineExceeded {
-            self.errors
-                .extend(self.fan_out.cancel_all(CancelReason::Deadline));
+            errors.extend(self.fan_out.cancel_all(CancelReason::Deadline));
         }
         self.fan_out.scope.end(cause.kind.into());
 
-        let errors = std::mem::take(&mut self.errors);
         let method = self.fan_out.method().full_name();
         let mut error = QuorumCallError::new(method, cause, 0, errors);
         plan.inbox().move_to(&mut error);
         error
             .with_contacted(self.fan_out.contacted())
             .with_unsendable(self.fan_out.is_unsendable())
+            .with_given_up(self.function.has_given_up)
             .with_nodes(self.replied(), unanswered)
     }
 
@@ -480,7 +544,8 @@ impl RunningCall {
         };
 
         let stragglers = RunningResponses::new(self.fan_out);
-        Rest::new(self.errors, unused, stragglers, inbox.slot, self.rest)
+        let errors = self.function.losses.errors().to_vec();
+        Rest::new(errors, unused, stragglers, inbox.slot, self.rest)
     }
 
     /// Returns the nodes that have replied, in order of arrival.
@@ -490,6 +555,6 @@ impl RunningCall {
 
     /// Returns the number of nodes that have failed.
     pub(super) fn errors(&self) -> usize {
-        self.errors.len()
+        self.function.losses.errors().len()
     }
 }

@@ -1,0 +1,92 @@
+//! The nodes that a call has lost, and whether a quorum remains without them.
+
+use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::sync::Arc;
+
+use gorums_quorum::{NodeSet, QuorumSystem};
+
+use crate::client::configuration::Configuration;
+use crate::client::node_state::NodeError;
+use crate::rpc::NodeId;
+
+/// The nodes that will send no more replies to a call, and the errors of those that failed.
+///
+/// A call shares its losses with its [`Replies`](super::Replies), which a quorum function may keep
+/// or drop. Clones are therefore cheap, and a change copies the lists only if they are shared.
+#[derive(Clone, Debug)]
+pub(super) struct Losses(Option<Arc<Lists>>);
+
+#[derive(Clone, Debug, Default)]
+struct Lists {
+    nodes: Vec<NodeId>,
+    replied: Vec<NodeId>,
+    errors: Vec<NodeError>,
+}
+
+// The source of a `Status` is a trait object, which would cost `Replies` these auto traits. Shared
+// errors never change.
+impl UnwindSafe for Losses {}
+impl RefUnwindSafe for Losses {}
+
+impl Losses {
+    pub(super) const NONE: Self = Self(None);
+
+    /// Returns the nodes that failed, were skipped or ended their reply stream.
+    #[inline]
+    pub(super) fn nodes(&self) -> &[NodeId] {
+        self.0.as_ref().map_or(&[], |lists| &lists.nodes)
+    }
+
+    /// Returns the lost nodes that had streamed at least one reply.
+    pub(super) fn replied(&self) -> &[NodeId] {
+        self.0.as_ref().map_or(&[], |lists| &lists.replied)
+    }
+
+    /// Returns the errors, in order of failure.
+    pub(super) fn errors(&self) -> &[NodeError] {
+        self.0.as_ref().map_or(&[], |lists| &lists.errors)
+    }
+
+    /// Records that `node` will send no more replies.
+    pub(super) fn add(&mut self, node: NodeId, has_replied: bool, error: Option<NodeError>) {
+        let lists = Arc::make_mut(self.0.get_or_insert_default());
+        lists.nodes.push(node);
+        if has_replied {
+            lists.replied.push(node);
+        }
+        lists.errors.extend(error);
+    }
+}
+
+/// Returns whether a quorum of `system` can form without the `lost` nodes, in a call that does not
+/// go to the `absent` ones.
+pub(super) fn is_within_reach(
+    system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
+    mut lost: NodeSet,
+    absent: &NodeSet,
+) -> bool {
+    // Failing early would cancel the requests of a configuration that never had a quorum.
+    if !lost.is_empty() && system.is_quorum_without(absent) {
+        lost.extend_from(absent);
+    }
+    system.is_quorum_without(&lost)
+}
+
+/// Returns the positions of the nodes of `system` that are not among `nodes`.
+pub(super) fn absent(
+    system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
+    nodes: &Configuration,
+) -> NodeSet {
+    let mut absent = system.universe().all();
+    absent.subtract(&positions(system, nodes.node_ids()));
+    absent
+}
+
+/// Returns the positions of those `nodes` that belong to `system`.
+pub(super) fn positions(
+    system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
+    nodes: impl Iterator<Item = NodeId>,
+) -> NodeSet {
+    let universe = system.universe();
+    nodes.filter_map(|node| universe.position(&node)).collect()
+}
