@@ -6,7 +6,8 @@ pub use futures::Stream;
 pub use tonic_prost::ProstCodec;
 
 pub use crate::client::call::{
-    Caller, Correct, CorrectableCall, HasEnding, MulticastCall, NodeCaller, Started, WithoutEnding,
+    AllowsGrace, Caller, Correct, CorrectableCall, HasEnding, HasOneResult, MulticastCall,
+    NodeCaller, Started, WithoutEnding,
 };
 pub use crate::server::service::{Handlers, Serve};
 

@@ -114,6 +114,45 @@ fn awaiting_a_call_without_an_ending_suggests_one() {
 }
 
 #[test]
+fn awaiting_a_correctable_suggests_done() {
+    let call = "aggregates.read_qc(Default::default()).correctable(2)";
+    assert_says(
+        &format!("{call}.await"),
+        &format!("{call}.done().await"),
+        &["add `.done()` before this", "keep the `.await`"],
+    );
+}
+
+#[test]
+fn grace_on_a_quorum_function_suggests_done_waiting() {
+    for call in [
+        "register.read(ReadRequest {})",
+        "aggregates.read_qc(Default::default()).quorum(|replies| replies.take_first())",
+        "each.quorum(|replies| replies.take_first())",
+    ] {
+        assert_says(
+            &format!("{call}.grace(|elapsed| elapsed)"),
+            call,
+            &["`grace` needs an ending", "`replies.done_waiting(limit)`"],
+        );
+    }
+}
+
+#[test]
+fn grace_infers_the_result_of_a_closure() {
+    let collect = "quorum(|replies| Some(replies.take_all().into_iter().collect()))";
+    for call in ["aggregates.read_qc(Default::default())", "each"] {
+        assert_says(
+            &format!("{call}.{collect}.await.map(|all| all.is_majority())"),
+            &format!(
+                "{call}.{collect}.grace(|elapsed| elapsed).await.map(|all| all.is_majority())"
+            ),
+            &["type annotations needed"],
+        );
+    }
+}
+
+#[test]
 fn troubleshooting_page_quotes_the_compiler() {
     let page = include_str!("../../../docs/troubleshooting.md");
     let replica = "{

@@ -11,7 +11,7 @@ use super::ending::{
     AllReplies, Decision, Ending, FirstReply, MatchingReplies, QuorumOf, Threshold,
 };
 use super::error::QuorumCallError;
-use super::not_a_future::needs_ending;
+use super::not_a_future::not_awaitable;
 use super::quorum::{QuorumCall, QuorumCallHandle};
 use super::replies::Replies;
 use super::responses::Responses;
@@ -45,7 +45,7 @@ use crate::util::debug_fields;
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct AggregateCall<M: Method>(pub(super) CallArgs<M::Request>);
 
-needs_ending!(AggregateCall<M>, M: Method);
+not_awaitable!(HasEnding for AggregateCall<M>, M: Method);
 
 impl<M: Method> AggregateCall<M> {
     /// Creates a call to every node of `caller`. Used by generated code.
@@ -175,6 +175,7 @@ impl<M: Method> AggregateCall<M> {
     /// Uses `decide` as the quorum function.
     ///
     /// It is called with all replies so far after each successful reply, until it returns `Some`.
+    /// It can also [fail early or wait](crate::guide::quorum_functions).
     pub fn quorum<T, F>(self, decide: F) -> QuorumCall<Aggregated<M>, Decision<F>>
     where
         T: Send + 'static,
@@ -299,7 +300,7 @@ impl<M: Method> Correct<Threshold> for Aggregated<M> {
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct AsyncCall<M: Method>(AggregateCall<M>);
 
-needs_ending!(AsyncCall<M>, M: Method);
+not_awaitable!(HasEnding for AsyncCall<M>, M: Method);
 
 impl<M: Method> AsyncCall<M> {
     /// Creates a call to every node of `caller`. Used by generated code.
@@ -319,7 +320,7 @@ impl<M: Method> AsyncCall<M> {
     }
 
     option_methods!(decided 0.0.setup.options);
-    option_methods!(grace 0.0.setup.options);
+    option_methods!(grace [] 0.0.setup.options);
 
     /// Starts a call that waits for the first successful reply.
     pub fn first(self) -> QuorumCallHandle<M::Reply> {

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 
 use super::decide::{Decide, Tally};
 use super::error::{QuorumCallError, QuorumCallErrorKind};
+use super::not_a_future::not_awaitable;
 use super::quorum::QuorumCall;
 use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
@@ -32,6 +33,8 @@ pub struct Correctable<T> {
     progress: watch::Receiver<Progress<T>>,
     task: CallTask<()>,
 }
+
+not_awaitable!(HasOneResult for Correctable<T>, T);
 
 /// A shared value and its level.
 type Leveled<T> = (Arc<T>, i32);
@@ -298,7 +301,8 @@ pub trait Correct<Q>: Method {
     /// The type of the published values: the reply type, or the method's `custom_return_type`.
     type Output: Send + Sync + 'static;
 
-    /// Returns an improved result, if there is one. Called after each successful reply.
+    /// Returns an improved result, if there is one. Called at the same moments as
+    /// [`Decide::decide`].
     fn correct(tally: Tally<'_, Self, Q>) -> Option<Correction<Self::Output>>;
 }
 

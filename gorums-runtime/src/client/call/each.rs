@@ -14,7 +14,8 @@ use super::ending::{
     AllReplies, Decision, Ending, FirstReply, MatchingReplies, QuorumOf, Threshold,
 };
 use super::error::QuorumCallError;
-use super::not_a_future::{needs_ending, not_a_future};
+use super::grace::AllowsGrace;
+use super::not_a_future::{not_a_future, not_awaitable};
 use super::plan::{AnyInbox, Inbox, Plan};
 use super::quorum::QuorumCallHandle;
 use super::replies::Replies;
@@ -124,7 +125,7 @@ pub trait Each {
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct EachCall<T>(EachSetup, PhantomData<fn() -> T>);
 
-needs_ending!(EachCall<T>, T);
+not_awaitable!(HasEnding for EachCall<T>, T);
 
 /// The arguments of an [`EachCall`] of any type.
 struct EachSetup {
@@ -237,6 +238,7 @@ type BoxEnding<T, O> = Box<dyn Ending<T, Output = O> + Send>;
 
 impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
     option_methods!(each T, call.0.options);
+    option_methods!(grace [T: AllowsGrace<O>] call.0.options);
 
     /// Also returns the nodes whose results the aggregation saw.
     ///
@@ -327,10 +329,6 @@ impl EachSetup {
         call.start(plan, &options)?;
         Ok(call)
     }
-}
-
-impl<T: Send + Sync + 'static> EachQuorumCall<T> {
-    option_methods!(grace call.0.options);
 }
 
 impl<T: Send + Sync + 'static, O: Send + 'static> IntoFuture for EachQuorumCall<T, O> {

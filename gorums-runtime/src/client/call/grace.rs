@@ -5,9 +5,21 @@ use std::task::{Context, Poll};
 use futures::FutureExt;
 use tokio::time::Instant;
 
+use super::replies::Replies;
 use crate::client::options::GraceLength;
 use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::{Panicked, catch_panic};
+
+/// A bound on a call's reply type that admits `grace` only if the call's `Output` is its
+/// [`Replies`]. Otherwise, the compiler error names the alternative.
+#[diagnostic::on_unimplemented(
+    message = "`grace` needs an ending that returns all its replies, such as `.majority()`",
+    label = "this call returns `{Output}`",
+    note = "a quorum function waits for further replies or errors with `replies.done_waiting(limit)`"
+)]
+pub trait AllowsGrace<Output> {}
+
+impl<R> AllowsGrace<Replies<R>> for R {}
 
 /// A grace period that may not have begun.
 pub(super) struct Grace {

@@ -1,4 +1,4 @@
-//! Helpful compiler errors for call builders that are used as a `Future`.
+//! Helpful compiler errors for calls that are used as a `Future`.
 
 use std::marker::PhantomData;
 use std::pin::Pin;
@@ -55,29 +55,45 @@ pub trait HasEnding {
     type Output;
 }
 
-/// The subject of the [`HasEnding`] bound. With the bound on the call itself, rustc would show its
-/// own message at an `.await`.
+/// A bound that improves the compiler error for a correctable that is awaited. rustc's own advice,
+/// to remove the `.await`, would cancel the call.
+///
+/// No type implements this trait.
+#[diagnostic::on_unimplemented(
+    message = "a correctable has several results, so it cannot be awaited directly",
+    label = "add `.done()` before this",
+    note = "keep the `.await`, and choose the result to wait for: `.done()` for the final one, or `.reached(level)`",
+    note = "dropping a correctable cancels its call"
+)]
+pub trait HasOneResult {
+    /// The output of the future.
+    type Output;
+}
+
+/// The subject of the bounds [`HasEnding`] and [`HasOneResult`]. With a bound on the call itself,
+/// rustc would show its own message at an `.await`.
 #[derive(Debug)]
 pub struct WithoutEnding<Call>(PhantomData<Call>);
 
-/// Implements `Future` with an unsatisfiable bound, so that misuse reports the [`HasEnding`] hint.
-macro_rules! needs_ending {
-    ($call:ty, $($parameters:tt)*) => {
+/// Implements `Future` with an unsatisfiable bound, so that an `.await` reports the hint of the
+/// trait `$hint`.
+macro_rules! not_awaitable {
+    ($hint:ident for $call:ty, $($parameters:tt)*) => {
         #[doc(hidden)]
         impl<$($parameters)*> Future for $call
         where
-            super::WithoutEnding<Self>: super::HasEnding,
+            super::WithoutEnding<Self>: super::$hint,
         {
-            type Output = <super::WithoutEnding<Self> as super::HasEnding>::Output;
+            type Output = <super::WithoutEnding<Self> as super::$hint>::Output;
 
             fn poll(
                 self: std::pin::Pin<&mut Self>,
                 _: &mut std::task::Context<'_>,
             ) -> std::task::Poll<Self::Output> {
-                unreachable!("no type implements `HasEnding`")
+                unreachable!("no type implements `{}`", stringify!($hint))
             }
         }
     };
 }
 
-pub(crate) use {needs_ending, not_a_future};
+pub(crate) use {not_a_future, not_awaitable};

@@ -6,14 +6,14 @@ use std::task::{Context, Poll, ready};
 
 use super::decide::{Decide, Decided};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
+use super::grace::AllowsGrace;
 use super::not_a_future::not_a_future;
 use super::quorum_future::{FutureState, QuorumCallFuture, WithNodeIdsFuture};
-use super::replies::Replies;
 use super::rest::Rest;
 use super::stub::{CallArgs, Caller};
 use super::task::{CallTask, TaskError};
 use crate::client::options::option_methods;
-use crate::rpc::{Method, MethodDescriptor, NodeId};
+use crate::rpc::{MethodDescriptor, NodeId};
 use crate::util::debug_fields;
 
 /// A quorum call that has not started. Configure it, then await it.
@@ -21,7 +21,8 @@ use crate::util::debug_fields;
 /// The call starts when it is first polled. It sends the request to every node of the
 /// configuration, passes each reply to the quorum function, and completes as soon as that function
 /// returns a result. It fails with a [`QuorumCallError`] if the remaining nodes cannot decide it,
-/// its deadline passes or the manager closes. A failed call cancels its pending requests.
+/// the function [gives up](crate::Replies::give_up), the deadline passes or the manager closes. A
+/// failed call cancels its pending requests.
 ///
 /// Once the call is decided, its pending requests continue in the background, so that a lagging
 /// replica still applies a write. These requests are called stragglers. Their replies are
@@ -52,7 +53,8 @@ use crate::util::debug_fields;
 ///
 /// # Panics
 ///
-/// Panics if a call with a timeout is polled outside a tokio runtime.
+/// Panics if a call is polled outside a tokio runtime and needs a timer, as for a timeout or
+/// [`done_waiting`](crate::Replies::done_waiting).
 ///
 /// # Cancel safety
 ///
@@ -91,6 +93,7 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
     }
 
     option_methods!(decided args.setup.options);
+    option_methods!(grace [M::Reply: AllowsGrace<M::Output>] args.setup.options);
 
     /// Also returns the nodes whose replies the quorum function saw.
     pub fn with_node_ids(self) -> WithNodeIds<M, Q> {
@@ -138,10 +141,6 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
         let call = self.with_node_ids().into_future();
         QuorumCallHandle::new(M::DESCRIPTOR, CallTask::start(call, &runtime))
     }
-}
-
-impl<M: Decide<Q, Output = Replies<<M as Method>::Reply>>, Q> QuorumCall<M, Q> {
-    option_methods!(grace args.setup.options);
 }
 
 impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for QuorumCall<M, Q> {

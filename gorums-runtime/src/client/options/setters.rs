@@ -2,7 +2,7 @@
 
 /// Defines the option setters of a call builder. `$options` is the path of its `CallOptions` field.
 macro_rules! option_methods {
-    (grace $($options:tt)+) => {
+    (grace [$($bound:tt)*] $($options:tt)+) => {
         /// Collects further responses for a while after the call is decided, or after it can no
         /// longer succeed.
         ///
@@ -13,12 +13,20 @@ macro_rules! option_methods {
         ///
         /// The result then includes the further replies, or for `matching`, those that agree. An
         /// error includes the further [errors](crate::errors::QuorumCallError::agreed_cause) too. A
-        /// thrifty call contacts no further nodes once it is decided. With `first` or a quorum
-        /// function, the call returns as soon as it is decided.
+        /// thrifty call contacts no further nodes once it is decided.
+        ///
+        /// With `first` or a quorum function, the call returns as soon as it is decided, so the
+        /// period applies only after a function has [given up](crate::Replies::give_up). After an
+        /// ending, this method compiles only if the result is the call's
+        /// [`Replies`](crate::Replies). A function waits for further replies or errors with
+        /// [`done_waiting`](crate::Replies::done_waiting).
         pub fn grace(
             mut self,
             length: impl Fn(std::time::Duration) -> std::time::Duration + Send + Sync + 'static,
-        ) -> Self {
+        ) -> Self
+        where
+            $($bound)*
+        {
             self.$($options)+.extras_mut().grace = Some(std::sync::Arc::new(length));
             self
         }
