@@ -1,21 +1,18 @@
 //! The command leader: figure 2 of the paper, from the commands of clients to the commit.
 
-use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use futures::StreamExt;
 use gorums_runtime::errors::QuorumCallError;
 use harness::disk::DiskFailed;
 use tokio::sync::mpsc;
-use tokio::time::sleep;
 
 use crate::attributes::Attributes;
 use crate::ballot::Ballot;
 use crate::commit::Commit;
 use crate::instance::InstanceId;
 use crate::node::{Node, Request};
-use crate::pre_accept::{Phase1, PreAccepted};
+use crate::pre_accept::{Phase1, PreAccepted, pre_accept_qf};
 use crate::proposal::Proposal;
 use crate::replica::Refusal;
 
@@ -27,9 +24,6 @@ pub(crate) const BATCH_BYTES: usize = 1 << 20;
 
 /// The timeout of each call. Later replies are ignored.
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(500);
-
-/// How long the leader waits for a fast quorum once a majority has replied.
-const PATIENCE: Duration = Duration::from_millis(20);
 
 /// The reason a leader could not commit its instance.
 #[derive(Debug, thiserror::Error)]
@@ -95,31 +89,17 @@ impl Node {
         &self,
         pre_accept: &Proposal,
     ) -> Result<Option<Attributes>, Stopped> {
-        let mut replies = PreAccepted::new(pre_accept, &self.quorums, self.flaw);
-        let call = self.members.pre_accept(pre_accept.clone().into());
-        let mut responses = call.with_timeout(TIMEOUT).responses();
-        let mut impatience = pin!(sleep(PATIENCE));
-        let mut impatient = false;
-        let decision = loop {
-            tokio::select! {
-                // Keeps simulations deterministic.
-                biased;
-                response = responses.next() => match response {
-                    Some((from, reply)) => {
-                        let attributes = reply.ok().and_then(|reply| reply.try_into().ok());
-                        replies.count(from, attributes.as_ref());
-                    }
-                    None => return Err(Stopped::NotPreAccepted),
-                },
-                () = &mut impatience, if !impatient => impatient = true,
-            }
-            if let Some(decision) = replies.decision(impatient) {
-                break decision;
-            }
+        let proposed = pre_accept.clone();
+        let quorums = self.quorums.clone();
+        let flaw = self.flaw;
+        let decide = move |replies: &mut _| {
+            let tally = PreAccepted::new(&proposed, &quorums, flaw);
+            pre_accept_qf(tally, replies)
         };
-        // Let the stragglers pre-accept in the background.
-        responses.let_go();
-        match decision {
+
+        let call = self.members.pre_accept(pre_accept.clone().into());
+        let call = call.with_timeout(TIMEOUT).observe_failures();
+        match call.quorum(decide).await? {
             Phase1::Fast => Ok(None),
             Phase1::Slow(attributes) => Ok(Some(attributes)),
             Phase1::Impossible => Err(Stopped::NotPreAccepted),

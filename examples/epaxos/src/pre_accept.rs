@@ -1,14 +1,20 @@
 //! Phase 1: the replicas update the attributes of commands (figure 2 of the paper).
 
-use gorums_runtime::NodeId;
+use std::time::Duration;
+
 use gorums_runtime::quorum::{Quorums, Verdict, Votes};
+use gorums_runtime::{NodeId, Replies};
 
 use crate::attributes::Attributes;
 use crate::flaw::Flaw;
 use crate::proposal::Proposal;
+use crate::proto;
 use crate::quorums::EPaxosQuorums;
 use crate::record::{Status, Value, Write};
 use crate::replica::{Refusal, Replica};
+
+/// How long after the start of PreAccept the leader waits for a fast quorum.
+const PATIENCE: Duration = Duration::from_millis(20);
 
 impl Replica {
     /// Handles PreAccept: votes for the commands and returns their updated attributes.
@@ -45,6 +51,30 @@ impl Replica {
         let write = self.vote(instance, ballot, status, value);
         Ok((attributes_after, write))
     }
+}
+
+/// Decides PreAccept by counting its responses in an empty `tally`.
+///
+/// [`Phase1::Impossible`] is a result, because giving up would cancel the requests of the
+/// stragglers.
+pub(crate) fn pre_accept_qf(
+    mut tally: PreAccepted<'_>,
+    replies: &mut Replies<proto::Attributes>,
+) -> Option<Phase1> {
+    for (from, reply) in replies.iter() {
+        let attributes = Attributes::try_from(reply.clone()).ok();
+        tally.count(from, attributes.as_ref());
+    }
+    for error in replies.errors() {
+        tally.count(error.node_id(), None);
+    }
+
+    if let Some(decision) = tally.decision(false) {
+        return Some(decision);
+    }
+
+    let slow = tally.decision(true)?;
+    replies.done_waiting(PATIENCE).then_some(slow)
 }
 
 /// The leader's tally of PreAccept replies.
@@ -127,6 +157,9 @@ impl<'a> PreAccepted<'a> {
 
 #[cfg(test)]
 mod tests {
+    use gorums_runtime::testing;
+    use gorums_runtime::tonic::Status;
+
     use super::*;
     use crate::ballot::Ballot;
     use crate::command::{Command, Operation};
@@ -152,8 +185,8 @@ mod tests {
         Attributes { seq: 8, deps }
     }
 
-    /// Returns the leader's decision after the first of `replicas` have replied. `None` is a
-    /// replica that failed.
+    /// Returns the quorum function's decision after the first of `replicas` have replied. `None` is
+    /// a replica that failed.
     fn decision(
         replicas: u32,
         proposed: &Proposal,
@@ -162,11 +195,20 @@ mod tests {
     ) -> Option<Phase1> {
         let quorums = EPaxosQuorums::new((1..=replicas).map(NodeId::new), None);
         let quorums = quorums.expect("an odd number");
-        let mut counted = PreAccepted::new(proposed, &quorums, None);
+        let elapsed = if impatient { PATIENCE } else { Duration::ZERO };
+
+        let mut arrived = Replies::default().with_elapsed(elapsed);
         for (from, reply) in (1..).map(NodeId::new).zip(replies) {
-            counted.count(from, reply.as_ref());
+            match reply {
+                Some(attributes) => arrived.extend([(from, attributes.clone().into())]),
+                None => {
+                    let error = testing::node_error(from, Status::unavailable("down"));
+                    arrived = arrived.with_errors([error]);
+                }
+            }
         }
-        counted.decision(impatient)
+
+        pre_accept_qf(PreAccepted::new(proposed, &quorums, None), &mut arrived)
     }
 
     #[test]
