@@ -16,6 +16,7 @@ use gorums_runtime::{
 };
 use tokio::time::{sleep, timeout};
 
+use crate::function::Function;
 use crate::history::{Call, CallEnd};
 use crate::network::Host;
 use crate::payload;
@@ -105,6 +106,7 @@ pub(crate) fn call(
         id: calls.len(),
         nodes: Arc::clone(&nodes),
         thrifty,
+        function: Arc::new(Function::new(world, calls.len(), &nodes, plan)),
         plan,
     };
     calls.push(Call {
@@ -184,6 +186,7 @@ struct Caller {
     id: usize,
     nodes: Arc<[NodeId]>,
     thrifty: Option<Thrifty>,
+    function: Arc<Function>,
     plan: Plan,
 }
 
@@ -206,6 +209,13 @@ macro_rules! end {
         match quorum {
             _ if ending.is_matching => {
                 let $ended = call.matching(&system, move |reply| caller.dissents(reply));
+                $finish
+            }
+            _ if caller.plan.gives_up || caller.plan.patience.is_some() => {
+                let $ended = call.quorum(move |replies| {
+                    let is_decided = caller.function.decides(replies, |_| true);
+                    is_decided.then(|| std::mem::take(replies))
+                });
                 $finish
             }
             Quorum::AtLeast(count) => {
@@ -446,29 +456,16 @@ impl Caller {
         }
     }
 
-    /// Records the latest reply. Returns a value once a quorum has sent all of its replies.
-    fn decide(&self, replies: &Replies<Reply>) -> Option<Reply> {
-        let is_failure = replies.len() == self.world.history().calls[self.id].replies.len();
-        if is_failure {
-            if !self.plan.observes_failures {
-                let id = self.id;
-                self.world.violation(format!(
-                    "integrity: the quorum function of call {id} ran without a new reply"
-                ));
-            }
-            return None;
+    /// Records the latest reply, if it is new. Returns a value once a quorum has sent all of its
+    /// replies.
+    fn decide(&self, replies: &mut Replies<Reply>) -> Option<Reply> {
+        let is_new = replies.len() > self.world.history().calls[self.id].replies.len();
+        if let Some((node, reply)) = replies.latest().filter(|_| is_new) {
+            self.record_reply(node, reply);
         }
-        let (node, reply) = replies.latest()?;
-        self.record_reply(node, reply);
-        let has_finished = |node| {
-            let mut replies = replies.iter();
-            replies
-                .any(|(from, reply)| from == node && reply.index as usize + 1 == self.plan.replies)
-        };
-        self.plan
-            .quorum
-            .is_met(&self.nodes, has_finished)
-            .then(Reply::default)
+
+        let is_last = |reply: &Reply| reply.index as usize + 1 == self.plan.replies;
+        self.function.decides(replies, is_last).then(Reply::default)
     }
 }
 

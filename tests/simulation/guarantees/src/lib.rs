@@ -25,6 +25,7 @@ mod connection;
 mod delays;
 mod fairness;
 mod faults;
+mod function;
 mod history;
 mod interceptors;
 mod network;

@@ -107,6 +107,10 @@ pub(crate) struct Plan {
     pub(crate) reads_rest: bool,
     pub(crate) ending: Ending,
     pub(crate) observes_failures: bool,
+    /// Whether a quorum function gives up once its quorum is out of reach.
+    pub(crate) gives_up: bool,
+    /// The limit up to which a quorum function waits for more than its quorum.
+    pub(crate) patience: Option<Duration>,
     pub(crate) has_retry_policy: bool,
     pub(crate) detach: bool,
     pub(crate) has_metadata: bool,
@@ -181,6 +185,8 @@ impl Plan {
             reads_rest: false,
             ending: Ending::default(),
             observes_failures: false,
+            gives_up: false,
+            patience: None,
             has_retry_policy: false,
             detach: false,
             has_metadata: false,
@@ -251,6 +257,10 @@ impl Plan {
                 _ => Ending::default(),
             },
             observes_failures: scenario.sometimes(Feature::ObservedFailures, 2, rng),
+            gives_up: scenario.sometimes(Feature::GivingUp, 2, rng),
+            patience: scenario
+                .sometimes(Feature::Patience, 2, rng)
+                .then(|| scenario.duration(500, rng)),
             has_retry_policy: scenario.sometimes(Feature::Retries, 2, rng),
             detach: kind.is_one_way() && rng.bool(),
             // A message stream has the metadata of its first call.

@@ -133,6 +133,10 @@ features! {
     SpentBudgets: 50,
     /// Handlers pass their commands to a worker, inside `release_while`.
     Workers: 25,
+    /// Quorum functions give up once their quorum is out of reach.
+    GivingUp: 40,
+    /// Quorum functions that have their quorum wait a while for all nodes.
+    Patience: 40,
 }
 
 impl Feature {

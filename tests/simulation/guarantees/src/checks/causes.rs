@@ -80,6 +80,13 @@ impl Checker<'_> {
             || Exception::NodeRemoved.waives(Delivery, self.is_closed_during_removal(call))
     }
 
+    /// Returns whether the parent of `call` may have been cancelled, or its manager closed, by the
+    /// time that it `ended`.
+    pub(super) fn is_aborted(&self, call: &Call, ended: Duration) -> bool {
+        let exit = self.history.processes[call.process].exit;
+        self.is_abandoned(call) || exit.is_some_and(|exit| exit.started <= ended)
+    }
+
     /// Returns whether the caller's shutdown may have ended `call` before the removal of a node
     /// could fail it. A stalled task can hold up that failure.
     fn is_closed_during_removal(&self, call: &Call) -> bool {

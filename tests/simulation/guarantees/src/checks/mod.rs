@@ -49,6 +49,7 @@ pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> 
         checker.failures_have_causes(id, call);
         checker.retries_are_made(id, call);
         checker.stragglers_arrive(id, call);
+        checker.patience_fails_no_call(id, call);
     }
     checker.no_silent_loss();
     checker.no_invented_loss();
@@ -98,6 +99,19 @@ impl Checker<'_> {
             self.fail(format!(
                 "integrity: call {id} completed with replies missing"
             ));
+        }
+    }
+
+    /// Termination: a call that has its quorum does not fail because it waits for further nodes.
+    fn patience_fails_no_call(&self, id: usize, call: &Call) {
+        let Some((ended, CallEnd::Failed { .. })) = call.end else {
+            return;
+        };
+
+        let has_replied = |node| call.replies_from(node) == call.plan.replies;
+        let has_quorum = call.plan.quorum.is_met(&call.nodes, has_replied);
+        if call.plan.patience.is_some() && has_quorum && !self.is_aborted(call, ended) {
+            self.fail(format!("termination: call {id} failed despite its quorum"));
         }
     }
 
