@@ -19,6 +19,7 @@ macro_rules! chapters {
 chapters! {
     services: "services.md"
     calls: "calls.md"
+    quorum_functions: "quorum_functions.md"
     quorum_systems: "quorum_systems.md"
     wide_area: "wide_area.md"
     atomic_register: "atomic_register.md"

@@ -8,6 +8,7 @@
 
 mod handlers;
 pub mod log;
+pub mod paxos;
 #[doc(hidden)]
 pub mod prelude;
 mod quorum_functions;

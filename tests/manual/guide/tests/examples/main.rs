@@ -2,6 +2,7 @@
 
 #![allow(unused, reason = "examples define items and values only to show them")]
 
+mod recipes;
 mod setup;
 
 use setup::*;

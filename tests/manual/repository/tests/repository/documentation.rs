@@ -163,7 +163,8 @@ fn guide_needs_no_rustdoc_to_render() {
 fn every_proto_in_the_guide_is_part_of_its_service() {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let guide = root().join("gorums-runtime/guide");
-    let proto = fs::read_to_string(guide.join("example/storage.proto")).expect("a proto");
+    let protos = ["example/storage.proto", "example/paxos.proto"]
+        .map(|path| fs::read_to_string(guide.join(path)).expect("a proto"));
     let mut texts = BTreeMap::new();
     read(&guide, &mut texts);
     // The first service has a proto of its own, which `tests/manual/tour` checks.
@@ -174,7 +175,9 @@ fn every_proto_in_the_guide_is_part_of_its_service() {
     for (path, text) in &texts {
         for block in text.split("```proto\n").skip(1) {
             let (example, _) = block.split_once("```").expect("a block ends");
-            let is_part = words(&proto).contains(&words(example));
+            let is_part = protos
+                .iter()
+                .any(|proto| words(proto).contains(&words(example)));
             assert!(is_part, "{}:\n{example}", path.display());
             checked += 1;
         }
