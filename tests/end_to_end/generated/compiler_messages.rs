@@ -115,12 +115,14 @@ fn awaiting_a_call_without_an_ending_suggests_one() {
 
 #[test]
 fn awaiting_a_correctable_suggests_done() {
-    let call = "aggregates.read_qc(Default::default()).correctable(2)";
-    assert_says(
-        &format!("{call}.await"),
-        &format!("{call}.done().await"),
-        &["add `.done()` before this", "keep the `.await`"],
-    );
+    let owned = "aggregates.read_qc(Default::default()).correctable(2)";
+    for call in [owned, &format!("(&{owned})")] {
+        assert_says(
+            &format!("{call}.await"),
+            &format!("{call}.done().await"),
+            &["add `.done()` before this", "keep the `.await`"],
+        );
+    }
 }
 
 #[test]

@@ -167,6 +167,33 @@ async fn grace_collects_errors_after_giving_up_without_running_the_function() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn function_that_waits_before_giving_up_finds_the_agreed_cause() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 6]);
+        let disk = cluster.client().await;
+        let majority = disk.configuration().majority();
+
+        for (limit, cause) in [(0, None), (50, Some(Code::InvalidArgument))] {
+            cluster.replica(0).failures = vec![Code::Unavailable];
+            cluster.replica(1).failures = vec![Code::InvalidArgument];
+            cluster.replica(2).failures = vec![Code::InvalidArgument];
+
+            let system = majority.clone();
+            let call = disk.read(EMPTY).observe_failures().quorum(move |replies| {
+                if !replies.can_form(&system, |_| true) && replies.done_waiting(limit * MS) {
+                    return replies.give_up::<()>();
+                }
+                None
+            });
+
+            let error = call.await.expect_err("all nodes fail");
+            assert_eq!(error.agreed_cause(&majority, NodeError::code), cause);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn errors_survive_a_replaced_collection_and_run_the_function() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [2, 4, 6, 8]);

@@ -35,6 +35,7 @@ pub struct Correctable<T> {
 }
 
 not_awaitable!(HasOneResult for Correctable<T>, T);
+not_awaitable!(HasOneResult for &Correctable<T>, T);
 
 /// A shared value and its level.
 type Leveled<T> = (Arc<T>, i32);

@@ -236,7 +236,8 @@ impl QuorumCallError {
     /// returns the one with the most nodes, and among those the earliest.
     ///
     /// A call fails as soon as it cannot succeed, which may be before enough errors have arrived.
-    /// Give it a [grace period](crate::QuorumCall::grace) to wait for more. If an error such as
+    /// To wait for more, give a built-in ending a [grace period](crate::QuorumCall::grace), and let
+    /// a quorum function [wait](Replies::done_waiting) before it gives up. If an error such as
     /// `NotFound` is an answer in your protocol, turn it into a reply with
     /// [`each`](crate::Each::each) instead.
     ///

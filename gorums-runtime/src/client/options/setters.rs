@@ -15,11 +15,10 @@ macro_rules! option_methods {
         /// error includes the further [errors](crate::errors::QuorumCallError::agreed_cause) too. A
         /// thrifty call contacts no further nodes once it is decided.
         ///
-        /// With `first` or a quorum function, the call returns as soon as it is decided, so the
-        /// period applies only after a function has [given up](crate::Replies::give_up). After an
-        /// ending, this method compiles only if the result is the call's
-        /// [`Replies`](crate::Replies). A function waits for further replies or errors with
-        /// [`done_waiting`](crate::Replies::done_waiting).
+        /// A quorum function waits with [`done_waiting`](crate::Replies::done_waiting) instead.
+        /// This method compiles only if the call's result is its [`Replies`](crate::Replies), or
+        /// before the ending of an `async` method. Even then, the period does not delay the result
+        /// of `first` or of a function, but only a failure by [`give_up`](crate::Replies::give_up).
         pub fn grace(
             mut self,
             length: impl Fn(std::time::Duration) -> std::time::Duration + Send + Sync + 'static,

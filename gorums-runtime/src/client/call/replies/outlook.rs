@@ -53,6 +53,8 @@ impl<T> Replies<T> {
     /// | is not in the call's configuration | no, unless the configuration has no quorum at all |
     ///
     /// In the last case, an early failure would keep the request from the configuration's nodes.
+    /// A unit test has no configuration, so mark an absent node with
+    /// [`with_failed`](Self::with_failed) there.
     ///
     /// Once a quorum function has called this method, it also runs after each later failure. To run
     /// it on failures before the first reply as well, give the call or its handle
@@ -65,7 +67,7 @@ impl<T> Replies<T> {
     /// ```no_run
     /// # use gorums_runtime::errors::QuorumCallError;
     /// # use gorums_runtime::quorum::Quorums;
-    /// # use gorums_runtime::{AggregateCall, Method, NodeId};
+    /// # use gorums_runtime::NodeId;
     /// # struct Vote { is_granted: bool }
     /// # async fn example(call: gorums_runtime::calls::EachCall<Vote>, majority: Quorums<NodeId>) -> Result<(), QuorumCallError> {
     /// let is_elected = call.observe_failures().quorum(move |votes| {
@@ -122,9 +124,13 @@ impl<T> Replies<T> {
     ///
     /// The call fails as a built-in ending does: with
     /// [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete), or at its deadline with
-    /// `DeadlineExceeded`. It cancels its pending requests, after its
-    /// [grace period](crate::QuorumCall::grace) if it has one. The function never runs again. To
+    /// `DeadlineExceeded`. It cancels its pending requests, and the function never runs again. To
     /// let the requests continue, return the failure as a value instead.
+    ///
+    /// The call's error lacks the errors of slower nodes. To collect those, as for an
+    /// [`agreed_cause`](crate::errors::QuorumCallError::agreed_cause), give up only once
+    /// [`done_waiting`](Self::done_waiting) is true. A call that has a
+    /// [grace period](crate::QuorumCall::grace) collects them by itself.
     ///
     /// If the function still returns a result from the same run, that result decides the call. A
     /// correctable publishes a preliminary value, and then fails.
@@ -150,13 +156,15 @@ impl<T> Replies<T> {
     }
 
     /// Returns whether `limit` has passed since the call started, or the call cannot wait any
-    /// longer. A wait for [admission](crate::ManagerBuilder::admission_control) does not count.
+    /// longer. A wait for [admission](crate::ManagerBuilder::admission_control) counts only in the
+    /// steps of `each`.
     ///
     /// After `false`, the quorum function runs again when `limit` has passed, without a new reply.
     /// It runs earlier, and this method returns `true`, if no node is left or the deadline passes.
     /// So a call that has a slow quorum never fails because it waited for a fast one. There is no
     /// such run once the parent call is cancelled or the manager is closed. A
-    /// [grace period](crate::QuorumCall::grace) does not extend the wait.
+    /// [grace period](crate::QuorumCall::grace) does not extend the wait. A call that is polled
+    /// only after `limit` gets `true` at once, even if further replies are ready.
     ///
     /// **`true` never proves that `limit` has passed.** Do not use this method to wait out a lease,
     /// or for anything else whose safety depends on time.
