@@ -100,3 +100,10 @@ fn handwritten_lib_rs_can_include_the_modules() {
     files.insert("src/lib.rs".to_owned(), own.to_owned());
     cargo_check(written(&files).path(), &[]);
 }
+
+#[test]
+fn crate_with_associated_types_builds() {
+    let parameter = "gen_crate=paxos-proto,calls_trait=true";
+    let files = generate(&golden(), &["associated_types.proto"], parameter).expect("a good proto");
+    cargo_check(written(&files).path(), &[]);
+}
