@@ -12,7 +12,8 @@ use crate::client::node_state::NodeError;
 use crate::rpc::NodeId;
 
 impl<T> Replies<T> {
-    /// Returns the errors of the failed nodes, in order of failure.
+    /// Returns the errors of the failed nodes, in order of failure. A node that will be retried has
+    /// not failed yet.
     ///
     /// Once a quorum function has called this method, it also runs after each later failure. To run
     /// it on failures before the first reply as well, give the call or its handle
@@ -48,12 +49,15 @@ impl<T> Replies<T> {
     /// |---|---|
     /// | has a reply that `counts` | yes, even if its stream has ended or failed since |
     /// | may still reply, or stream further replies | yes |
-    /// | has replied, but whose replies were all taken | yes, so reject a reply with `counts` |
-    /// | failed or was skipped, or has sent only replies that do not count | no |
+    /// | has replied, but whose replies were all taken | yes, even if its stream has ended or failed since |
+    /// | will send no more, and has sent no reply that `counts` | no |
     /// | is not in the call's configuration | no, unless the configuration has no quorum at all |
     ///
-    /// In the last case, an early failure would keep the request from the configuration's nodes.
-    /// A unit test has no configuration, so mark an absent node with
+    /// So a node never drops out once it has sent a reply that counts. To notice that an endless
+    /// stream has lost its quorum, use [`errors`](Self::errors).
+    ///
+    /// Absent nodes have an exception, because an early failure would keep the request from the
+    /// configuration's nodes. A unit test has no configuration, so mark an absent node with
     /// [`with_failed`](Self::with_failed) there.
     ///
     /// Once a quorum function has called this method, it also runs after each later failure. To run
@@ -165,6 +169,9 @@ impl<T> Replies<T> {
     /// such run once the parent call is cancelled or the manager is closed. A
     /// [grace period](crate::QuorumCall::grace) does not extend the wait. A call that is polled
     /// only after `limit` gets `true` at once, even if further replies are ready.
+    ///
+    /// A [thrifty](crate::Thrifty) call that waits contacts its other nodes only after its first
+    /// quorum has replied, so build its policy from the fast system.
     ///
     /// **`true` never proves that `limit` has passed.** Do not use this method to wait out a lease,
     /// or for anything else whose safety depends on time.

@@ -3,17 +3,15 @@ async fn test() -> crate::Result {
     use crate::recipes::Script::{Fails, Hangs, Replies};
     use crate::recipes::{run, storage_servers};
 
-    let outcome = async |scripts| {
-        let call = async |nodes| write(nodes, entry("two", 2)).await;
-        run(storage_servers([1; 3]).await, scripts, call).await
-    };
+    let outcome = async |scripts| run(storage_servers([1, 2, 1]).await, scripts, read).await;
     let down = Fails(Code::Unavailable);
     let denies = Fails(Code::PermissionDenied);
     let overloaded = Fails(Code::ResourceExhausted);
+    let newest = Outcome::Newest(entry("value", 2));
 
     assert_eq!(
         outcome([overloaded, Replies(1), Replies(2)]).await,
-        (Ok(Outcome::Written), 2)
+        (Ok(newest), 2)
     );
     assert_eq!(
         outcome([denies, Hangs, Hangs]).await,
