@@ -111,3 +111,37 @@ async fn lane_recovers_from_stale_dns_after_another_lane_has_reached_the_right_s
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn all_nodes_recover_if_the_lanes_of_one_share_servers_with_two_others() {
+    on_both(async |transport| {
+        let cluster = Cluster::start_on(transport, 3);
+
+        // While DNS is stale, node 2 leads to server 1, and node 3 to server 2.
+        let staleness = Arc::new(AtomicU8::new(1));
+        let offset = Arc::clone(&staleness);
+        let resolve = move |name: String| {
+            let host = if name.starts_with('b') { 2 } else { 3 };
+            let ip = [10, 0, 0, host - offset.load(Ordering::Relaxed)];
+            ready(Ok(vec![SocketAddr::from((ip, 4000))]))
+        };
+        let builder = cluster.network.manager(1);
+        let builder = builder.nodes([(2, "b:4000"), (3, "c:4000")]);
+        let (manager, _) = connect(builder.resolver(resolve)).await;
+        let all = NumberedConfiguration::new(manager.configuration());
+        for node in all.nodes() {
+            node.call(request(1)).await.expect("some server");
+        }
+        sleep(SECOND).await;
+
+        staleness.store(0, Ordering::Relaxed);
+        let second = all.node(NodeId::new(2)).expect("a node");
+        let call = second.call(request(2)).with_lane("bulk");
+        call.await.expect("the right server");
+
+        sleep(10 * SECOND).await;
+        let call = all.aggregate(request(3)).all();
+        call.await.expect("three servers");
+    })
+    .await;
+}

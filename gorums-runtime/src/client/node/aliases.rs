@@ -52,7 +52,7 @@ impl Aliases {
             if change == ServerChange::Returned {
                 node.report_several_servers();
             }
-            if let Some(alias) = node.alias() {
+            for alias in node.aliases() {
                 let status = same_server(&alias.info, &node.info);
                 alias.report(&status);
                 node.report(&status);
@@ -63,12 +63,14 @@ impl Aliases {
 }
 
 impl AliasWatch {
-    /// Finds another node with the same server.
-    fn alias(&self) -> Option<Arc<Self>> {
+    /// Finds the other nodes that share a server with this one. Each of its lanes may lead to a
+    /// different one.
+    fn aliases(&self) -> impl Iterator<Item = Arc<Self>> {
         let servers = self.channels.servers();
         let nodes = self.nodes.0.lock().clone();
 
-        nodes.iter().filter_map(Weak::upgrade).find(|other| {
+        let live = nodes.into_iter().filter_map(|node| node.upgrade());
+        live.filter(move |other| {
             let other_servers = other.channels.servers();
             let shares_server = other_servers.iter().any(|server| servers.contains(server));
             shares_server && other.info.id != self.info.id && !other.info.is_closed()
@@ -108,7 +110,7 @@ impl AliasWatch {
             sleep(Backoff::default().delay(attempts)).await;
 
             let mut is_repairing = self.is_repairing.lock();
-            *is_repairing = self.alias().is_some();
+            *is_repairing = self.aliases().next().is_some();
             if !*is_repairing {
                 return;
             }
