@@ -14,6 +14,7 @@ use super::ending::{
     AllReplies, Decision, Ending, FirstReply, MatchingReplies, QuorumOf, Threshold,
 };
 use super::error::QuorumCallError;
+use super::function_state::CallFacts;
 use super::grace::AllowsGrace;
 use super::not_a_future::{not_a_future, not_awaitable};
 use super::plan::{AnyInbox, Inbox, Plan};
@@ -323,7 +324,8 @@ impl EachSetup {
             })
             .collect();
 
-        let mut call = RunningCall::new(configuration, None, &options, |nodes| {
+        let facts = CallFacts::new(method, configuration, &scope);
+        let mut call = RunningCall::new(facts, None, &options, |nodes| {
             FanOut::with_steps(method, nodes, &options, scope, steps)
         });
         call.start(plan, &options)?;

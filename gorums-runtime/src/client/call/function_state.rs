@@ -12,6 +12,8 @@ use tokio::time::Instant;
 use super::losses::Losses;
 use super::patience::Patience;
 use crate::client::configuration::Configuration;
+use crate::client::fan_out::CallScope;
+use crate::rpc::MethodDescriptor;
 use crate::util::{Panicked, ThreadScope, catch_panic};
 
 thread_local! {
@@ -35,8 +37,24 @@ pub(super) struct FunctionState {
 #[derive(Clone)]
 pub(super) struct CallFacts {
     pub(super) configuration: Configuration,
-    pub(super) admitted_at: Instant,
+    admitted_at: Instant,
     pub(super) streams_replies: bool,
+}
+
+impl CallFacts {
+    /// Describes a call that its `scope` has just admitted.
+    #[inline]
+    pub(super) fn new(
+        method: &MethodDescriptor,
+        configuration: Configuration,
+        scope: &CallScope,
+    ) -> Self {
+        Self {
+            configuration,
+            admitted_at: scope.started_at,
+            streams_replies: method.streams_replies(),
+        }
+    }
 }
 
 impl FunctionState {
@@ -58,7 +76,7 @@ impl FunctionState {
     }
 
     /// Runs `function`, with this state in the thread-local.
-    #[inline]
+    #[inline(always)]
     pub(super) fn run(&mut self, function: impl FnOnce() -> bool) -> Result<bool, Panicked> {
         let _scope = ThreadScope::enter(&CURRENT, self);
         catch_panic(function)

@@ -54,11 +54,12 @@ impl RunningCall {
     /// [`start`](Self::start) it.
     #[inline]
     pub(super) fn new(
-        configuration: Configuration,
+        facts: CallFacts,
         per_node: Option<PerNode>,
         options: &CallOptions,
         fan_out: impl FnOnce(Configuration) -> FanOut,
     ) -> Self {
+        let configuration = facts.configuration.clone();
         let nodes = configuration.as_slice();
         let outage = Outage::among(nodes);
         let grace = options.grace().map(Grace::new);
@@ -66,15 +67,8 @@ impl RunningCall {
         let closing =
             is_grpc.then(|| Box::pin(configuration.tasks().closed().clone().cancelled_owned()));
 
-        let fan_out = fan_out(configuration.clone());
-        let facts = CallFacts {
-            configuration,
-            admitted_at: fan_out.scope.started_at,
-            streams_replies: fan_out.method().streams_replies(),
-        };
-
         Self {
-            fan_out,
+            fan_out: fan_out(configuration),
             per_node,
             grace,
             nodes: SmallVec::new(),

@@ -197,7 +197,8 @@ impl<T> Replies<T> {
     /// # }
     /// ```
     pub fn done_waiting(&mut self, limit: Duration) -> bool {
-        function_state::done_waiting(limit).unwrap_or(limit <= self.elapsed)
+        let elapsed = self.elapsed.as_deref().copied().unwrap_or_default();
+        function_state::done_waiting(limit).unwrap_or(limit <= elapsed)
     }
 
     /// Marks the nodes of `errors` as failed. Use it to test a quorum function, with errors from
@@ -214,7 +215,7 @@ impl<T> Replies<T> {
     /// test a quorum function. The default is zero, and `Duration::MAX` stands for a call that
     /// cannot wait any longer.
     pub fn with_elapsed(mut self, elapsed: Duration) -> Self {
-        self.elapsed = elapsed;
+        self.elapsed = Some(Box::new(elapsed));
         self
     }
 
