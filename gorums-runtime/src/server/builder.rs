@@ -288,7 +288,8 @@ impl Server {
     /// certificates are verified again. By default, and with zero, connections do not age.
     ///
     /// A client has the [`grace`](Self::grace) period to move. Calls and reply streams that have
-    /// started keep its old connection open until they end.
+    /// started keep its old connection open until they end. Leave room for such connections in
+    /// [`max_connections`](Self::max_connections) and in the limit per identity.
     ///
     /// A request that the server has not read fails if its client does not move in time, as an
     /// exception to the [guarantee](crate::guide::guarantees) of delivery. So does a reverse call

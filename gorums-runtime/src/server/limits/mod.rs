@@ -182,18 +182,23 @@ impl StreamLimits {
         self
     }
 
-    /// Limits the open streams of one client; further streams are rejected. A manager of this crate
-    /// identifies itself with a header. Other clients, such as Go's, are identified by their
-    /// connection. A stream counts until the client has read it to the end or cancelled it. The
-    /// minimum is 1.
+    /// Limits the open streams of one client; further streams are rejected, with a warning. A
+    /// manager of this crate identifies itself with a header. Other clients, such as Go's, are
+    /// identified by their connection. A stream counts until the client has read it to the end or
+    /// cancelled it. The minimum is 1.
+    ///
+    /// A lasting call keeps its stream open after the client has moved to a new one. Streams on
+    /// connections beyond the [`max_connection_age`](crate::Server::max_connection_age) therefore
+    /// count apart, up to 16 times this limit and 16 times the limit per address. If a proxy or a
+    /// tonic server of your own ages the connections instead, leave room for those streams.
     pub fn streams_per_peer(mut self, streams: usize) -> Self {
         self.streams_per_peer = streams.max(1);
         self
     }
 
-    /// Limits the open streams from one IP address; further streams are rejected. This bounds a
-    /// client that uses many identities. Clients behind one proxy share the limit. The members of
-    /// a system get in up to twice the limit. The minimum is 1.
+    /// Limits the open streams from one IP address; further streams are rejected, with a warning.
+    /// This bounds a client that uses many identities. Clients behind one proxy share the limit.
+    /// The members of a system get in up to twice the limit. The minimum is 1.
     pub fn streams_per_address(mut self, streams: usize) -> Self {
         self.streams_per_address = streams.max(1);
         self

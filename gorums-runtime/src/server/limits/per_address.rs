@@ -4,15 +4,21 @@ use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
+use tokio_util::sync::CancellationToken;
 use tonic::Status;
 
 use super::StreamLimits;
-use crate::util::{ByteBudget, MemoryBudget, Mutex};
+use crate::observe::telemetry;
+use crate::util::{ByteBudget, MemoryBudget, Mutex, WarningLimits};
 use crate::wire::{AddressReplies, ReplyBudget};
 
 /// Max running handlers of cancelled plain gRPC calls per address. HTTP/2's stream limit no longer
 /// covers them.
 const MAX_CANCELLED_HANDLERS: usize = 16_384;
+
+/// The multiple of each stream limit that aged streams have to themselves. A lasting reply stream
+/// keeps one open, so the default gives a client as many of those as one stream has handlers.
+const AGED_STREAMS_FACTOR: usize = 16;
 
 /// The resource usage of all active IP addresses. Clones share the table.
 #[derive(Clone, Debug, Default)]
@@ -20,17 +26,32 @@ pub(crate) struct AddressQuotas {
     entries: Arc<Mutex<HashMap<IpAddr, AddressEntry>>>,
     /// The budget that the addresses share.
     pub(crate) memory: Arc<MemoryBudget>,
+    warnings: Arc<WarningLimits>,
 }
 
 #[derive(Debug)]
 struct AddressEntry {
-    /// The client of each open stream.
-    streams: Vec<Client>,
+    streams: Vec<Arc<OpenStream>>,
     cancelled_handlers: usize,
     unread: AddressReplies,
     /// Keyed by source port. The address is removed with its last connection.
     connections: HashMap<u16, ConnectionEntry>,
     backlog: Arc<ByteBudget>,
+}
+
+#[derive(Debug)]
+struct OpenStream {
+    client: Client,
+    /// Cancelled when the server has sent GOAWAY on the stream's connection.
+    goaway: Option<CancellationToken>,
+}
+
+/// A limit on streams that has been reached.
+struct ReachedLimit {
+    /// The subject and verb of the error message.
+    owner: String,
+    max_streams: usize,
+    option: &'static str,
 }
 
 #[derive(Debug)]
@@ -56,10 +77,10 @@ pub(crate) struct QuotaGuard {
 }
 
 /// The resource that a [`QuotaGuard`] counts.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 enum Usage {
     Call,
-    Stream(Client),
+    Stream(Arc<OpenStream>),
     CancelledHandler,
 }
 
@@ -73,23 +94,45 @@ enum Client {
 
 impl AddressQuotas {
     /// Admits a stream, or fails if the client or its address is at its stream limit. Clients
-    /// without an IP address are not limited.
+    /// without an IP address are not limited. The stream is aged once `goaway` is cancelled.
     pub(crate) fn admit(
         &self,
         address: Option<SocketAddr>,
         name: Option<u128>,
+        goaway: Option<CancellationToken>,
         limits: &StreamLimits,
     ) -> Result<QuotaGuard, Status> {
         let mut quota = self.quota(address, limits);
-        if let Some(address) = address
-            && let Some(entry) = self.entries.lock().get_mut(&address.ip())
-        {
-            let client = name.map_or(Client::At(address.port()), Client::Named);
-            entry.check(client, address.ip(), limits)?;
-            entry.streams.push(client);
-            quota.usage = Usage::Stream(client);
-        }
+        let Some(address) = address else {
+            return Ok(quota);
+        };
+
+        let client = name.map_or(Client::At(address.port()), Client::Named);
+        let stream = Arc::new(OpenStream { client, goaway });
+        let added = match self.entries.lock().get_mut(&address.ip()) {
+            Some(entry) => entry.add_stream(&stream, address.ip(), limits),
+            None => Ok(()),
+        };
+        added.map_err(|limit| self.refuse(address, &limit))?;
+
+        quota.usage = Usage::Stream(stream);
         Ok(quota)
+    }
+
+    /// Warns that a stream from `address` exceeds a `limit`, and returns the status for its client.
+    fn refuse(&self, address: SocketAddr, limit: &ReachedLimit) -> Status {
+        let ReachedLimit {
+            owner,
+            max_streams,
+            option,
+        } = limit;
+
+        if let Some(count) = self.warnings.record(option) {
+            telemetry::stream_limit_reached(address, option, *max_streams, count);
+        }
+        Status::resource_exhausted(format!(
+            "{owner} {max_streams} streams open, which is the limit; close some, or raise StreamLimits::{option} at the server"
+        ))
     }
 
     /// Returns the budgets of `address`. A client without an IP address gets new, unshared budgets.
@@ -181,27 +224,51 @@ impl AddressEntry {
         }
     }
 
-    /// Checks that `client` may open another stream.
-    fn check(&self, client: Client, address: IpAddr, limits: &StreamLimits) -> Result<(), Status> {
+    /// Adds `stream`, unless its client or this `address` is at its limit.
+    fn add_stream(
+        &mut self,
+        stream: &Arc<OpenStream>,
+        address: IpAddr,
+        limits: &StreamLimits,
+    ) -> Result<(), ReachedLimit> {
         let of_client = self
             .streams
             .iter()
-            .filter(|owner| **owner == client)
-            .count();
-        let (whose, max, option) = if of_client >= limits.streams_per_peer {
-            let whose = "this client has".to_owned();
-            (whose, limits.streams_per_peer, "streams_per_peer")
-        } else if self.streams.len() >= limits.streams_per_address {
-            let whose = format!("the clients at {address} have");
-            (whose, limits.streams_per_address, "streams_per_address")
-        } else {
-            return Ok(());
-        };
+            .filter(|other| other.client == stream.client);
+        if is_at_limit(of_client, limits.streams_per_peer) {
+            return Err(ReachedLimit {
+                owner: "this client has".to_owned(),
+                max_streams: limits.streams_per_peer,
+                option: "streams_per_peer",
+            });
+        }
 
-        Err(Status::resource_exhausted(format!(
-            "{whose} {max} streams open, which is the limit; close some, or raise StreamLimits::{option} at the server"
-        )))
+        if is_at_limit(&self.streams, limits.streams_per_address) {
+            return Err(ReachedLimit {
+                owner: format!("the clients at {address} have"),
+                max_streams: limits.streams_per_address,
+                option: "streams_per_address",
+            });
+        }
+
+        self.streams.push(Arc::clone(stream));
+        Ok(())
     }
+}
+
+/// Returns whether `streams` have reached `limit`. Aged streams count only beyond their own bound.
+fn is_at_limit<'a>(streams: impl IntoIterator<Item = &'a Arc<OpenStream>>, limit: usize) -> bool {
+    let mut current: usize = 0;
+    let mut aged: usize = 0;
+    for stream in streams {
+        match &stream.goaway {
+            Some(goaway) if goaway.is_cancelled() => aged += 1,
+            _ => current += 1,
+        }
+    }
+
+    let max_aged = limit.saturating_mul(AGED_STREAMS_FACTOR);
+    current + aged.saturating_sub(max_aged) >= limit
 }
 
 impl Drop for QuotaGuard {
@@ -214,13 +281,9 @@ impl Drop for QuotaGuard {
             return;
         };
 
-        match self.usage {
+        match &self.usage {
             Usage::Call => {}
-            Usage::Stream(client) => {
-                if let Some(index) = entry.streams.iter().position(|owner| *owner == client) {
-                    entry.streams.swap_remove(index);
-                }
-            }
+            Usage::Stream(stream) => entry.streams.retain(|other| !Arc::ptr_eq(other, stream)),
             Usage::CancelledHandler => entry.cancelled_handlers -= 1,
         }
 
@@ -250,7 +313,7 @@ mod tests {
         let limits = StreamLimits::new().streams_per_peer(2);
         let quotas = AddressQuotas::default();
         for client in [None, Some(7)] {
-            let admit = || quotas.admit(Some(ADDRESS), client, &limits);
+            let admit = || quotas.admit(Some(ADDRESS), client, None, &limits);
             let first = admit().expect("below the limit");
             let second = admit().expect("below the limit");
             let refused = admit().expect_err("it has two");
@@ -259,10 +322,10 @@ mod tests {
                 "{refused}"
             );
 
-            let other = quotas.admit(Some(ADDRESS), Some(8), &limits);
+            let other = quotas.admit(Some(ADDRESS), Some(8), None, &limits);
             other.expect("another client's");
             let elsewhere = SocketAddr::from(([10, 0, 0, 2], 1000));
-            let elsewhere = quotas.admit(Some(elsewhere), None, &limits);
+            let elsewhere = quotas.admit(Some(elsewhere), None, None, &limits);
             elsewhere.expect("another address");
 
             drop(first);
@@ -291,7 +354,7 @@ mod tests {
     fn streams_are_limited_per_address_across_client_names() {
         let limits = StreamLimits::new().streams_per_address(10);
         let quotas = AddressQuotas::default();
-        let admit = |name| quotas.admit(Some(ADDRESS), Some(name), &limits);
+        let admit = |name| quotas.admit(Some(ADDRESS), Some(name), None, &limits);
         let streams: Vec<_> = (0..10).map(admit).collect();
         assert!(streams.iter().all(Result::is_ok));
 
