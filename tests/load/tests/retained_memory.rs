@@ -1,23 +1,27 @@
-//! Requests retain no more memory than the server accounts for, and none once they are answered.
+//! Requests retain no more memory than the server accounts for, and little once they have ended.
 
+use std::convert::identity;
 use std::sync::Mutex;
 
-use futures::StreamExt;
-use gorums_runtime::Transport;
+use futures::future::{BoxFuture, join_all};
+use futures::{FutureExt, StreamExt};
 use gorums_runtime::codegen::ProstCodec;
 use gorums_runtime::testing::Link;
+use gorums_runtime::{ManagerBuilder, Server, Transport};
 use peak_alloc::PeakAlloc;
 use prost::Message;
-use tests::courier::{Host, MIB};
+use tests::courier::{Courier, Host, MIB, parcel};
 use tests::feed::{Feed, Reader, query};
+use tests::generated::courier::courier_gorums::CourierNode;
+use tests::generated::courier::{Parcel, Task};
 use tests::generated::feed::Query;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
 use tests::transfer::Fixture;
 use tests::wire::{Entry, StreamMessage};
-use tests::{SECOND, on_both, settle};
+use tests::{MS, SECOND, on_both, settle};
 use tokio::runtime::Builder;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tonic::codegen::http;
 use tonic::codegen::http::uri::PathAndQuery;
 
@@ -172,4 +176,96 @@ fn small_replies_on_a_slow_link_keep_no_buffer_each() {
         let kept = MEMORY.current_usage().saturating_sub(before);
         assert!(kept < 8 * MIB, "{kept} bytes are kept");
     });
+}
+
+/// A reason for which a node takes no requests.
+#[derive(Clone, Copy, Debug)]
+enum Obstacle {
+    Frozen,
+    StreamLimit,
+}
+
+/// Times out `bursts` of `calls` with `bytes` each over plain gRPC, and returns the memory that
+/// stays in use. Checks that the node then recovers, without handling those calls.
+async fn kept_by_cancelled_calls(
+    obstacle: Obstacle,
+    configure: fn(ManagerBuilder) -> ManagerBuilder,
+    call: fn(&CourierNode, Parcel) -> BoxFuture<'static, bool>,
+    [bursts, calls, bytes]: [usize; 3],
+) -> usize {
+    let courier = Courier::default();
+    let link = Link::new().with_delay(MS).with_buffer(64 * 1024);
+    let server = Server::new(courier.router()).without_keep_alive();
+    let server = match obstacle {
+        Obstacle::Frozen => server,
+        Obstacle::StreamLimit => server.configure(|server| server.max_concurrent_streams(1)),
+    };
+    let host = Host::behind(link.clone(), server);
+    let plain = |builder: ManagerBuilder| configure(builder.transport(Transport::Grpc));
+    let (_manager, node) = host.client(plain).await;
+
+    let held = tokio::spawn(call(&node, parcel(Task::Wait, 0)));
+    sleep(SECOND).await;
+    link.set_paused(matches!(obstacle, Obstacle::Frozen));
+
+    let before = MEMORY.current_usage();
+    for _ in 0..bursts {
+        let burst = (0..calls).map(|_| call(&node, parcel(Task::Answer, bytes)));
+        let burst = burst.map(|call| timeout(SECOND, call));
+        assert!(join_all(burst).await.iter().all(Result::is_err));
+    }
+    settle().await;
+    let kept = MEMORY.current_usage().saturating_sub(before);
+
+    let next = tokio::spawn(call(&node, parcel(Task::Answer, bytes)));
+    settle().await;
+    link.set_paused(false);
+    courier.gate.open();
+    assert!(held.await.expect("no panic"));
+    assert!(next.await.expect("no panic"));
+    assert!(courier.started() < bursts * calls / 10);
+    kept
+}
+
+fn generated_call(node: &CourierNode, request: Parcel) -> BoxFuture<'static, bool> {
+    let call = node.call(request).into_future();
+    call.map(|reply| reply.is_ok()).boxed()
+}
+
+fn tonic_call(node: &CourierNode, request: Parcel) -> BoxFuture<'static, bool> {
+    let mut client = node.client();
+    async move { client.call(request).await.is_ok() }.boxed()
+}
+
+#[test]
+fn cancelled_large_requests_do_not_pile_up_at_a_client() {
+    let with_tonic_channel = |builder: ManagerBuilder| builder.endpoint(|_, endpoint| endpoint);
+    let clients: [(&str, fn(_) -> _, fn(&_, _) -> _); 3] = [
+        ("default", identity, generated_call),
+        ("tonic's channel", with_tonic_channel, generated_call),
+        ("tonic's client", identity, tonic_call),
+    ];
+
+    for obstacle in [Obstacle::Frozen, Obstacle::StreamLimit] {
+        for (client, configure, call) in clients {
+            for load in [[100, 1, MIB], [1, 100, MIB]] {
+                run_serially(async {
+                    let kept = kept_by_cancelled_calls(obstacle, configure, call, load).await;
+                    let case = format!("{obstacle:?}, {client}, {load:?}");
+                    assert!(kept < 16 * MIB, "{case}: {kept} bytes are kept");
+                });
+            }
+        }
+    }
+}
+
+#[test]
+fn cancelled_small_requests_do_not_pile_up_at_a_client() {
+    for obstacle in [Obstacle::Frozen, Obstacle::StreamLimit] {
+        run_serially(async {
+            let load = [40, 500, 900];
+            let kept = kept_by_cancelled_calls(obstacle, identity, generated_call, load).await;
+            assert!(kept < 20 * MIB, "{obstacle:?}: {kept} bytes are kept");
+        });
+    }
 }

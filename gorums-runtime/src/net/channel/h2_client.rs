@@ -13,8 +13,8 @@ use std::task::{Context, Poll, Waker, ready};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
-use h2::client::SendRequest;
-use h2::{Reason, RecvStream};
+use h2::client::{ResponseFuture, SendRequest};
+use h2::{Reason, RecvStream, SendStream};
 use http::header::USER_AGENT;
 use http::{HeaderValue, Uri};
 use http_body::Frame;
@@ -22,6 +22,7 @@ use tokio::task::JoinSet;
 use tonic::{ConnectError, Status};
 
 use super::retry::{TransparentRetry, with_delivery};
+use super::unsent::{Unsent, WaitingStream};
 use crate::net::dial::{Opening, Reconnector};
 use crate::net::io::{MAX_FRAME_BYTES, Window};
 use crate::rpc::status::{self, ConnectionClosed};
@@ -62,11 +63,18 @@ struct Inner {
 enum ConnectionState {
     Idle,
     Connecting(Shared<BoxFuture<'static, Connected>>),
-    Connected(SendRequest<Bytes>),
+    Connected(Connection),
+}
+
+/// A handle to an HTTP/2 connection.
+#[derive(Clone)]
+pub(super) struct Connection {
+    requests: SendRequest<Bytes>,
+    unsent: Arc<Unsent>,
 }
 
 /// The result of a connection attempt, shared by all waiting calls.
-type Connected = Result<SendRequest<Bytes>, Status>;
+type Connected = Result<Connection, Status>;
 
 impl H2Client {
     /// Creates a client for `origin` without connecting.
@@ -108,7 +116,9 @@ impl H2Client {
     pub(crate) fn deadline_status(&self) -> Status {
         let exceeded = Deadline::exceeded();
         let max_streams = match &*self.0.state.lock() {
-            ConnectionState::Connected(connection) => connection.current_max_send_streams(),
+            ConnectionState::Connected(connection) => {
+                connection.requests.current_max_send_streams()
+            }
             _ => return exceeded,
         };
 
@@ -154,17 +164,25 @@ impl H2Client {
         frame: Bytes,
         notifier: Option<SendNotifier>,
     ) -> Result<http::Response<ResponseBody>, Status> {
-        if let Some(connection) = self.connected() {
+        if let Some(connection) = self.connected()
+            && !connection.unsent.is_congested()
+        {
             return self.send(connection, request, frame, notifier).await;
         }
 
-        // Spawn a task, so that the request is sent once connected even if the caller stops
+        // Spawn a task, so that the request is sent after its wait even if the caller stops
         // polling.
         let client = self.clone();
         let mut sending = JoinSet::new();
         let send = async move {
             let connection = client.ready().await?;
-            client.send(connection, request, frame, notifier).await
+            if connection.unsent.is_congested() {
+                client
+                    .send_in_turn(connection, request, frame, notifier)
+                    .await
+            } else {
+                client.send(connection, request, frame, notifier).await
+            }
         };
         sending.spawn_on(delayable(send), self.0.tasks.runtime());
 
@@ -176,13 +194,62 @@ impl H2Client {
 
     async fn send(
         &self,
-        mut connection: SendRequest<Bytes>,
-        mut request: http::Request<()>,
+        mut connection: Connection,
+        request: http::Request<()>,
         frame: Bytes,
         notifier: Option<SendNotifier>,
     ) -> Result<http::Response<ResponseBody>, Status> {
         let _in_flight = Arc::clone(&self.0.in_flight);
 
+        let (response, mut body) = self.open(&mut connection, request)?;
+        if let Some(notifier) = notifier {
+            connection.notify_when_open(notifier).await?;
+        }
+
+        let frame = connection.unsent.count(frame);
+        drop(connection);
+        let sent = body.send_data(frame, true);
+        receive(response, sent).await
+    }
+
+    /// Like [`send`](Self::send), but keeps `frame` until h2 can send it.
+    async fn send_in_turn(
+        &self,
+        mut connection: Connection,
+        request: http::Request<()>,
+        frame: Bytes,
+        notifier: Option<SendNotifier>,
+    ) -> Result<http::Response<ResponseBody>, Status> {
+        let _in_flight = Arc::clone(&self.0.in_flight);
+
+        // A frozen node must not delay the sender of a one-way call below its `one_way_limit`.
+        let permit = match notifier {
+            Some(_) => None,
+            None => connection.unsent.admit_stream().await,
+        };
+
+        let (response, body) = self.open(&mut connection, request)?;
+        let mut stream = WaitingStream::new(body, permit);
+        if let Some(notifier) = notifier {
+            connection.notify_when_open(notifier).await?;
+        }
+        stream.until_writable(frame.len()).await;
+
+        let frame = connection.unsent.count(frame);
+        drop(connection);
+        let sent = stream.send(frame);
+        let outcome = receive(response, sent).await;
+        stream.finish();
+        outcome
+    }
+
+    /// Gives h2 the headers of a request.
+    #[inline]
+    fn open(
+        &self,
+        connection: &mut Connection,
+        mut request: http::Request<()>,
+    ) -> Result<(ResponseFuture, SendStream<Bytes>), Status> {
         let mut uri = self.0.origin.clone().into_parts();
         uri.path_and_query = request.uri().path_and_query().cloned();
         *request.uri_mut() =
@@ -193,28 +260,12 @@ impl H2Client {
             .or_insert_with(|| self.0.user_agent.clone());
         self.0.recipient.add_to(request.headers_mut());
 
-        let (mut response, mut body) = connection
-            .send_request(request, false)
-            .map_err(|error| Status::from_error(Box::new(ConnectionClosed(error))))?;
-        if let Some(notifier) = notifier {
-            poll_fn(|cx| connection.poll_ready(cx))
-                .await
-                .map_err(failed)?;
-            notifier.complete(Ok(()));
-        }
-        drop(connection);
-
-        let response = match body.send_data(frame, true) {
-            Ok(()) => response.await,
-            // The node has already answered or reset the stream, which explains the error.
-            Err(error) => (&mut response).now_or_never().unwrap_or(Err(error)),
-        };
-        let response = response.map_err(failed)?;
-        Ok(response.map(ResponseBody))
+        let opened = connection.requests.send_request(request, false);
+        opened.map_err(|error| Status::from_error(Box::new(ConnectionClosed(error))))
     }
 
     /// Returns the connection, if there is one.
-    fn connected(&self) -> Option<SendRequest<Bytes>> {
+    fn connected(&self) -> Option<Connection> {
         let mut state = self.0.state.lock();
         let ConnectionState::Connected(connection) = &*state else {
             return None;
@@ -222,7 +273,8 @@ impl H2Client {
 
         let mut connection = connection.clone();
         // Never pending, because a new clone has sent nothing.
-        let readiness = connection.poll_ready(&mut Context::from_waker(Waker::noop()));
+        let mut cx = Context::from_waker(Waker::noop());
+        let readiness = connection.requests.poll_ready(&mut cx);
         if let Poll::Ready(Err(_)) = readiness {
             *state = ConnectionState::Idle;
             return None;
@@ -231,7 +283,7 @@ impl H2Client {
     }
 
     /// Returns the connection, connecting first if necessary.
-    pub(super) async fn ready(&self) -> Result<SendRequest<Bytes>, Status> {
+    pub(super) async fn ready(&self) -> Connected {
         if let Some(connection) = self.connected() {
             return Ok(connection);
         }
@@ -267,6 +319,30 @@ impl H2Client {
 
 debug_fields!(H2Client, |client| (client.0.origin));
 
+impl Connection {
+    /// Completes `notifier` once the node's stream limit admits this handle's latest request.
+    async fn notify_when_open(&mut self, notifier: SendNotifier) -> Result<(), Status> {
+        let opened = poll_fn(|cx| self.requests.poll_ready(cx)).await;
+        opened.map_err(failed)?;
+        notifier.complete(Ok(()));
+        Ok(())
+    }
+}
+
+/// Waits for the response headers of a request. `sent` is the outcome of sending its body.
+async fn receive(
+    response: ResponseFuture,
+    sent: Result<(), h2::Error>,
+) -> Result<http::Response<ResponseBody>, Status> {
+    let response = match sent {
+        Ok(()) => response.await,
+        // The node has already answered or reset the stream, which explains the error.
+        Err(error) => response.now_or_never().unwrap_or(Err(error)),
+    };
+    let response = response.map_err(failed)?;
+    Ok(response.map(ResponseBody))
+}
+
 /// Connects with the same settings as a tonic channel, and spawns the connection task.
 async fn connect(attempts: Reconnector, window: Window, tasks: Tasks) -> Connected {
     let mut builder = h2::client::Builder::new();
@@ -292,7 +368,8 @@ async fn connect(attempts: Reconnector, window: Window, tasks: Tasks) -> Connect
 
     // Connection errors surface through the calls.
     tasks.spawn(async move { drop(connection.await) });
-    Ok(requests)
+    let unsent = Arc::new(Unsent::new());
+    Ok(Connection { requests, unsent })
 }
 
 /// Converts a connection error into a status.
