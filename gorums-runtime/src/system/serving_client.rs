@@ -21,6 +21,10 @@ impl ManagerBuilder {
     /// servers of Gorums for Go. The streams are opened immediately, as with
     /// [`keep_connected`](Self::keep_connected).
     ///
+    /// A replica that holds the manager, or one of its configurations or nodes, keeps itself alive
+    /// and serving. Call [`close`](crate::Manager::close) or
+    /// [`shutdown`](crate::Manager::shutdown), which free the replica once its handlers have ended.
+    ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
     /// # async fn example(subscriber: impl register::register_gorums::RegisterReplica) -> Result<(), gorums_runtime::errors::ManagerError> {

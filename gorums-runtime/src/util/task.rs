@@ -181,26 +181,31 @@ pub(crate) struct RuntimeWatch(
 
 impl RuntimeWatch {
     pub(crate) fn new(tasks: &Tasks) -> Self {
+        Self::with_cleanup(tasks, || {})
+    }
+
+    /// Like [`new`](Self::new), but also runs `cleanup` if the group closes while it has users. The
+    /// watch's task runs it, so it does not run under the locks of the caller of `close`.
+    pub(crate) fn with_cleanup(tasks: &Tasks, cleanup: impl FnOnce() + Send + 'static) -> Self {
         let (held, dropped) = oneshot::channel();
-        let close_on_drop = CloseOnDrop(Some(tasks.clone()));
+        let close_on_drop = CloseOnDrop(Some((tasks.clone(), Box::new(cleanup))));
         let closed = tasks.closed().clone();
 
         // A runtime that shuts down drops this task before the task can disarm its guard.
         tasks.runtime().spawn(async move {
             tokio::select! {
                 biased;
-                _ = dropped => {}
-                () = closed.cancelled() => {}
+                () = closed.cancelled() => drop(close_on_drop),
+                _ = dropped => close_on_drop.disarm(),
             }
-            close_on_drop.disarm();
         });
 
         Self(Arc::new(held))
     }
 }
 
-/// Closes tasks when dropped, unless disarmed.
-struct CloseOnDrop(Option<Tasks>);
+/// Closes tasks and runs their cleanup when dropped, unless disarmed.
+struct CloseOnDrop(Option<(Tasks, Box<dyn FnOnce() + Send>)>);
 
 impl CloseOnDrop {
     fn disarm(mut self) {
@@ -210,8 +215,9 @@ impl CloseOnDrop {
 
 impl Drop for CloseOnDrop {
     fn drop(&mut self) {
-        if let Some(tasks) = &self.0 {
+        if let Some((tasks, cleanup)) = self.0.take() {
             tasks.close();
+            cleanup();
         }
     }
 }

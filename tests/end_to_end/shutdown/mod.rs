@@ -3,4 +3,5 @@
 mod draining;
 mod races;
 mod runtime_end;
+mod serving_client;
 mod stragglers;

@@ -90,15 +90,28 @@ impl Dialer {
 
     pub(super) fn new(
         connection: ConnectionOptions,
-        shared: Shared,
+        mut shared: Shared,
         itself: Option<(NodeId, Connector)>,
     ) -> Self {
         let tasks = Tasks::new();
+
+        // A system ends its member's service itself, because it waits for the handlers.
+        let is_member = itself.is_some();
+        let runtime_watch = match &mut shared.reverse {
+            Some(service) if !is_member => {
+                // The clones of a builder share a slot, and their managers close separately.
+                *service = service.fork();
+                let service = service.clone();
+                RuntimeWatch::with_cleanup(&tasks, move || drop(service.end()))
+            }
+            _ => RuntimeWatch::new(&tasks),
+        };
+
         Self {
             shared,
             itself: itself.map(|(id, connector)| (id, connection.in_process(connector))),
             connection,
-            runtime_watch: RuntimeWatch::new(&tasks),
+            runtime_watch,
             tasks,
         }
     }

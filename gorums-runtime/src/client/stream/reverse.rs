@@ -71,6 +71,11 @@ impl ReverseService {
         self.0.write().take()
     }
 
+    /// Returns a separate slot with the same server.
+    pub(crate) fn fork(&self) -> Self {
+        Self(Arc::new(RwLock::new(self.get())))
+    }
+
     fn get(&self) -> Option<Arc<dyn ReverseServer>> {
         self.0.read().clone()
     }
