@@ -7,7 +7,7 @@ use super::dialer::{
 };
 use super::error::ManagerError;
 use crate::client::configuration::Configuration;
-use crate::client::node::Node;
+use crate::client::node::{Node, OneWayBacklog};
 use crate::client::node_state::REMOVED;
 use crate::rpc::{NodeAddress, NodeId};
 use crate::util::{Mutex, RwLock};
@@ -16,8 +16,9 @@ use crate::util::{Mutex, RwLock};
 #[derive(Clone, Debug)]
 pub(super) struct Pool {
     nodes: Arc<RwLock<Configuration>>,
-    /// Removed nodes that may not have counted all their lost messages yet.
-    closing: Arc<Mutex<Vec<Node>>>,
+    /// The backlogs of removed nodes that may not have counted all their lost messages yet. Each
+    /// removal drops the empty ones.
+    closing: Arc<Mutex<Vec<OneWayBacklog>>>,
 }
 
 /// The effect of replacing a pool's nodes.
@@ -185,8 +186,8 @@ impl Pool {
         node.remove(REMOVED);
 
         let mut closing = self.closing.lock();
-        closing.push(node.without_guard());
-        closing.retain(|node| node.unconfirmed_messages() > 0);
+        closing.push(node.one_way_backlog());
+        closing.retain(|backlog| backlog.unconfirmed() > 0);
     }
 
     /// Returns the number of one-way messages to removed nodes that are about to count as lost.
@@ -194,7 +195,7 @@ impl Pool {
         self.closing
             .lock()
             .iter()
-            .map(Node::unconfirmed_messages)
+            .map(OneWayBacklog::unconfirmed)
             .sum()
     }
 }
