@@ -5,6 +5,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
 
+use crate::rpc::NodeAddress;
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClientMeter {}
 
@@ -17,7 +19,7 @@ impl ClientMeter {
         CallMeter {}
     }
 
-    pub(crate) fn node(&self) -> NodeMeter {
+    pub(crate) fn node(&self, _: &NodeAddress) -> NodeMeter {
         NodeMeter {}
     }
 }
@@ -40,6 +42,10 @@ impl NodeMeter {
     pub(crate) fn reply(&self, _: Duration) {}
     pub(crate) fn fail(&self, _: &Status) {}
     pub(crate) fn drop_call(&self) {}
+    pub(crate) fn connect(&self) {}
+    pub(crate) fn fail_connection(&self) {}
+    pub(crate) fn lose(&self, _: u64) {}
+    pub(crate) fn move_to(&self, _: &NodeAddress) {}
 }
 
 #[derive(Clone, Debug, Default)]

@@ -14,7 +14,7 @@ use tests::{SECOND, on_both, settle, soon};
 use tokio::time::Instant;
 
 /// Sums a metric over all samples that have these labels. A histogram contributes its count.
-fn total(metrics: &Metrics, name: &str, labels: &[(&str, &str)]) -> u64 {
+pub(super) fn total(metrics: &Metrics, name: &str, labels: &[(&str, &str)]) -> u64 {
     let families = metrics.snapshot();
     let family = families.iter().find(|it| it.description.name == name);
     let samples = family.iter().flat_map(|family| &family.samples);
@@ -47,11 +47,11 @@ fn seconds(metrics: &Metrics, name: &str) -> f64 {
 
 const CALLS: &str = "rpc.client.call.duration";
 const ACTIVE: &str = "gorums.client.active_calls";
-const REPLIES: &str = "gorums.client.node.reply.duration";
-const ERRORS: &str = "gorums.client.node.errors";
-const CONNECTED: &str = "gorums.client.node.connected";
-const CONNECTIONS: &str = "gorums.client.node.connections";
-const FAILURES: &str = "gorums.client.node.connection_failures";
+pub(super) const REPLIES: &str = "gorums.client.node.reply.duration";
+pub(super) const ERRORS: &str = "gorums.client.node.errors";
+pub(super) const CONNECTED: &str = "gorums.client.node.connected";
+pub(super) const CONNECTIONS: &str = "gorums.client.node.connections";
+pub(super) const FAILURES: &str = "gorums.client.node.connection_failures";
 const QUEUE: &str = "gorums.client.node.queue.messages";
 const STRAGGLERS: &str = "gorums.client.node.stragglers";
 const DROPPED: &str = "gorums.client.node.dropped_one_way_calls";

@@ -1,3 +1,4 @@
 //! Metrics. Spans need a global subscriber, so their tests are in `process/`.
 
 mod metrics;
+mod series_lifetime;

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::SystemTime;
@@ -399,8 +398,6 @@ impl Connections {
             connections: self.clone(),
             id,
             added: OnceLock::new(),
-            opened: AtomicU64::new(0),
-            failed: AtomicU64::new(0),
         }
     }
 
@@ -416,10 +413,6 @@ pub(crate) struct ConnectionRow {
     id: NodeId,
     /// The logical time of insertion, once the row is in the table.
     added: OnceLock<u64>,
-    /// The number of established connections.
-    pub(crate) opened: AtomicU64,
-    /// The number of failed connections and connection attempts.
-    pub(crate) failed: AtomicU64,
 }
 
 impl ConnectionRow {
@@ -445,13 +438,11 @@ impl ConnectionRow {
 
     /// Marks the node as connected.
     pub(crate) fn open(&self) {
-        self.opened.fetch_add(1, Ordering::Relaxed);
         self.change(|row| row.is_connected = true);
     }
 
     /// Records a failed connection or connection attempt.
     pub(crate) fn fail(&self, status: &Status) {
-        self.failed.fetch_add(1, Ordering::Relaxed);
         self.change(|row| {
             row.is_connected = false;
             row.last_failure = Some(status.clone());

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::snapshot::Buckets;
 use super::thread_number::{self, THREAD_SHARDS};
+use crate::util::Mutex;
 
 const MICROSECOND: u64 = 1_000;
 const MILLISECOND: u64 = 1_000_000;
@@ -45,6 +46,9 @@ pub(super) struct Histogram {
     shards: [OnceLock<Box<Counts>>; THREAD_SHARDS],
     /// Counters for threads without a shard.
     shared: Counts,
+    /// The sum at the latest reading. The shards' sums wrap after 584 years, which 10,000
+    /// concurrent calls reach in three weeks.
+    sum_nanos: Mutex<u128>,
 }
 
 /// The counters of one shard, aligned so that threads do not share a cache line.
@@ -76,7 +80,10 @@ impl Histogram {
         }
     }
 
-    pub(super) fn read(&self) -> Buckets {
+    pub(super) fn read(&self) -> Durations {
+        // The lock orders concurrent readings. An older sum would look like a wrapped one.
+        let mut sum_nanos = self.sum_nanos.lock();
+
         let mut counts = [0; BOUNDS_NANOS.len() + 1];
         let mut sum = 0_u64;
         let shards = self
@@ -91,15 +98,45 @@ impl Histogram {
             sum = sum.wrapping_add(shard.sum.load(Ordering::Relaxed));
         }
 
-        let bounds = BOUNDS_NANOS.into_iter().map(seconds);
-        Buckets {
-            sum: seconds(sum),
-            counts: bounds.chain([f64::INFINITY]).zip(counts).collect(),
+        let increase = sum.wrapping_sub(*sum_nanos as u64);
+        *sum_nanos += u128::from(increase);
+        Durations {
+            counts,
+            sum_nanos: *sum_nanos,
         }
     }
 }
 
-fn seconds(nanoseconds: u64) -> f64 {
+/// A reading of a [`Histogram`]. It holds integers, because a sum of floats can fall when its terms
+/// are regrouped.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Durations {
+    counts: [u64; BOUNDS_NANOS.len() + 1],
+    sum_nanos: u128,
+}
+
+impl Durations {
+    pub(super) fn is_empty(&self) -> bool {
+        self.counts.iter().all(|count| *count == 0)
+    }
+
+    pub(super) fn add(&mut self, other: &Self) {
+        for (count, more) in self.counts.iter_mut().zip(other.counts) {
+            *count += more;
+        }
+        self.sum_nanos += other.sum_nanos;
+    }
+
+    pub(super) fn buckets(&self) -> Buckets {
+        let bounds = BOUNDS_NANOS.into_iter().map(u128::from).map(seconds);
+        Buckets {
+            sum: seconds(self.sum_nanos),
+            counts: bounds.chain([f64::INFINITY]).zip(self.counts).collect(),
+        }
+    }
+}
+
+fn seconds(nanoseconds: u128) -> f64 {
     nanoseconds as f64 / SECOND as f64
 }
 
@@ -121,7 +158,7 @@ mod tests {
             histogram.record(Duration::from_micros(micros));
         }
 
-        let read = histogram.read();
+        let read = histogram.read().buckets();
         let counted = read.counts.iter().filter(|(_, count)| *count > 0);
         let counted: Vec<(f64, u64)> = counted.copied().collect();
         let expected = [
@@ -149,7 +186,7 @@ mod tests {
             }
         });
 
-        let read = histogram.read();
+        let read = histogram.read().buckets();
         let expected = 3 * THREAD_SHARDS as u64 * 10_000;
         assert_eq!(read.count(), expected);
         assert!((read.sum - expected as f64 * 1e-6).abs() < 1e-6);

@@ -7,8 +7,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
+use super::nodes::{NodeEntry, NodeMetrics, client_labels, node_labels};
 use super::registry::{Metrics, Source};
-use super::series::{ActiveCall, NodeMetrics, ServerMethodMetrics, UNKNOWN_METHOD, node_labels};
+use super::series::{ActiveCall, ServerMethodMetrics, UNKNOWN_METHOD};
 use super::snapshot::{Labels, Samples};
 use crate::rpc::NodeAddress;
 
@@ -43,18 +44,22 @@ impl ClientMeter {
         }
     }
 
-    /// Creates a recorder for one node.
-    pub(crate) fn node(&self) -> NodeMeter {
-        let series = self.metrics.as_ref().map(|metrics| {
-            if self.nodes_are_clients {
-                Arc::clone(&metrics.client().clients)
-            } else {
-                Arc::default()
-            }
-        });
+    /// Creates a recorder for the node at `address`.
+    pub(crate) fn node(&self, address: &NodeAddress) -> NodeMeter {
+        let Some(metrics) = &self.metrics else {
+            return NodeMeter::default();
+        };
+        if self.nodes_are_clients {
+            return NodeMeter {
+                series: Some(metrics.nodes().clients()),
+                entry: None,
+            };
+        }
+
+        let entry = metrics.nodes().enter(node_labels(address));
         NodeMeter {
-            series,
-            is_client: self.nodes_are_clients,
+            series: Some(entry.metrics()),
+            entry: Some(Box::new(entry)),
         }
     }
 
@@ -84,7 +89,8 @@ impl CallMeter {
 #[derive(Debug, Default)]
 pub(crate) struct NodeMeter {
     series: Option<Arc<NodeMetrics>>,
-    is_client: bool,
+    /// `None` for a client, and if metrics are disabled.
+    entry: Option<Box<NodeEntry>>,
 }
 
 impl NodeMeter {
@@ -116,16 +122,45 @@ impl NodeMeter {
         }
     }
 
-    /// Adds the node's samples and returns its labels, or `None` if metrics are disabled.
-    pub(crate) fn sample(&self, address: &NodeAddress, samples: &mut Samples) -> Option<Labels> {
-        let series = self.series.as_ref()?;
-        if self.is_client {
-            // The series that all clients share is sampled once, by `ClientMetrics`.
-            return Some(node_labels(None));
+    /// Counts a node stream that has opened.
+    pub(crate) fn connect(&self) {
+        if let Some(series) = &self.series {
+            series.connections.fetch_add(1, Ordering::Relaxed);
         }
+    }
 
-        series.sample(Some(address), samples);
-        Some(node_labels(Some(address)))
+    /// Counts a node stream that has failed or could not be opened.
+    pub(crate) fn fail_connection(&self) {
+        if let Some(series) = &self.series {
+            series.connection_failures.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Counts one-way messages that may be lost.
+    pub(crate) fn lose(&self, messages: u64) {
+        if let Some(series) = &self.series {
+            series.lost_messages.fetch_add(messages, Ordering::Relaxed);
+        }
+    }
+
+    /// Reports the node's counts under its new `address`.
+    pub(crate) fn move_to(&self, address: &NodeAddress) {
+        if let Some(entry) = &self.entry {
+            entry.move_to(node_labels(address));
+        }
+    }
+
+    /// Includes the node's counts in a snapshot. Returns the labels for its gauges, or `None` if
+    /// metrics are disabled.
+    pub(crate) fn sample(&self, has_stream: bool, samples: &mut Samples) -> Option<Labels> {
+        let Some(entry) = &self.entry else {
+            // The counts of the clients are always included.
+            return self.is_on().then(client_labels);
+        };
+
+        let labels = entry.labels();
+        samples.list_node(labels.clone(), has_stream);
+        Some(labels)
     }
 }
 

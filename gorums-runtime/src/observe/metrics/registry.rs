@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::{Arc, Weak};
 
+use super::nodes::NodeTable;
 use super::series::{ClientMetrics, ServerMetrics};
 use super::snapshot::{Family, Samples};
 use crate::util::Mutex;
@@ -18,6 +19,7 @@ pub struct Metrics(Arc<Registry>);
 #[derive(Default)]
 struct Registry {
     client: ClientMetrics,
+    nodes: Arc<NodeTable>,
     server: ServerMetrics,
     /// The live nodes and servers.
     sources: Sources,
@@ -52,6 +54,8 @@ impl Metrics {
         self.0.client.sample(&mut samples);
         self.0.server.sample(&mut samples);
         self.0.sources.sample(&mut samples);
+        // Last, because the sources list the nodes.
+        self.0.nodes.sample(&mut samples);
         samples.into_families()
     }
 
@@ -63,6 +67,10 @@ impl Metrics {
 
     pub(super) fn client(&self) -> &ClientMetrics {
         &self.0.client
+    }
+
+    pub(super) fn nodes(&self) -> &Arc<NodeTable> {
+        &self.0.nodes
     }
 
     pub(super) fn server(&self) -> &ServerMetrics {

@@ -1,20 +1,20 @@
 //! The counters and histograms of clients and servers, by method and status code.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tonic::Code;
 
 use super::descriptors::{
-    ADDRESS, CLIENT_ACTIVE, CLIENT_CALLS, CODE, ERROR, METHOD, NODE, NODE_DROPPED, NODE_ERRORS,
-    NODE_REPLIES, OUTCOME, PORT, SERVER_CALLS, SERVER_WAITING, SERVER_WAITS, SYSTEM,
+    CLIENT_ACTIVE, CLIENT_CALLS, CODE, ERROR, METHOD, OUTCOME, SERVER_CALLS, SERVER_WAITING,
+    SERVER_WAITS, SYSTEM,
 };
 use super::histogram::Histogram;
-use super::snapshot::{Labels, Samples};
+use super::snapshot::Samples;
 use super::thread_number::{self, THREAD_SHARDS};
-use crate::rpc::{NodeAddress, code_name, is_failure, is_server_error};
+use crate::rpc::{code_name, is_failure, is_server_error};
 use crate::util::Mutex;
 
 /// An upper bound on the number of distinct call outcomes.
@@ -24,9 +24,6 @@ const MAX_OUTCOMES: usize = 16;
 #[derive(Debug, Default)]
 pub(super) struct ClientMetrics {
     methods: MethodTable<ClientMethodMetrics>,
-    /// One series for all clients that servers call back. Each connection has its own id, so
-    /// separate series would be unbounded.
-    pub(super) clients: Arc<NodeMetrics>,
 }
 
 /// Metrics for outgoing calls to one method.
@@ -67,7 +64,6 @@ impl ClientMetrics {
         for (method, series) in self.methods.all() {
             series.sample(method, samples);
         }
-        self.clients.sample(None, samples);
     }
 }
 
@@ -94,7 +90,7 @@ impl ClientMethodMetrics {
             if is_failure(outcome.name) {
                 labels.push((ERROR, outcome.name.to_owned()));
             }
-            samples.histogram(&CLIENT_CALLS, labels, outcome.durations.read());
+            samples.histogram(&CLIENT_CALLS, labels, outcome.durations.read().buckets());
         }
     }
 }
@@ -116,54 +112,6 @@ impl ActiveCall {
         });
         series.durations.record(duration);
     }
-}
-
-/// Metrics for calls to one node.
-#[derive(Debug, Default)]
-pub(super) struct NodeMetrics {
-    pub(super) replies: Histogram,
-    pub(super) errors: ByCode<AtomicU64>,
-    pub(super) dropped: AtomicU64,
-}
-
-impl NodeMetrics {
-    /// Adds the node's samples. `None` stands for all clients that servers call back.
-    pub(super) fn sample(&self, node: Option<&NodeAddress>, samples: &mut Samples) {
-        let replies = self.replies.read();
-        if replies.count() > 0 {
-            samples.histogram(&NODE_REPLIES, node_labels(node), replies);
-        }
-
-        for (code, count) in self.errors.iter() {
-            let count = count.load(Ordering::Relaxed);
-            if count > 0 && code != Code::Ok {
-                let mut labels = node_labels(node);
-                labels.push((CODE, code_name(code).to_owned()));
-                samples.counter(&NODE_ERRORS, labels, count);
-            }
-        }
-
-        let dropped = self.dropped.load(Ordering::Relaxed);
-        if node.is_some() || dropped > 0 {
-            samples.counter(&NODE_DROPPED, node_labels(node), dropped);
-        }
-    }
-}
-
-/// Returns the labels of a node. `None` stands for all clients that servers call back.
-pub(super) fn node_labels(node: Option<&NodeAddress>) -> Labels {
-    let Some(node) = node else {
-        return vec![(NODE, "clients".to_owned())];
-    };
-
-    let mut labels = vec![
-        (NODE, node.id.get().to_string()),
-        (ADDRESS, node.host().to_owned()),
-    ];
-    if let Some(port) = node.address.port() {
-        labels.push((PORT, port.to_string()));
-    }
-    labels
 }
 
 /// The label for all unknown methods. Clients choose those names, so using them as labels would
@@ -218,8 +166,9 @@ impl ServerMethodMetrics {
 
     fn sample(&self, method: &str, samples: &mut Samples) {
         let waits = self.waits.read();
-        if waits.count() > 0 {
-            samples.histogram(&SERVER_WAITS, vec![(METHOD, method.to_owned())], waits);
+        if !waits.is_empty() {
+            let labels = vec![(METHOD, method.to_owned())];
+            samples.histogram(&SERVER_WAITS, labels, waits.buckets());
         }
 
         for (code, durations) in self.durations.iter() {
@@ -233,7 +182,7 @@ impl ServerMethodMetrics {
                 if is_server_error(code) {
                     labels.push((ERROR, name.to_owned()));
                 }
-                samples.histogram(&SERVER_CALLS, labels, durations.read());
+                samples.histogram(&SERVER_CALLS, labels, durations.read().buckets());
             }
         }
     }
@@ -303,13 +252,17 @@ impl<T> MethodTable<T> {
 const CODE_COUNT: usize = 17;
 
 /// One value for each status code.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct ByCode<T>([T; CODE_COUNT]);
 
 impl<T> ByCode<T> {
     pub(super) fn of(&self, code: Code) -> &T {
         // Every code is below `CODE_COUNT`; the modulo only rules out a panic.
         &self.0[code as usize % CODE_COUNT]
+    }
+
+    pub(super) fn of_mut(&mut self, code: Code) -> &mut T {
+        &mut self.0[code as usize % CODE_COUNT]
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (Code, &T)> {

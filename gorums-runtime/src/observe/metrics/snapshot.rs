@@ -81,10 +81,24 @@ impl Value {
 
 /// A snapshot under construction.
 #[derive(Debug, Default)]
-pub(crate) struct Samples(BTreeMap<usize, BTreeMap<Labels, Value>>);
+pub(crate) struct Samples {
+    /// The values of each metric, by its position.
+    families: BTreeMap<usize, BTreeMap<Labels, Value>>,
+    /// The labels of the live nodes, and whether any node with those labels has a node stream.
+    nodes: BTreeMap<Labels, bool>,
+}
 
 impl Samples {
-    pub(crate) fn counter(&mut self, metric: &'static Description, labels: Labels, value: u64) {
+    /// Asks for the counters and histograms of the nodes with `labels`.
+    pub(super) fn list_node(&mut self, labels: Labels, has_stream: bool) {
+        *self.nodes.entry(labels).or_default() |= has_stream;
+    }
+
+    pub(super) fn take_listed_nodes(&mut self) -> BTreeMap<Labels, bool> {
+        std::mem::take(&mut self.nodes)
+    }
+
+    pub(super) fn counter(&mut self, metric: &'static Description, labels: Labels, value: u64) {
         self.add(metric, labels, Value::Counter(value));
     }
 
@@ -102,7 +116,7 @@ impl Samples {
     }
 
     fn add(&mut self, metric: &'static Description, labels: Labels, value: Value) {
-        let family = self.0.entry(metric.position()).or_default();
+        let family = self.families.entry(metric.position()).or_default();
         match family.get_mut(&labels) {
             Some(sum) => sum.add(&value),
             None => {
@@ -114,7 +128,7 @@ impl Samples {
     /// Groups the samples by metric, in declaration order. Metrics without samples are omitted.
     pub(super) fn into_families(self) -> Vec<Family> {
         let mut families = Vec::new();
-        for (position, values) in self.0 {
+        for (position, values) in self.families {
             let Some(description) = Description::all().get(position) else {
                 continue;
             };
