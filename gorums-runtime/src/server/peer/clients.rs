@@ -11,8 +11,9 @@ use crate::client::node_state::{Connections, Connectivity, DISCONNECTED};
 use crate::client::stream::{CallIds, ReverseStream};
 use crate::net::channel::Endpoint;
 use crate::net::dial::{ConnectionOptions, Connector};
+use crate::observe::telemetry;
 use crate::rpc::{Address, NodeAddress, NodeId, Transport};
-use crate::util::{Mutex, RuntimeWatch, Tasks};
+use crate::util::{Mutex, RuntimeWatch, Tasks, WarningLimit};
 use crate::wire::StreamMessage;
 
 /// The connected clients that a server can call, as nodes.
@@ -49,8 +50,11 @@ use crate::wire::StreamMessage;
 /// their one-way handlers.
 ///
 /// Each client connection becomes a node with a new id, which is never reused. Ids start at 2²⁰, or
-/// above the ids of a system's members. [`ManagerBuilder::queue_limit`] applies as for any node:
-/// calls to a slow client fail, and do not delay other clients.
+/// above the ids of a system's members. Once they reach `u32::MAX`, new clients do not join the
+/// set, and the server logs `client_ids_exhausted`.
+///
+/// [`ManagerBuilder::queue_limit`] applies as for any node: calls to a slow client fail, and do not
+/// delay other clients.
 ///
 /// Cloning is cheap, and clones share the same set of clients.
 #[derive(Clone)]
@@ -69,6 +73,7 @@ struct State {
     clients: Vec<Connected>,
     /// The id of the next client.
     next: u32,
+    exhaustion_warning: WarningLimit,
 }
 
 struct Connected {
@@ -134,6 +139,7 @@ impl Clients {
             state: Mutex::new(State {
                 clients: Vec::new(),
                 next: first.get(),
+                exhaustion_warning: WarningLimit::default(),
             }),
         }))
     }
@@ -168,9 +174,18 @@ impl Clients {
         carrier: ReverseStream,
     ) -> Option<ConnectedClient> {
         let mut state = self.0.state.lock();
+        let Some(next) = state.next.checked_add(1) else {
+            let due = state.exhaustion_warning.record();
+            drop(state);
+            if let Some(count) = due {
+                telemetry::client_ids_exhausted(count);
+            }
+            return None;
+        };
+
         let id = NodeId::new(state.next);
         let node = self.node(id, address, carrier)?;
-        state.next = state.next.checked_add(1)?;
+        state.next = next;
 
         if name.is_some() {
             state.clients.retain(|client| client.name != name);
