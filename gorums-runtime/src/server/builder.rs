@@ -340,6 +340,9 @@ impl Server {
     /// handler has asked for may take a quarter as much, in up to 32,768 frames. One that holds
     /// less than 256 KiB may always send. Replies [wait too](StreamLimits#memory).
     ///
+    /// A burst of 4,096 plain gRPC calls keeps 2 MiB of the budget until its connection closes, so
+    /// set [`max_connection_age`](Self::max_connection_age) if many lasting clients send bursts.
+    ///
     /// # At the limit
     ///
     /// The client waits, and the server logs `memory_budget_reached`. Each plain gRPC request above
