@@ -87,6 +87,13 @@ pub(crate) fn keep_alive_header(interval: Duration) -> HeaderValue {
 /// the client sends the value 2, it also has an OK status with the number of handled messages.
 pub(crate) const FAILURES: &str = "gorums-failures";
 
+/// The trailer with which a server stops a stream of one-way messages that `admit` has refused. It
+/// carries the number of messages before the refused one. The others have not reached a handler.
+pub(crate) const STOPPED_AFTER: &str = "gorums-stopped-after";
+
+/// The response header that announces support for [`STOPPED_AFTER`].
+pub(crate) const ANNOUNCES_STOP: &str = "gorums-announces-stop";
+
 /// The messages with which a draining stream rejects requests. Neither indicates a fault.
 pub(crate) const SHUTTING_DOWN: &str = "the server is shutting down";
 pub(crate) const CLOSED_AFTER_GOAWAY: &str = "the stream was closed after a GOAWAY";

@@ -17,7 +17,7 @@ use super::response::{replies, reply};
 use crate::client::node_state::NodeInfo;
 use crate::client::options::ManagerOptions;
 use crate::net::channel::Channels;
-use crate::rpc::status::{is_about_credentials, normalise};
+use crate::rpc::status::normalise;
 use crate::rpc::{AnyMessage, Deadline, Envelope, SendNotifier};
 use crate::util::Mutex;
 use crate::wire::{CallId, Capacity, FAILURES, GrpcFrame, Queue, RpcStatus};
@@ -228,11 +228,8 @@ impl StreamTask {
         while let Some((head, body)) = resender.next_rpc(settled) {
             end = self.answer(channels, &head, body).await;
 
-            // A node that has sent receipts sends the last one before such a refusal, so it has not
-            // handled the unsettled messages. Without a receipt, the credentials were never valid.
-            let is_refused = end.as_ref().is_err_and(is_about_credentials);
             let mut progress = progress.lock();
-            if !is_refused || !progress.has_receipt() {
+            if !end.as_ref().is_err_and(|end| progress.allows_resend(end)) {
                 break;
             }
 
@@ -261,6 +258,7 @@ impl StreamTask {
         }
 
         resender.raise_limit();
+        progress.lock().record_response(response.headers());
         let mut reports = replies(response, head).await?;
         while let Some(report) = reports.message().await? {
             let status = RpcStatus::decode_status(&report).map_err(|_| invalid_report())?;

@@ -1,9 +1,11 @@
 //! The node's reports on the messages of a streaming multicast.
 
+use http::HeaderMap;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use crate::wire::RECEIPT_DELAY;
+use crate::rpc::status::is_about_credentials;
+use crate::wire::{ANNOUNCES_STOP, RECEIPT_DELAY, STOPPED_AFTER};
 
 /// The progress of one message stream, according to the node's failures and receipts.
 #[derive(Debug, Default)]
@@ -11,6 +13,8 @@ pub(super) struct Progress {
     /// The messages that the stream's earlier RPCs have settled. The other fields are about the
     /// current one.
     settled_earlier: usize,
+    /// Whether the node has responded with [`ANNOUNCES_STOP`].
+    announces_stop: bool,
     handled: usize,
     failed: usize,
     /// The code of the latest report.
@@ -21,6 +25,10 @@ pub(super) struct Progress {
 }
 
 impl Progress {
+    pub(super) fn record_response(&mut self, headers: &HeaderMap) {
+        self.announces_stop = headers.contains_key(ANNOUNCES_STOP);
+    }
+
     /// Records a report on a stream that has `sent` that many messages. Returns the number of
     /// [settled](Self::settled) ones.
     ///
@@ -54,9 +62,19 @@ impl Progress {
         };
     }
 
-    /// Returns whether the node has handled a message of the current RPC.
-    pub(super) fn has_receipt(&self) -> bool {
-        self.handled > 0
+    /// Returns whether another RPC may send the unsettled messages after this one's `end`. The node
+    /// must not have handled any of them. It must also have admitted an earlier message, or else
+    /// the next RPC would repeat this one.
+    pub(super) fn allows_resend(&self, end: &Status) -> bool {
+        // An older node sends its last receipt before a refusal, but cannot mark that as its own.
+        if !self.announces_stop {
+            return self.handled > 0 && is_about_credentials(end);
+        }
+
+        // The numbers differ if a proxy has dropped a report.
+        let reported = self.handled + self.failed;
+        let stopped_after = end.metadata().get(STOPPED_AFTER);
+        reported > 0 && stopped_after.is_some_and(|count| *count == reported.to_string())
     }
 
     fn check_credentials(&mut self, code: Code) {

@@ -30,7 +30,7 @@ use crate::server::handler::{
 };
 use crate::server::peer::address;
 use crate::server::request::{Assembler, CallMemory, ReadAhead, RequestStream};
-use crate::wire::{FAILURES, MAX_SMALL_REPLY_BYTES, ReplySize, RpcStatus};
+use crate::wire::{ANNOUNCES_STOP, FAILURES, MAX_SMALL_REPLY_BYTES, ReplySize, RpcStatus};
 
 /// Handler of a method with one reply. `I` is the encoded request, or a request stream.
 type WithReply<I> = Arc<dyn Fn(Context, I, Option<&Interceptors>) -> HandlerFuture + Send + Sync>;
@@ -150,9 +150,9 @@ impl PlainHandler {
                 let reporting = Self::reporting_failures(handle, options.timeout.take(), shared);
                 let response = reporting.answer(method, reply_size, request, options, shared);
                 Box::pin(response.map(|mut response| {
-                    response
-                        .headers_mut()
-                        .insert(FAILURES, HeaderValue::from_static("1"));
+                    let headers = response.headers_mut();
+                    headers.insert(FAILURES, HeaderValue::from_static("1"));
+                    headers.insert(ANNOUNCES_STOP, HeaderValue::from_static("1"));
                     response
                 }))
             }

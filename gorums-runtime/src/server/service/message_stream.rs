@@ -9,7 +9,7 @@ use futures::future::{Either, OptionFuture, join, pending, select};
 use futures::{FutureExt, TryFutureExt, TryStreamExt};
 use tonic::Status;
 
-use crate::rpc::status::{is_about_credentials, never_ok};
+use crate::rpc::status::{is_about_credentials, never_ok, sendable};
 use crate::rpc::{AnyMessage, Deadline, DeadlineTimer};
 use crate::server::handler::{
     AnyHandler, Context, HandlerFuture, HandlerTimeout, Interceptors, Rejection, ReplySink,
@@ -17,7 +17,7 @@ use crate::server::handler::{
 };
 use crate::server::request::RequestStream;
 use crate::util::delayable;
-use crate::wire::{FAILURES, Payload, RECEIPT_DELAY, RpcStatus};
+use crate::wire::{FAILURES, Payload, RECEIPT_DELAY, RpcStatus, STOPPED_AFTER};
 
 /// The value of the [`FAILURES`] header with which a client asks for receipts too.
 const FAILURES_AND_RECEIPTS: &str = "2";
@@ -60,9 +60,8 @@ impl MessageStream {
         reports: &mut Reports,
     ) -> Result<(), Status> {
         let mut messages = requests.encoded();
-        let mut is_empty = true;
+        let mut taken: u64 = 0;
         while let Some(message) = reports.during(messages.try_next()).await? {
-            is_empty = false;
             self.context.identify_again();
             let context = match self.timeout {
                 Some(timeout) => self.context.for_message(timeout),
@@ -76,17 +75,25 @@ impl MessageStream {
                 }
                 // The later messages have the same credentials, so the client needs a new stream.
                 Err(rejection) if is_about_credentials(&rejection.status) => {
-                    return Err(self.refuse(rejection).await);
+                    // Shortening a large status drops its metadata, so the trailer comes second.
+                    let mut refusal = sendable(self.refuse(rejection).await);
+                    if reports.wants_receipts {
+                        refusal.metadata_mut().insert(STOPPED_AFTER, taken.into());
+                    }
+                    return Err(refusal);
                 }
                 Err(rejection) => Err(rejection),
             };
             drop(message);
 
             self.handle(context, request, reports).await;
+            taken += 1;
         }
 
         // An empty stream must not tell an unauthorized caller that it has succeeded.
-        if is_empty && let Err(rejection) = self.admit(&self.context) {
+        if taken == 0
+            && let Err(rejection) = self.admit(&self.context)
+        {
             return Err(self.refuse(rejection).await);
         }
         Ok(())
