@@ -72,12 +72,14 @@ impl MessageStream {
     /// Takes note of the `head` of the next message. Only a new stream can carry new metadata, such
     /// as a fresh token, so this one closes if that delays no message that it could deliver.
     fn offer(&self, head: &Arc<RequestHead>) {
-        if !head.has_header_names_of(&self.head) {
+        // The running head is read second, because it can change until the stream has settled.
+        let is_replaceable = self.is_settled() || self.progress.lock().has_stale_credentials();
+        let running = self.resender.running_head();
+        if !head.has_header_names_of(&running) {
             return;
         }
 
-        let is_replaceable = || self.is_settled() || self.progress.lock().has_stale_credentials();
-        if !head.has_same_headers(&self.head) && is_replaceable() {
+        if is_replaceable && !head.has_same_headers(&running) {
             self.queue.close();
         } else {
             let (sent, queued) = self.queue.one_way();

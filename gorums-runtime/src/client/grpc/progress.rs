@@ -100,10 +100,11 @@ impl Progress {
         self.settled_earlier + self.handled + self.failed
     }
 
-    /// Returns whether the node has reported on all `messages`. Without a report, the stream may
-    /// still be waiting for its predecessor.
+    /// Returns whether the node has reported on all `messages`. Until the node has answered, the
+    /// stream may still be waiting for its predecessor.
     pub(super) fn has_settled(&self, messages: usize) -> bool {
-        self.settled() == messages && self.last_code.is_some()
+        let has_answered = self.announces_stop || self.last_code.is_some();
+        has_answered && self.settled() == messages
     }
 
     /// Returns whether the latest report is a timeout, which does not end its handler.

@@ -36,6 +36,8 @@ debug_fields!(Resender, |_| {});
 struct State {
     queue: QueueBody<Queue>,
     log: Log<Arc<RequestHead>>,
+    /// The head of the running RPC.
+    running: Arc<RequestHead>,
     /// The number of the only body that may read the queue.
     current: u64,
     /// The waker of that body.
@@ -47,10 +49,16 @@ impl Resender {
     pub(super) fn new(queue: &Arc<Queue>, head: Arc<RequestHead>) -> Self {
         Self(Arc::new(Mutex::new(State {
             queue: QueueBody::new(Arc::clone(queue), queue.stream()),
+            running: Arc::clone(&head),
             log: Log::new(head, MAX_INITIAL_COPY),
             current: 0,
             reader: None,
         })))
+    }
+
+    /// Returns the head of the running RPC.
+    pub(super) fn running_head(&self) -> Arc<RequestHead> {
+        Arc::clone(&self.0.lock().running)
     }
 
     /// Records the `head` of a message that at most `position` others precede.
@@ -74,6 +82,7 @@ impl Resender {
         let mut state = self.0.lock();
         let (head, unsettled) = state.log.messages_from(settled)?;
 
+        state.running = Arc::clone(&head);
         state.current += 1;
         if let Some(reader) = state.reader.take() {
             reader.wake();
