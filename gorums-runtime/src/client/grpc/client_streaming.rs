@@ -79,7 +79,7 @@ impl MessageStream {
             return;
         }
 
-        if is_replaceable && !head.has_same_headers(&running) {
+        if is_replaceable && *head != running {
             self.queue.close();
         } else {
             let (sent, queued) = self.queue.one_way();

@@ -14,17 +14,24 @@ use tonic::body::Body;
 use super::headers::RequestHead;
 use crate::rpc::{PREFIX_BYTES, decode_prefix};
 use crate::util::{Mutex, debug_fields};
-use crate::wire::{Capacity, MessageSource, Queue, QueueBody};
+use crate::wire::{MessageSource, Queue, QueueBody};
 
-/// The limit on a stream's copy of its messages. It exceeds a server's default backlog and window.
-const MAX_COPY: Capacity = Capacity {
-    messages: 65_536,
+/// A limit on a stream's copy of its messages.
+#[derive(Clone, Copy)]
+struct Limit {
+    head_changes: usize,
+    bytes: usize,
+}
+
+/// The limit for a node that reports. Its bytes exceed a server's default backlog and window.
+const MAX_COPY: Limit = Limit {
+    head_changes: 65_536,
     bytes: 96 * 1024 * 1024,
 };
 
 /// The limit until the node has said that it reports on messages. Other servers never do.
-const MAX_INITIAL_COPY: Capacity = Capacity {
-    messages: 4096,
+const MAX_INITIAL_COPY: Limit = Limit {
+    head_changes: 4096,
     bytes: 1024 * 1024,
 };
 
@@ -128,6 +135,7 @@ impl http_body::Body for ResendBody {
 
         let messages = messages.into_bytes();
         state.log.append(&messages);
+        state.log.enforce_limit();
         Poll::Ready(Some(Ok(Frame::data(messages))))
     }
 }
@@ -135,20 +143,20 @@ impl http_body::Body for ResendBody {
 /// A copy of the latest sent messages, and their heads `H`. A message's position is the number of
 /// messages that were sent before it.
 struct Log<H> {
-    limit: Capacity,
+    limit: Limit,
     /// The messages at the positions `start..end`.
     copy: BytesMut,
     start: usize,
     end: usize,
     /// The head of the message at `start`, or of an earlier one.
     head: H,
-    /// The heads of later messages, by position. A position is too high if an earlier message was
+    /// The later changes of the head, by position. A position is too high if an earlier message was
     /// cancelled. So a message never gets the head of a later one, which may be another user's.
     later_heads: VecDeque<(usize, H)>,
 }
 
-impl<H: Clone> Log<H> {
-    fn new(head: H, limit: Capacity) -> Self {
+impl<H: Clone + PartialEq> Log<H> {
+    fn new(head: H, limit: Limit) -> Self {
         Self {
             limit,
             copy: BytesMut::new(),
@@ -166,22 +174,35 @@ impl<H: Clone> Log<H> {
         {
             self.later_heads.pop_back();
         }
-        self.later_heads.push_back((position, head));
+
+        if head != *self.latest_head() {
+            self.later_heads.push_back((position, head));
+        }
     }
 
-    /// Appends whole `messages`. At the limit, the log starts again after them.
+    fn latest_head(&self) -> &H {
+        self.later_heads.back().map_or(&self.head, |(_, head)| head)
+    }
+
+    /// Appends whole `messages`, even beyond the limit.
     fn append(&mut self, messages: &[u8]) {
         let mut rest = messages;
         while let Some((_, len)) = decode_prefix(rest) {
             rest = &rest[PREFIX_BYTES + len..];
             self.end += 1;
         }
+        self.copy.extend_from_slice(messages);
+    }
 
-        let count = self.end - self.start;
-        let bytes = self.copy.len() + messages.len();
-        if count <= self.limit.messages && bytes <= self.limit.bytes {
-            self.copy.extend_from_slice(messages);
-        } else {
+    fn exceeds_limit(&self) -> bool {
+        let is_sent = |(position, _): &(usize, H)| *position < self.end;
+        let head_changes = self.later_heads.partition_point(is_sent);
+        head_changes > self.limit.head_changes || self.copy.len() > self.limit.bytes
+    }
+
+    /// Discards the copy if it exceeds the limit. The log starts again with the next message.
+    fn enforce_limit(&mut self) {
+        if self.exceeds_limit() {
             self.discard_before(self.end);
         }
     }
@@ -219,8 +240,8 @@ mod tests {
     use super::*;
     use crate::rpc::encode_prefix;
 
-    const LIMIT: Capacity = Capacity {
-        messages: 8,
+    const LIMIT: Limit = Limit {
+        head_changes: 3,
         bytes: 300,
     };
 
@@ -229,12 +250,12 @@ mod tests {
         [&encode_prefix(false, len)[..], &vec![id as u8; len]].concat()
     }
 
-    /// The head of each message is its id.
     #[test]
     fn log_returns_all_unsettled_messages_or_none_and_never_a_later_head() {
         for seed in 0..100 {
             let mut random = fastrand::Rng::with_seed(seed);
             let cancels = seed % 2 == 1;
+            let head_of = |id: usize| id / (1 + seed as usize % 7);
             let mut log = Log::new(0, LIMIT);
 
             let mut queued = VecDeque::new();
@@ -246,18 +267,28 @@ mod tests {
             for id in 0..300 {
                 match random.u8(..7) {
                     0..3 => {
-                        log.add_head(sent.len() + queued.len(), id);
+                        log.add_head(sent.len() + queued.len(), head_of(id));
                         queued.push_back(id);
                     }
                     3 if cancels => _ = queued.remove(random.usize(..=queued.len())),
                     3..6 => {
                         let batch = Vec::from_iter(queued.drain(..random.usize(..=queued.len())));
                         log.append(&Vec::from_iter(batch.iter().copied().flat_map(message)));
+                        log.enforce_limit();
                         sent.extend(batch);
 
                         let kept = &sent[kept_from.max(settled)..];
                         let bytes = kept.iter().copied().flat_map(message).count();
-                        if kept.len() > LIMIT.messages || bytes > LIMIT.bytes {
+                        let runs = kept.chunk_by(|a, b| head_of(*a) == head_of(*b)).count();
+                        let exceeds = runs > LIMIT.head_changes + 1 || bytes > LIMIT.bytes;
+                        // A cancelled message may add a change of head, or delay one.
+                        let is_discarded = log.start == sent.len() && !kept.is_empty();
+                        assert!(
+                            cancels || is_discarded == exceeds || runs == LIMIT.head_changes + 1,
+                            "seed {seed}"
+                        );
+                        assert!(log.copy.len() <= LIMIT.bytes, "seed {seed}");
+                        if is_discarded {
                             kept_from = sent.len();
                         }
                     }
@@ -272,7 +303,8 @@ mod tests {
                     let expected =
                         Vec::from_iter(sent[settled..].iter().copied().flat_map(message));
                     assert_eq!(bytes, expected, "seed {seed}");
-                    assert!(head == first || (cancels && head < first), "seed {seed}");
+                    let own = head_of(first);
+                    assert!(head == own || (cancels && head < own), "seed {seed}");
                 }
             }
         }
