@@ -71,20 +71,19 @@ impl MessageStream {
 
     /// Takes note of the `head` of the next message. Only a new stream can carry new metadata, such
     /// as a fresh token, so this one closes if that delays no message that it could deliver.
-    fn offer(&self, head: &Arc<RequestHead>) {
-        // The running head is read second, because it can change until the stream has settled.
+    /// It then returns the head for its successor.
+    fn offer(&self, head: &Arc<RequestHead>) -> Option<Arc<RequestHead>> {
+        // This comes first, because the running RPC can change until the stream has settled.
         let is_replaceable = self.is_settled() || self.progress.lock().has_stale_credentials();
-        let running = self.resender.running_head();
-        if !head.has_header_names_of(&running) {
-            return;
+
+        let (sent, queued) = self.queue.one_way();
+        let new_head = self.resender.add_head(sent + queued, head)?;
+        if !is_replaceable || self.ended.is_cancelled() {
+            return None;
         }
 
-        if is_replaceable && *head != running {
-            self.queue.close();
-        } else {
-            let (sent, queued) = self.queue.one_way();
-            self.resender.add_head(sent + queued, Arc::clone(head));
-        }
+        self.queue.close();
+        Some(new_head)
     }
 }
 
@@ -106,7 +105,7 @@ impl MessageStreams {
     /// necessary. Returns its queue, and whether the queue had capacity.
     pub(super) fn send(
         &self,
-        head: Arc<RequestHead>,
+        mut head: Arc<RequestHead>,
         frame: &GrpcFrame,
         call_id: CallId,
         notifier: SendNotifier,
@@ -118,7 +117,7 @@ impl MessageStreams {
             .rposition(|stream| stream.head.has_same_handler(&head))
         {
             let stream = &streams[index];
-            stream.offer(&head);
+            head = stream.offer(&head).unwrap_or(head);
             if let Some(had_capacity) = stream.queue.push_one_way(frame, call_id, notifier.clone())
             {
                 let queue = Arc::clone(&stream.queue);

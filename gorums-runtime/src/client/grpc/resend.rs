@@ -63,14 +63,17 @@ impl Resender {
         })))
     }
 
-    /// Returns the head of the running RPC.
-    pub(super) fn running_head(&self) -> Arc<RequestHead> {
-        Arc::clone(&self.0.lock().running)
-    }
-
-    /// Records the `head` of a message that at most `position` others precede.
-    pub(super) fn add_head(&self, position: usize, head: Arc<RequestHead>) {
-        self.0.lock().log.add_head(position, head);
+    /// Records the `head` of a message that at most `position` others precede. Returns the head
+    /// that the message needs, unless the running RPC has it.
+    pub(super) fn add_head(
+        &self,
+        position: usize,
+        head: &Arc<RequestHead>,
+    ) -> Option<Arc<RequestHead>> {
+        let State { log, running, .. } = &mut *self.0.lock();
+        let head = head.on_stream(running, log.latest_head());
+        log.add_head(position, Arc::clone(&head));
+        (head != *running).then_some(head)
     }
 
     /// Lets the copy grow, because the node reports on messages.
