@@ -1,5 +1,7 @@
 //! Client-streaming RPCs to one node.
 
+use std::future::poll_fn;
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -125,7 +127,10 @@ impl MessageStreams {
                 return Ok((queue, had_capacity));
             }
             // That stream is closed, so a new one must follow it.
-            previous = (!stream.is_idle()).then(|| stream.ended.clone());
+            previous = (!stream.is_idle()).then(|| Predecessor {
+                ended: stream.ended.clone(),
+                has_late_handler: stream.is_settled(),
+            });
         }
 
         streams.retain(|stream| !stream.ended.is_cancelled());
@@ -192,6 +197,13 @@ impl Drop for MessageStreams {
     }
 }
 
+/// The previous stream to the same handler, whose messages come first.
+struct Predecessor {
+    ended: CancellationToken,
+    /// Whether only a handler that has exceeded its timeout keeps the stream from ending.
+    has_late_handler: bool,
+}
+
 /// The task that runs one stream. The stream ends with it, even if the manager closes or the node
 /// is removed.
 struct StreamTask {
@@ -202,10 +214,10 @@ struct StreamTask {
 
 impl StreamTask {
     /// Sends the queued messages, and reports how the stream ends. To keep the messages in order,
-    /// it first waits for the end of the `previous` stream to the same handler.
-    async fn run(self, channels: Channels, previous: Option<CancellationToken>) {
+    /// it first waits for the end of the `previous` stream.
+    async fn run(self, channels: Channels, previous: Option<Predecessor>) {
         if let Some(previous) = previous {
-            previous.cancelled().await;
+            self.wait_for(previous).await;
         }
 
         match self.send_all(&channels).await {
@@ -215,6 +227,19 @@ impl StreamTask {
             )),
             Err(status) => self.fail(normalise(status, Deadline::none())),
         }
+    }
+
+    /// Waits until the `previous` stream has ended. The node would have buffered the messages
+    /// behind a late handler, so the copy does that instead: in the queue, they could expire.
+    async fn wait_for(&self, previous: Predecessor) {
+        let mut ended = pin!(previous.ended.cancelled());
+        poll_fn(|cx| {
+            if previous.has_late_handler {
+                self.stream.resender.take_queued(cx);
+            }
+            ended.as_mut().poll(cx)
+        })
+        .await;
     }
 
     /// Sends the messages in one RPC, and in a further one whenever the credentials of the previous

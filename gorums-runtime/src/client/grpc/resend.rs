@@ -81,6 +81,17 @@ impl Resender {
         self.0.lock().log.limit = MAX_COPY;
     }
 
+    /// Moves queued messages to the copy before the first RPC, until the copy is full.
+    pub(super) fn take_queued(&self, cx: &mut Context<'_>) {
+        let State { queue, log, .. } = &mut *self.0.lock();
+        log.limit = MAX_COPY;
+        while !log.exceeds_limit()
+            && let Poll::Ready(Some(messages)) = queue.poll_messages(cx)
+        {
+            log.append(&messages.into_bytes());
+        }
+    }
+
     /// Discards the stream's first `total` messages.
     pub(super) fn settle(&self, total: usize) {
         self.0.lock().log.discard_before(total);
