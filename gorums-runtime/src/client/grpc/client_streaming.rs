@@ -3,10 +3,11 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::body::Body;
 use tonic::client::GrpcService;
@@ -30,6 +31,10 @@ const MAX_OPEN_STREAMS: usize = 64;
 
 /// The limit on all streams, including closed ones that the node has not answered yet.
 const MAX_STREAMS: usize = 4096;
+
+/// The time for which a stream keeps its copy without a response. A gorums-rs server responds at
+/// once, and other servers usually at the end of the stream.
+const RESPONSE_WAIT: Duration = Duration::from_secs(30);
 
 /// The message streams to one node. Dropping it closes them; they still send their queued messages.
 #[derive(Debug)]
@@ -278,12 +283,22 @@ impl StreamTask {
             progress,
             ..
         } = &*self.stream;
-        let (response, _) = head.send(channels, body).await?;
-        if !response.headers().contains_key(FAILURES) {
+
+        let mut sending = pin!(head.send(channels, body));
+        let (response, _) = match timeout(RESPONSE_WAIT, &mut sending).await {
+            Ok(response) => response?,
+            Err(_) => {
+                resender.set_reporting(false);
+                sending.await?
+            }
+        };
+
+        let is_reporting = response.headers().contains_key(FAILURES);
+        resender.set_reporting(is_reporting);
+        if !is_reporting {
             return reply(response, head).await.map(drop);
         }
 
-        resender.raise_limit();
         progress.lock().record_response(response.headers());
         let mut reports = replies(response, head).await?;
         while let Some(report) = reports.message().await? {

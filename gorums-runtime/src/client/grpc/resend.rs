@@ -35,6 +35,12 @@ const MAX_INITIAL_COPY: Limit = Limit {
     bytes: 1024 * 1024,
 };
 
+/// The limit for a node that does not report, to which no message is sent again.
+const NO_COPY: Limit = Limit {
+    head_changes: 0,
+    bytes: 0,
+};
+
 /// The source of the RPCs of one message stream.
 pub(super) struct Resender(Arc<Mutex<State>>);
 
@@ -76,9 +82,11 @@ impl Resender {
         (head != *running).then_some(head)
     }
 
-    /// Lets the copy grow, because the node reports on messages.
-    pub(super) fn raise_limit(&self) {
-        self.0.lock().log.limit = MAX_COPY;
+    /// Lets the copy grow if the node reports on messages. Otherwise keeps no copy.
+    pub(super) fn set_reporting(&self, is_reporting: bool) {
+        let log = &mut self.0.lock().log;
+        log.limit = if is_reporting { MAX_COPY } else { NO_COPY };
+        log.enforce_limit();
     }
 
     /// Moves queued messages to the copy before the first RPC, until the copy is full.
