@@ -86,17 +86,19 @@ impl Resender {
     pub(super) fn set_reporting(&self, is_reporting: bool) {
         let log = &mut self.0.lock().log;
         log.limit = if is_reporting { MAX_COPY } else { NO_COPY };
-        log.enforce_limit();
+        if log.exceeds_limit(0) {
+            log.discard_before(log.end);
+        }
     }
 
     /// Moves queued messages to the copy before the first RPC, until the copy is full.
     pub(super) fn take_queued(&self, cx: &mut Context<'_>) {
         let State { queue, log, .. } = &mut *self.0.lock();
         log.limit = MAX_COPY;
-        while !log.exceeds_limit()
+        while !log.exceeds_limit(0)
             && let Poll::Ready(Some(messages)) = queue.poll_messages(cx)
         {
-            log.append(&messages.into_bytes());
+            log.append_unsent(&messages.into_bytes());
         }
     }
 
@@ -157,7 +159,6 @@ impl http_body::Body for ResendBody {
 
         let messages = messages.into_bytes();
         state.log.append(&messages);
-        state.log.enforce_limit();
         Poll::Ready(Some(Ok(Frame::data(messages))))
     }
 }
@@ -206,27 +207,26 @@ impl<H: Clone + PartialEq> Log<H> {
         self.later_heads.back().map_or(&self.head, |(_, head)| head)
     }
 
-    /// Appends whole `messages`, even beyond the limit.
+    /// Appends whole `messages`. At the limit, the log starts again after them.
     fn append(&mut self, messages: &[u8]) {
-        let mut rest = messages;
-        while let Some((_, len)) = decode_prefix(rest) {
-            rest = &rest[PREFIX_BYTES + len..];
-            self.end += 1;
+        self.end += count(messages);
+        if self.exceeds_limit(messages.len()) {
+            self.discard_before(self.end);
+        } else {
+            self.copy.extend_from_slice(messages);
         }
+    }
+
+    /// Appends whole `messages` even beyond the limit, because they have no other copy.
+    fn append_unsent(&mut self, messages: &[u8]) {
+        self.end += count(messages);
         self.copy.extend_from_slice(messages);
     }
 
-    fn exceeds_limit(&self) -> bool {
+    fn exceeds_limit(&self, added_bytes: usize) -> bool {
         let is_sent = |(position, _): &(usize, H)| *position < self.end;
         let head_changes = self.later_heads.partition_point(is_sent);
-        head_changes > self.limit.head_changes || self.copy.len() > self.limit.bytes
-    }
-
-    /// Discards the copy if it exceeds the limit. The log starts again with the next message.
-    fn enforce_limit(&mut self) {
-        if self.exceeds_limit() {
-            self.discard_before(self.end);
-        }
+        head_changes > self.limit.head_changes || self.copy.len() + added_bytes > self.limit.bytes
     }
 
     fn discard_before(&mut self, position: usize) {
@@ -255,6 +255,16 @@ impl<H: Clone + PartialEq> Log<H> {
         self.discard_before(position);
         (self.start == position).then(|| (self.head.clone(), Bytes::copy_from_slice(&self.copy)))
     }
+}
+
+/// Returns the number of whole `messages`.
+fn count(mut messages: &[u8]) -> usize {
+    let mut count = 0;
+    while let Some((_, len)) = decode_prefix(messages) {
+        messages = &messages[PREFIX_BYTES + len..];
+        count += 1;
+    }
+    count
 }
 
 #[cfg(test)]
@@ -296,7 +306,6 @@ mod tests {
                     3..6 => {
                         let batch = Vec::from_iter(queued.drain(..random.usize(..=queued.len())));
                         log.append(&Vec::from_iter(batch.iter().copied().flat_map(message)));
-                        log.enforce_limit();
                         sent.extend(batch);
 
                         let kept = &sent[kept_from.max(settled)..];
@@ -305,11 +314,8 @@ mod tests {
                         let exceeds = runs > LIMIT.head_changes + 1 || bytes > LIMIT.bytes;
                         // A cancelled message may add a change of head, or delay one.
                         let is_discarded = log.start == sent.len() && !kept.is_empty();
-                        assert!(
-                            cancels || is_discarded == exceeds || runs == LIMIT.head_changes + 1,
-                            "seed {seed}"
-                        );
-                        assert!(log.copy.len() <= LIMIT.bytes, "seed {seed}");
+                        assert!(cancels || is_discarded == exceeds, "seed {seed}");
+                        assert!(!log.exceeds_limit(0), "seed {seed}");
                         if is_discarded {
                             kept_from = sent.len();
                         }
