@@ -8,3 +8,4 @@ mod many_messages;
 mod message_streams;
 mod multicast_stream;
 mod receipts;
+mod resending;

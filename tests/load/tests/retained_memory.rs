@@ -15,8 +15,10 @@ use tests::feed::{Feed, Reader, query};
 use tests::generated::courier::courier_gorums::CourierNode;
 use tests::generated::courier::{Parcel, Task};
 use tests::generated::feed::Query;
+use tests::golden::one_way::{self, one_way_gorums::OneWayConfiguration};
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
+use tests::stream_replica::{self, Behaviour};
 use tests::transfer::Fixture;
 use tests::wire::{Entry, StreamMessage};
 use tests::{MS, SECOND, on_both, settle};
@@ -268,4 +270,30 @@ fn cancelled_small_requests_do_not_pile_up_at_a_client() {
             assert!(kept < 20 * MIB, "{obstacle:?}: {kept} bytes are kept");
         });
     }
+}
+
+#[test]
+fn idle_client_of_tonic_servers_keeps_no_copies_of_its_messages() {
+    run_serially(async {
+        const NODES: u8 = 8;
+        let mut cluster = stream_replica::Cluster::start(vec![Behaviour::Read; NODES.into()]);
+        let manager = cluster.network.manager(NODES).connect().await;
+        let manager = manager.expect("a manager");
+        let service = OneWayConfiguration::new(manager.configuration());
+        let before = MEMORY.current_usage();
+
+        // The second burst follows the wait for the response headers.
+        for _ in 0..2 {
+            for _ in 0..100 {
+                let text = "x".repeat(8000);
+                let sent = service.append_in_order(one_way::Entry { text }).await;
+                sent.expect("sent");
+            }
+            sleep(60 * SECOND).await;
+            assert_eq!(cluster.arrived().len(), 100 * usize::from(NODES));
+
+            let kept = MEMORY.current_usage().saturating_sub(before);
+            assert!(kept < 3 * MIB, "{kept} bytes are kept");
+        }
+    });
 }
