@@ -29,12 +29,13 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 /// Over plain gRPC, all multicasts of a client-streaming method to one
 /// [group](crate::CallOptions::group) share one ordered stream per node. The first multicast opens
 /// the stream, which stays open while it is among the node's 64 most recently used. As a result,
-/// the replica sees only the metadata of that first multicast, and no deadline. The deadline and
-/// the limit apply only until the transport accepts a request.
+/// the replica sees the metadata of that first multicast until a new stream takes over, and no
+/// deadline. The deadline and the limit apply only until the transport accepts a request.
 ///
 /// The stream ends when the connection fails or the replica responds. Requests that were sent but
-/// not yet handled are then lost, and queued requests fail. Nothing is retried; the next multicast
-/// opens a new stream. The node's [`last_error`](Node::last_error) reports why the stream ended.
+/// not yet handled are then lost, and queued requests fail. They are sent again only if the
+/// server's `admit` has stopped the stream for its credentials. The next multicast opens a new
+/// stream. The node's [`last_error`](Node::last_error) reports why the stream ended.
 ///
 /// An oversized message fails the messages behind it, and an open stream makes the server's
 /// shutdown last its whole grace period, as an exception to the
