@@ -180,6 +180,11 @@ fn small_replies_on_a_slow_link_keep_no_buffer_each() {
     });
 }
 
+type Configure = fn(ManagerBuilder) -> ManagerBuilder;
+
+/// A call that returns whether it has succeeded.
+type Call = fn(&CourierNode, Parcel) -> BoxFuture<'static, bool>;
+
 /// A reason for which a node takes no requests.
 #[derive(Clone, Copy, Debug)]
 enum Obstacle {
@@ -191,8 +196,8 @@ enum Obstacle {
 /// stays in use. Checks that the node then recovers, without handling those calls.
 async fn kept_by_cancelled_calls(
     obstacle: Obstacle,
-    configure: fn(ManagerBuilder) -> ManagerBuilder,
-    call: fn(&CourierNode, Parcel) -> BoxFuture<'static, bool>,
+    configure: Configure,
+    call: Call,
     [bursts, calls, bytes]: [usize; 3],
 ) -> usize {
     let courier = Courier::default();
@@ -242,7 +247,7 @@ fn tonic_call(node: &CourierNode, request: Parcel) -> BoxFuture<'static, bool> {
 #[test]
 fn cancelled_large_requests_do_not_pile_up_at_a_client() {
     let with_tonic_channel = |builder: ManagerBuilder| builder.endpoint(|_, endpoint| endpoint);
-    let clients: [(&str, fn(_) -> _, fn(&_, _) -> _); 3] = [
+    let clients: [(&str, Configure, Call); 3] = [
         ("default", identity, generated_call),
         ("tonic's channel", with_tonic_channel, generated_call),
         ("tonic's client", identity, tonic_call),
