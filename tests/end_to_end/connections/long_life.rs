@@ -247,7 +247,7 @@ async fn aged_streams_have_a_limit_of_their_own() {
             watches.push(watch(&numbered).await.expect("a watch"));
             sleep(AGE_HOURS * HOUR + SECOND).await;
         }
-        let refusal = watch(&numbered).await.err().expect("one too many");
+        let refusal = watch(&numbered).await.expect_err("one too many");
         assert!(refusal.contains("StreamLimits::streams_per_"), "{refusal}");
 
         drop(watches.remove(0));
