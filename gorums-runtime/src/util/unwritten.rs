@@ -42,12 +42,6 @@ impl Unwritten {
         self.bytes.load(SeqCst)
     }
 
-    /// Returns whether HTTP/2 may have another chunk.
-    #[inline]
-    pub(crate) fn has_room(&self) -> bool {
-        self.bytes() <= MAX_UNWRITTEN_BYTES
-    }
-
     /// Returns `Ready` when HTTP/2 may have another chunk.
     #[inline]
     pub(crate) fn poll_room(&self, cx: &Context<'_>) -> Poll<()> {
