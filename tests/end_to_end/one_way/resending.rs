@@ -317,7 +317,7 @@ async fn messages_count_as_lost_if_a_proxy_drops_the_announced_trailer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn backlog_is_sent_again_however_large_the_refusal_is() {
+async fn backlog_is_sent_again_after_a_large_refusal() {
     let mut replica = Replica::new();
     let reason = "x".repeat(10_000).parse().unwrap();
     replica.refusal.metadata_mut().insert("reason", reason);
@@ -422,7 +422,8 @@ async fn tokens_are_renewed_while_other_headers_come_and_go() {
             }
             let mut headers = vec![("token", token)];
             for name in ["trace", "baggage"] {
-                if number == 0 || random.u8(..rarity) == 0 {
+                // Headers of the first message alone could be a token that is sent once.
+                if number < 2 || random.u8(..rarity) == 0 {
                     headers.push((name, number));
                 }
             }
@@ -464,6 +465,54 @@ async fn token_that_is_sent_only_when_it_changes_covers_the_later_messages() {
         replica.gate.open();
         client.confirm_all().await;
         assert_eq!(replica.numbers(), Vec::from_iter(0..5));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn token_of_the_first_message_alone_is_not_sent_again_with_a_trace_id() {
+    let replica = Replica::new();
+    let calls = Arc::new(AtomicU64::new(0));
+    let counted = Arc::clone(&calls);
+    let count = move |response| {
+        counted.fetch_add(1, Ordering::SeqCst);
+        response
+    };
+    let client = replica.client(count).await;
+
+    let first = client.with(&[("trace", 0), ("token", 1)]);
+    first.multicast_stream(request(0)).detach();
+    for number in 1..10 {
+        sleep(SECOND).await;
+        let service = client.with(&[("trace", number)]);
+        service.multicast_stream(request(number)).detach();
+    }
+
+    client.confirm_all().await;
+    assert_eq!(replica.numbers(), Vec::from_iter(0..10));
+    // A proxy checks the token of each new call, and the token may have expired by then.
+    assert_eq!(calls.load(Ordering::SeqCst), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn messages_with_expired_tokens_do_not_take_the_whole_backlog_with_them() {
+    for (expired, stall) in [(1, 100 * MS), (5, 2 * HANDLER_TIMEOUT), (40, 100 * MS)] {
+        let replica = Replica::new();
+        let client = replica.client(unchanged).await;
+        client.send(1, wish(0, Wish::Wait));
+        sleep(stall).await;
+        for number in 1..100 {
+            client.send(1 + number, request(number));
+        }
+        sleep(100 * MS).await;
+
+        let lost_before = client.lost();
+        replica.expire_tokens_below(2 + expired);
+        replica.gate.open();
+        sleep(200 * MS).await;
+
+        let lost = client.lost() - lost_before;
+        assert!((expired..2 * expired).contains(&lost), "{lost} are lost");
+        assert_eq!(replica.numbers()[1..], Vec::from_iter(1 + lost..100));
     }
 }
 

@@ -22,7 +22,7 @@ use crate::client::options::ManagerOptions;
 use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
 use crate::rpc::{AnyMessage, Deadline, Envelope, SendNotifier};
-use crate::util::Mutex;
+use crate::util::{Flag, Mutex};
 use crate::wire::{CallId, Capacity, FAILURES, GrpcFrame, Queue, RpcStatus};
 
 /// The number of streams kept open between calls. It stays below the 100 concurrent streams that
@@ -51,6 +51,9 @@ pub(crate) struct MessageStreams {
 struct MessageStream {
     /// The head of the first message.
     head: Arc<RequestHead>,
+    /// Set unless that head may have a token that is sent only once. A proxy would check such a
+    /// token again for a new stream, and might find it expired.
+    has_repeated_headers: Flag,
     queue: Arc<Queue>,
     resender: Resender,
     progress: Mutex<Progress>,
@@ -80,8 +83,13 @@ impl MessageStream {
     /// as a fresh token, so this one closes if that delays no message that it could deliver.
     /// It then returns the head for its successor.
     fn offer(&self, head: &Arc<RequestHead>) -> Option<Arc<RequestHead>> {
-        // This comes first, because the running RPC can change until the stream has settled.
-        let is_replaceable = self.is_settled() || self.progress.lock().has_stale_credentials();
+        if head.has_header_names_of(&self.head) {
+            self.has_repeated_headers.set();
+        }
+
+        // This precedes `add_head`, because the running RPC can change until the stream has settled.
+        let can_start_over = self.has_repeated_headers.is_set() && self.is_settled();
+        let is_replaceable = can_start_over || self.progress.lock().has_stale_credentials();
 
         let (sent, queued) = self.queue.one_way();
         let new_head = self.resender.add_head(sent + queued, head)?;
@@ -119,12 +127,16 @@ impl MessageStreams {
     ) -> Result<(Arc<Queue>, bool), Status> {
         let mut streams = self.streams.lock();
         let mut previous = None;
+        let has_repeated_headers = Flag::default();
         if let Some(index) = streams
             .iter()
             .rposition(|stream| stream.head.has_same_handler(&head))
         {
             let stream = &streams[index];
-            head = stream.offer(&head).unwrap_or(head);
+            if let Some(new_head) = stream.offer(&head) {
+                head = new_head;
+                has_repeated_headers.set();
+            }
             if let Some(had_capacity) = stream.queue.push_one_way(frame, call_id, notifier.clone())
             {
                 let queue = Arc::clone(&stream.queue);
@@ -153,6 +165,7 @@ impl MessageStreams {
         let stream = Arc::new(MessageStream {
             resender: Resender::new(&queue, Arc::clone(&head)),
             head,
+            has_repeated_headers,
             queue: Arc::clone(&queue),
             progress: Mutex::default(),
             ended: CancellationToken::new(),
@@ -254,18 +267,33 @@ impl StreamTask {
             resender, progress, ..
         } = &*self.stream;
         let mut settled = 0;
+        let mut heads_to_skip: usize = 1;
         let mut end = Ok(());
 
         while let Some((head, body)) = resender.next_rpc(settled) {
             end = self.answer(channels, &head, body).await;
 
-            let mut progress = progress.lock();
-            if !end.as_ref().is_err_and(|end| progress.allows_resend(end)) {
-                break;
-            }
+            let refusal = match &end {
+                Err(status) if progress.lock().has_stopped(status) => status,
+                _ => break,
+            };
 
-            progress.restart();
-            settled = progress.settled();
+            let reported = progress.lock().settled();
+            if reported > settled {
+                settled = reported;
+                heads_to_skip = 1;
+            } else {
+                // The node has refused a message with its own head. Doubling the step avoids a round
+                // trip for each message, if each has its own head.
+                let Some(next) = resender.position_after_heads(heads_to_skip) else {
+                    break;
+                };
+                self.info.record_loss(next - settled);
+                self.info.report_loss(next - settled, refusal);
+                settled = next;
+                heads_to_skip = heads_to_skip.saturating_mul(2);
+            }
+            progress.lock().restart(settled);
         }
         end
     }

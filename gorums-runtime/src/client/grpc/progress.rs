@@ -54,18 +54,16 @@ impl Progress {
         Ok(self.settled())
     }
 
-    /// Starts to count the reports of the stream's next RPC.
-    pub(super) fn restart(&mut self) {
+    /// Starts to count the reports of the stream's next RPC, which follows `settled` messages.
+    pub(super) fn restart(&mut self, settled: usize) {
         *self = Self {
-            settled_earlier: self.settled(),
+            settled_earlier: settled,
             ..Self::default()
         };
     }
 
-    /// Returns whether another RPC may send the unsettled messages after this one's `end`. The node
-    /// must not have handled any of them. It must also have admitted an earlier message, or else
-    /// the next RPC would repeat this one.
-    pub(super) fn allows_resend(&self, end: &Status) -> bool {
+    /// Returns whether the RPC's `end` shows that the node has handled no unsettled message.
+    pub(super) fn has_stopped(&self, end: &Status) -> bool {
         // An older node sends its last receipt before a refusal, but cannot mark that as its own.
         if !self.announces_stop {
             return self.handled > 0 && is_about_credentials(end);
@@ -74,7 +72,7 @@ impl Progress {
         // The numbers differ if a proxy has dropped a report.
         let reported = self.handled + self.failed;
         let stopped_after = end.metadata().get(STOPPED_AFTER);
-        reported > 0 && stopped_after.is_some_and(|count| *count == reported.to_string())
+        stopped_after.is_some_and(|count| *count == reported.to_string())
     }
 
     fn check_credentials(&mut self, code: Code) {

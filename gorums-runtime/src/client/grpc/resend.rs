@@ -102,6 +102,15 @@ impl Resender {
         }
     }
 
+    /// Returns the position of the sent message that follows `count` heads in the copy, or else of
+    /// the first one with the newest head. Returns `None` if the head does not change.
+    pub(super) fn position_after_heads(&self, count: usize) -> Option<usize> {
+        let log = &self.0.lock().log;
+        let changes = log.later_heads.iter().map(|(position, _)| *position);
+        let sent = changes.take_while(|position| *position < log.end);
+        sent.take(count).last()
+    }
+
     /// Discards the stream's first `total` messages.
     pub(super) fn settle(&self, total: usize) {
         self.0.lock().log.discard_before(total);
