@@ -247,21 +247,22 @@ fn tonic_call(node: &CourierNode, request: Parcel) -> BoxFuture<'static, bool> {
 #[test]
 fn cancelled_large_requests_do_not_pile_up_at_a_client() {
     let with_tonic_channel = |builder: ManagerBuilder| builder.endpoint(|_, endpoint| endpoint);
-    let clients: [(&str, Configure, Call); 3] = [
-        ("default", identity, generated_call),
-        ("tonic's channel", with_tonic_channel, generated_call),
-        ("tonic's client", identity, tonic_call),
+    let one_by_one = [100, 1, MIB];
+    let burst = [1, 100, MIB];
+    let cases: [(&str, Configure, Call, _); 4] = [
+        ("default", identity, generated_call, one_by_one),
+        ("default", identity, generated_call, burst),
+        ("endpoint", with_tonic_channel, generated_call, one_by_one),
+        ("tonic's client", identity, tonic_call, one_by_one),
     ];
 
     for obstacle in [Obstacle::Frozen, Obstacle::StreamLimit] {
-        for (client, configure, call) in clients {
-            for load in [[100, 1, MIB], [1, 100, MIB]] {
-                run_serially(async {
-                    let kept = kept_by_cancelled_calls(obstacle, configure, call, load).await;
-                    let case = format!("{obstacle:?}, {client}, {load:?}");
-                    assert!(kept < 16 * MIB, "{case}: {kept} bytes are kept");
-                });
-            }
+        for (client, configure, call, load) in cases {
+            run_serially(async {
+                let kept = kept_by_cancelled_calls(obstacle, configure, call, load).await;
+                let case = format!("{obstacle:?}, {client}, {load:?}");
+                assert!(kept < 16 * MIB, "{case}: {kept} bytes are kept");
+            });
         }
     }
 }

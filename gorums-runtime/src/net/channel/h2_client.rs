@@ -164,25 +164,27 @@ impl H2Client {
         frame: Bytes,
         notifier: Option<SendNotifier>,
     ) -> Result<http::Response<ResponseBody>, Status> {
-        if let Some(connection) = self.connected()
-            && !connection.unsent.is_congested()
-        {
-            return self.send(connection, request, frame, notifier).await;
-        }
+        let congested = match self.connected() {
+            Some(connection) if !connection.unsent.is_congested() => {
+                return self.send(connection, request, frame, notifier).await;
+            }
+            congested => congested,
+        };
 
         // Spawn a task, so that the request is sent after its wait even if the caller stops
         // polling.
         let client = self.clone();
         let mut sending = JoinSet::new();
         let send = async move {
-            let connection = client.ready().await?;
-            if connection.unsent.is_congested() {
-                client
-                    .send_in_turn(connection, request, frame, notifier)
-                    .await
-            } else {
-                client.send(connection, request, frame, notifier).await
-            }
+            let connection = match congested {
+                Some(connection) => connection,
+                None => match client.ready().await? {
+                    connection if connection.unsent.is_congested() => connection,
+                    connection => return client.send(connection, request, frame, notifier).await,
+                },
+            };
+            let sending = client.send_in_turn(connection, request, frame, notifier);
+            sending.await
         };
         sending.spawn_on(delayable(send), self.0.tasks.runtime());
 
@@ -228,6 +230,14 @@ impl H2Client {
             None => connection.unsent.admit_stream().await,
         };
 
+        // The request fails with its connection, like those inside h2. A retry could redial an
+        // address that the node has left.
+        if let Some(error) = connection.error()
+            && !error.is_go_away()
+        {
+            return Err(failed(error));
+        }
+
         let (response, body) = self.open(&mut connection, request)?;
         let mut stream = WaitingStream::new(body, permit);
         if let Some(notifier) = notifier {
@@ -272,10 +282,7 @@ impl H2Client {
         };
 
         let mut connection = connection.clone();
-        // Never pending, because a new clone has sent nothing.
-        let mut cx = Context::from_waker(Waker::noop());
-        let readiness = connection.requests.poll_ready(&mut cx);
-        if let Poll::Ready(Err(_)) = readiness {
+        if connection.error().is_some() {
             *state = ConnectionState::Idle;
             return None;
         }
@@ -320,6 +327,16 @@ impl H2Client {
 debug_fields!(H2Client, |client| (client.0.origin));
 
 impl Connection {
+    /// Returns the reason for which the connection takes no more requests, if any.
+    #[inline]
+    fn error(&mut self) -> Option<h2::Error> {
+        let mut cx = Context::from_waker(Waker::noop());
+        match self.requests.poll_ready(&mut cx) {
+            Poll::Ready(Err(error)) => Some(error),
+            _ => None,
+        }
+    }
+
     /// Completes `notifier` once the node's stream limit admits this handle's latest request.
     async fn notify_when_open(&mut self, notifier: SendNotifier) -> Result<(), Status> {
         let opened = poll_fn(|cx| self.requests.poll_ready(cx)).await;
