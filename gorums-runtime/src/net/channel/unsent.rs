@@ -19,9 +19,10 @@ const MAX_UNSENT_BYTES: usize = 8 * 1024 * 1024;
 /// The memory that h2 uses for a stream and its headers, roughly.
 const STREAM_BYTES: usize = 2 * 1024;
 
-/// The streams that may wait for a window on a congested connection. h2 serves them in order, so
-/// further requests lose no time by waiting outside.
-const MAX_WAITING_STREAMS: usize = 1024;
+/// The streams that may wait for a window on a congested connection. Further requests wait outside
+/// h2. This is a server's default stream limit, so a draining server misses no call that it could
+/// have accepted.
+const MAX_WAITING_STREAMS: usize = 4096;
 
 /// The requests that h2 holds for one connection.
 pub(super) struct Unsent {
