@@ -130,7 +130,8 @@ fn service_types(sources: &Sources, parameters: &Parameters) -> Vec<(String, Str
     }
     let packages = model::read(sources, parameters, &mut Problems::default());
     for service in packages.into_iter().flat_map(|it| it.services) {
-        let names = service.methods.iter().filter_map(|it| it.custom_message());
+        let methods = service.methods.iter();
+        let names = methods.filter_map(|method| method.custom_message());
         types.extend(names.map(|it| (service.full_name.clone(), it.to_owned())));
     }
     types

@@ -87,7 +87,7 @@ impl MessageStream {
             self.has_repeated_headers.set();
         }
 
-        // This precedes `add_head`, because the running RPC can change until the stream has settled.
+        // This precedes `add_head`, because the running RPC can change until the stream settles.
         let can_start_over = self.has_repeated_headers.is_set() && self.is_settled();
         let is_replaceable = can_start_over || self.progress.lock().has_stale_credentials();
 
@@ -283,8 +283,8 @@ impl StreamTask {
                 settled = reported;
                 heads_to_skip = 1;
             } else {
-                // The node has refused a message with its own head. Doubling the step avoids a round
-                // trip for each message, if each has its own head.
+                // The node has refused a message with its own head. Doubling the step avoids a
+                // round trip for each message, if each has its own head.
                 let Some(next) = resender.position_after_heads(heads_to_skip) else {
                     break;
                 };

@@ -99,8 +99,8 @@ impl WaitingStream {
 impl Drop for WaitingStream {
     fn drop(&mut self) {
         match &mut self.phase {
-            // h2 keeps the headers until the stream's turn. It then discards the data, which returns
-            // the permit. This fails if the stream has already ended.
+            // h2 keeps the headers until the stream's turn. It then discards the data, which
+            // returns the permit. This fails if the stream has already ended.
             Phase::Waiting(permit) => {
                 let first_byte = guarded(Bytes::from_static(&[0]), permit.take());
                 let _ = self.stream.send_data(first_byte, false);
