@@ -71,7 +71,7 @@ impl Builder {
     }
 
     /// Also writes the descriptor set of the .proto files and their imports to `file`, relative to
-    /// the output directory. Pass it to gRPC reflection with
+    /// the output directory, and creates missing directories. Pass the set to gRPC reflection with
     /// `server.reflection(include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin")))`.
     pub fn descriptor_set_out(mut self, file: impl Into<PathBuf>) -> Self {
         self.descriptor_set_out = Some(file.into());
@@ -150,11 +150,12 @@ impl Builder {
         // Several calls can each rewrite the manifest, which would then change in every build.
         let template = template.filter(|path| !is_same_file(path, &out_dir.join("Cargo.toml")));
 
-        // Print these first, so that cargo reruns the script once a compile error is fixed.
-        let mut watched: BTreeSet<PathBuf> = protos
+        let (mut watched, missing): (BTreeSet<_>, _) = protos
             .iter()
             .map(|proto| located(proto, &watched_includes))
-            .collect();
+            .partition(|path| path.exists());
+
+        // Print these first, so that cargo reruns the script once a compile error is fixed.
         watched.extend(self.descriptor_set.clone());
         watched.extend(template.map(PathBuf::from));
         self.watch(&watched);
@@ -165,7 +166,9 @@ impl Builder {
             compiler: self.compiler.clone(),
             descriptor_set: self.descriptor_set.clone(),
         };
-        let descriptors = input.descriptors()?;
+        // A proto that compiles without a file, such as a built-in one, must not be watched. Cargo
+        // would rerun the script in every build.
+        let descriptors = input.descriptors().inspect_err(|_| self.watch(&missing))?;
         self.watch(&imports(&descriptors, &watched_includes));
 
         let call = Arc::new(Call::new(input.located(), descriptors, &self.parameters)?);

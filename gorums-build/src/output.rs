@@ -17,11 +17,7 @@ pub(crate) fn write(directory: &Path, files: &[GeneratedFile]) -> Result<(), Err
     }
 
     for file in files {
-        let path = directory.join(&file.name);
-        if let Some(parent) = path.parent() {
-            create_directory(parent)?;
-        }
-        write_file(&path, file.content.as_bytes())?;
+        write_file(&directory.join(&file.name), file.content.as_bytes())?;
     }
     Ok(())
 }
@@ -30,10 +26,14 @@ pub(crate) fn create_directory(directory: &Path) -> Result<(), Error> {
     fs::create_dir_all(directory).map_err(Error::io(directory))
 }
 
-/// Writes a file unless it is up to date, which avoids needless rebuilds.
+/// Writes a file unless it is up to date, which avoids needless rebuilds. Creates its directory.
 pub(crate) fn write_file(path: &Path, content: &[u8]) -> Result<(), Error> {
     if fs::read(path).is_ok_and(|existing| existing == content) {
         return Ok(());
+    }
+
+    if let Some(parent) = path.parent() {
+        create_directory(parent)?;
     }
     fs::write(path, content).map_err(Error::io(path))
 }

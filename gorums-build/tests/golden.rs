@@ -122,6 +122,14 @@ fn descriptor_set_output_matches_the_plugin() {
 }
 
 #[test]
+fn folder_of_the_descriptor_set_is_created() {
+    let out = tempfile::tempdir().expect("a temporary directory");
+    let builder = builder(out.path()).descriptor_set_out("sets/v1/set.bin");
+    compile(builder, "register").expect("a good proto");
+    assert!(out.path().join("sets/v1/set.bin").is_file());
+}
+
+#[test]
 fn the_descriptor_set_can_be_written_beside_the_code() {
     let out = tempfile::tempdir().expect("a temporary directory");
     let builder = builder(out.path()).descriptor_set_out("descriptors.bin");

@@ -78,6 +78,21 @@ fn template_and_protos_of_protoc_include_are_watched() {
     }
 }
 
+/// Cargo reruns a script in every build if a watched file does not exist.
+#[test]
+fn listed_protos_that_are_built_in_or_written_by_the_script_are_not_watched() {
+    let test = "listed_protos_that_are_built_in_or_written_by_the_script_are_not_watched";
+    let protos = [
+        "a.proto",
+        "google/protobuf/empty.proto",
+        "gorums.proto",
+        "types.proto",
+    ];
+    if let Some(watched) = watched(test, &protos, "out/shared", "out/template.toml") {
+        assert_eq!(Vec::from_iter(watched), ["proto/a.proto"]);
+    }
+}
+
 /// A script that rewrites a watched file would run in every build.
 #[test]
 fn output_of_the_script_is_not_watched() {
