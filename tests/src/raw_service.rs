@@ -30,9 +30,10 @@ impl RawResponse {
     }
 
     /// Adds a header.
-    pub fn header(mut self, name: &'static str, value: &'static str) -> Self {
+    pub fn header(mut self, name: &'static str, value: &str) -> Self {
         let name = HeaderName::from_static(name);
-        self.headers.insert(name, HeaderValue::from_static(value));
+        self.headers
+            .insert(name, value.parse().expect("a valid value"));
         self
     }
 
@@ -45,10 +46,10 @@ impl RawResponse {
     }
 
     /// Adds a trailer.
-    pub fn trailer(mut self, name: &'static str, value: &'static str) -> Self {
+    pub fn trailer(mut self, name: &'static str, value: &str) -> Self {
         let name = HeaderName::from_static(name);
         let trailers = self.trailers.get_or_insert_default();
-        trailers.insert(name, HeaderValue::from_static(value));
+        trailers.insert(name, value.parse().expect("a valid value"));
         self
     }
 

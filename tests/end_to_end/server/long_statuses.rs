@@ -1,10 +1,14 @@
 //! Statuses that exceed the client's header size limit.
 
 use futures::stream;
-use gorums_runtime::Transport;
+use gorums_runtime::{ManagerBuilder, Transport};
 use prost::bytes::Bytes;
+use tests::golden::streaming::transfer_gorums::{TransferNode, TransferService};
+use tests::network::Network;
 use tests::on_both;
+use tests::raw_service::{RawResponse, RawService};
 use tests::register::ReadRequest;
+use tests::register::register_gorums::{RegisterNode, RegisterService};
 use tests::replica::{Behaviour, Cluster};
 use tests::spec::Count;
 use tests::transfer::{Fixture, chunk};
@@ -63,4 +67,77 @@ async fn a_long_error_at_the_end_of_a_stream_keeps_its_code() {
     let status = replies.message().await.expect_err("it fails");
     assert_eq!(status.code(), Code::Aborted, "{status}");
     assert!(status.message().contains(" bytes cut] "), "{status}");
+}
+
+/// Returns the codes of calls to foreign servers, which answer `InvalidArgument` with a message of
+/// `bytes`. The calls cover each of a node's connections.
+async fn codes_from_foreign_servers(
+    bytes: usize,
+    configure: impl Fn(ManagerBuilder) -> ManagerBuilder,
+) -> Vec<Code> {
+    let message = "x".repeat(bytes);
+    let in_headers = RawResponse::new()
+        .header("grpc-status", "3")
+        .header("grpc-message", &message);
+    let in_trailers = RawResponse::new()
+        .trailer("grpc-status", "3")
+        .trailer("grpc-message", &message);
+
+    let mut codes = Vec::new();
+    for response in [in_headers, in_trailers] {
+        let network = Network::new(Transport::Grpc);
+        network.serve(1, RawService::<RegisterService>::router(response.clone()));
+        network.serve(2, RawService::<TransferService>::router(response));
+        let manager = configure(network.manager(2)).connect().await;
+        let manager = manager.expect("both nodes are up");
+        let node = |number| manager.node(Network::id(number)).expect("a node");
+
+        let register = RegisterNode::new(node(1));
+        for lane in ["default", "other"] {
+            let read = register.read_no_qc(ReadRequest {}).with_lane(lane).await;
+            codes.push(read.expect_err("the read fails").code());
+        }
+
+        let read = register.client().read_no_qc(ReadRequest {}).await;
+        codes.push(read.expect_err("the read fails").code());
+
+        let transfer = TransferNode::new(node(2));
+        let upload = transfer.upload(stream::iter([chunk("abc")])).await;
+        codes.push(upload.expect_err("the upload fails").code());
+    }
+    codes
+}
+
+#[tokio::test(start_paused = true)]
+async fn max_header_size_raises_the_limit_on_responses_but_never_lowers_it() {
+    const KIB: usize = 1024;
+    for (max_bytes, bytes, fits) in [
+        (32 * KIB, 20 * KIB, true),
+        (256 * KIB, 200 * KIB, true),
+        (usize::MAX, 2048 * KIB, true),
+        (KIB, 15 * KIB, true),
+        (16 * KIB, 200 * KIB, false),
+        (32 * KIB, 200 * KIB, false),
+    ] {
+        let on_h2 = |manager: ManagerBuilder| manager.max_header_size(max_bytes);
+        let on_tonic = |manager| on_h2(manager).endpoint(|_, endpoint| endpoint);
+        let mut codes = codes_from_foreign_servers(bytes, on_h2).await;
+        codes.extend(codes_from_foreign_servers(bytes, on_tonic).await);
+
+        let is_expected = |code: &Code| (*code == Code::InvalidArgument) == fits;
+        assert!(
+            codes.iter().all(is_expected),
+            "{bytes} of {max_bytes} bytes: {codes:?}"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn endpoint_overrides_the_limit_on_response_headers() {
+    let codes = codes_from_foreign_servers(200_000, |manager| {
+        manager
+            .endpoint(|_, endpoint| endpoint.http2_max_header_list_size(300_000))
+            .max_header_size(20_000)
+    });
+    assert_eq!(codes.await, [Code::InvalidArgument; 8]);
 }

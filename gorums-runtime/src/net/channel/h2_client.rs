@@ -38,10 +38,7 @@ pub(super) const MAX_RESET_STREAMS: usize = 16_384;
 /// The limit on concurrent streams until the server announces its own, as RFC 9113 recommends.
 const INITIAL_MAX_STREAMS: usize = 100;
 
-/// The limit on a response's headers. It is hyper's default, and thus that of a tonic channel.
-const MAX_HEADER_LIST_BYTES: u32 = 16 * 1024;
-
-/// The limit on a stream's send buffer, which is also hyper's default.
+/// The limit on a stream's send buffer, which is hyper's default.
 const MAX_SEND_BUFFER_BYTES: usize = 1024 * 1024;
 
 /// An HTTP/2 client that connects and reconnects on demand. Clones share the connection.
@@ -53,6 +50,7 @@ struct Inner {
     recipient: Recipient,
     user_agent: HeaderValue,
     window: Window,
+    max_header_bytes: u32,
     attempts: Reconnector,
     tasks: Tasks,
     state: Mutex<ConnectionState>,
@@ -83,6 +81,7 @@ impl H2Client {
         recipient: Recipient,
         user_agent: HeaderValue,
         window: Window,
+        max_header_bytes: u32,
         attempts: Reconnector,
         tasks: Tasks,
     ) -> Self {
@@ -91,6 +90,7 @@ impl H2Client {
             recipient,
             user_agent,
             window,
+            max_header_bytes,
             attempts,
             tasks,
             state: Mutex::new(ConnectionState::Idle),
@@ -106,6 +106,7 @@ impl H2Client {
             inner.recipient.clone(),
             inner.user_agent.clone(),
             inner.window,
+            inner.max_header_bytes,
             inner.attempts.clone(),
             inner.tasks.clone(),
         )
@@ -304,7 +305,8 @@ impl H2Client {
                 ConnectionState::Idle => {
                     let attempts = self.0.attempts.clone();
                     let tasks = self.0.tasks.clone();
-                    let attempt = connect(attempts, self.0.window, tasks).boxed().shared();
+                    let attempt = connect(attempts, self.0.window, self.0.max_header_bytes, tasks);
+                    let attempt = attempt.boxed().shared();
                     *state = ConnectionState::Connecting(attempt.clone());
                     attempt
                 }
@@ -361,13 +363,18 @@ async fn receive(
 }
 
 /// Connects with the same settings as a tonic channel, and spawns the connection task.
-async fn connect(attempts: Reconnector, window: Window, tasks: Tasks) -> Connected {
+async fn connect(
+    attempts: Reconnector,
+    window: Window,
+    max_header_bytes: u32,
+    tasks: Tasks,
+) -> Connected {
     let mut builder = h2::client::Builder::new();
     builder
         .initial_window_size(window.stream())
         .initial_connection_window_size(window.connection())
         .max_frame_size(MAX_FRAME_BYTES)
-        .max_header_list_size(MAX_HEADER_LIST_BYTES)
+        .max_header_list_size(max_header_bytes)
         .max_send_buffer_size(MAX_SEND_BUFFER_BYTES)
         .initial_max_send_streams(INITIAL_MAX_STREAMS)
         .max_concurrent_reset_streams(MAX_RESET_STREAMS)

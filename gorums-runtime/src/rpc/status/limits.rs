@@ -10,8 +10,8 @@ use crate::util::truncate;
 /// The length to which a status message is truncated.
 pub(super) const MAX_STATUS_MESSAGE_BYTES: usize = 4 * 1024;
 
-/// The limit on a status's details, and separately on its metadata. It equals the header limit of a
-/// plain gRPC response.
+/// The limit on a status's details, and separately on its metadata. It equals the default header
+/// limit of a plain gRPC response.
 const MAX_STATUS_DETAILS_BYTES: usize = 16 * 1024;
 
 /// The overhead per header that HTTP/2 counts towards the size of a header list.
