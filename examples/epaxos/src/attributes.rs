@@ -23,9 +23,15 @@ impl Attributes {
     /// Adds all constraints of `other`: the higher `seq`, and the union of the dependencies.
     pub fn merge(&mut self, other: &Self) {
         self.seq = self.seq.max(other.seq);
-        for (&replica, &number) in &other.deps {
-            self.add(InstanceId { replica, number });
+        for latest in other.latest_dependencies() {
+            self.add(latest);
         }
+    }
+
+    /// Returns the instances in `deps`.
+    pub(crate) fn latest_dependencies(&self) -> impl Iterator<Item = InstanceId> {
+        let deps = self.deps.iter();
+        deps.map(|(&replica, &number)| InstanceId { replica, number })
     }
 
     /// Adds a dependency.

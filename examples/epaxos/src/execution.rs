@@ -1,19 +1,16 @@
 //! Execution of committed commands (the paper's execution algorithm).
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
 use gorums_runtime::{NodeId, facts};
 
-use crate::command::interfere;
 use crate::components::Components;
 use crate::flaw::Flaw;
+use crate::frontier::Frontier;
 use crate::instance::InstanceId;
 use crate::map::{Map, Outcome};
+use crate::pending::Pending;
 use crate::record::Value;
-
-/// The number of instances to scan past the first uncommitted one, so that several blockers are
-/// reported at once.
-const LOOKAHEAD: usize = 1024;
 
 /// Executes committed instances in dependency order.
 ///
@@ -24,21 +21,12 @@ const LOOKAHEAD: usize = 1024;
 #[derive(Debug, Default)]
 pub struct Execution {
     map: Map,
-    /// The instances that are committed but not yet executed.
-    committed: HashMap<InstanceId, Value>,
-    executed: HashMap<NodeId, Executed>,
-    /// The blocked instances, keyed by their blocker.
-    waiting: HashMap<InstanceId, Vec<InstanceId>>,
+    pending: Pending,
+    frontiers: BTreeMap<NodeId, Frontier>,
+    /// The dependency at which each pending instance was last blocked. It spares the instance's
+    /// dependents another search of the graph.
+    blocked_at: HashMap<InstanceId, InstanceId>,
     flaw: Option<Flaw>,
-}
-
-/// The executed instances of one replica.
-#[derive(Debug, Default)]
-struct Executed {
-    /// All instances up to this number are executed.
-    up_to: u64,
-    /// The executed instances above `up_to`.
-    beyond: BTreeSet<u64>,
 }
 
 /// The progress that a commit enabled.
@@ -47,6 +35,9 @@ pub struct Progress {
     /// The instances that were executed, in their order, with the outcomes of their commands.
     pub executed: Vec<(InstanceId, Vec<Outcome>)>,
     /// Uncommitted instances that block execution. A replica recovers them after a timeout.
+    ///
+    /// Each replica's first blocker is listed until it is committed, and a later one only when it
+    /// is found.
     pub blockers: Vec<InstanceId>,
 }
 
@@ -61,7 +52,8 @@ impl Execution {
 
     /// Returns whether an instance has been committed here, and perhaps executed.
     pub fn is_committed(&self, instance: InstanceId) -> bool {
-        self.committed.contains_key(&instance) || self.is_executed(instance)
+        let frontier = self.frontiers.get(&instance.replica);
+        frontier.is_some_and(|frontier| frontier.contains(instance.number))
     }
 
     /// Records a durable commit and executes every instance that it unblocks.
@@ -71,69 +63,70 @@ impl Execution {
         if self.is_committed(instance) {
             return progress;
         }
-        self.committed.insert(instance, value);
-        let waiting = self.waiting.remove(&instance).unwrap_or_default();
-        for root in waiting.into_iter().chain([instance]) {
-            self.execute(root, &mut progress);
+
+        self.pending.insert(instance, value);
+        let mut roots = self.frontier(instance.replica).insert(instance.number);
+        roots.push(instance);
+
+        // Most dependencies have a lower `seq`, so this order leaves few of them to search.
+        self.pending.sort_by_seq(&mut roots);
+        for root in roots {
+            if let Err(latest) = self.execute(root, &mut progress) {
+                self.frontier(latest.replica).wait_for(latest.number, root);
+                self.blocked_at.insert(root, latest);
+            }
+        }
+
+        for (&replica, frontier) in &mut self.frontiers {
+            for number in frontier.report_blockers() {
+                progress.blockers.push(InstanceId { replica, number });
+            }
         }
         progress
     }
 
-    /// Executes the transitive dependencies of `root` and then `root` itself, as far as they are
-    /// committed.
-    fn execute(&mut self, root: InstanceId, progress: &mut Progress) {
-        let mut components = Components::new();
-        let begun = self
-            .dependencies(root)
-            .map(|edges| components.begin(root, edges));
-        let mut found = begun.and_then(|()| components.next(|node| self.dependencies(node)));
-        loop {
-            match found {
-                Ok(Some(component)) => self.execute_component(component, progress),
-                Ok(None) => return,
-                Err(blockers) => {
-                    if let Some(first) = blockers.first() {
-                        self.waiting.entry(*first).or_default().push(root);
-                    }
-                    progress.blockers.extend(blockers);
-                    return;
-                }
-            }
-            found = components.next(|node| self.dependencies(node));
-        }
+    fn frontier(&mut self, replica: NodeId) -> &mut Frontier {
+        self.frontiers.entry(replica).or_default()
     }
 
-    /// Returns the instances that `instance` must wait for, or fails with some that are
-    /// uncommitted.
-    fn dependencies(&self, instance: InstanceId) -> Result<Vec<InstanceId>, Vec<InstanceId>> {
-        let (mut edges, mut blockers, mut looked) = (Vec::new(), Vec::new(), 0);
-        let Some(value) = self.committed.get(&instance) else {
-            return Ok(edges);
+    /// Executes the transitive dependencies of `root` and then `root` itself, or fails with an
+    /// [incomplete](Self::is_incomplete) dependency.
+    fn execute(&mut self, root: InstanceId, progress: &mut Progress) -> Result<(), InstanceId> {
+        let mut components = Components::new();
+        components.begin(root, self.dependencies(root)?);
+        while let Some(component) = components.next(|node| self.dependencies(node))? {
+            self.execute_component(component, progress);
+        }
+        Ok(())
+    }
+
+    /// Returns the instances that `instance` must wait for, or fails with an incomplete dependency.
+    fn dependencies(&self, instance: InstanceId) -> Result<Vec<InstanceId>, InstanceId> {
+        let Some(value) = self.pending.get(instance) else {
+            return Ok(Vec::new());
         };
-        for (&replica, &latest) in &value.attributes.deps {
-            let executed = self.executed.get(&replica);
-            let up_to = executed.map_or(0, |executed| executed.up_to);
-            for number in up_to.saturating_add(1)..=latest {
-                let other = InstanceId { replica, number };
-                match self.committed.get(&other) {
-                    _ if other == instance || self.is_executed(other) => {}
-                    Some(value_of_other) => {
-                        if interfere(&value.commands, &value_of_other.commands) {
-                            edges.push(other);
-                        }
-                    }
-                    None => blockers.push(other),
-                }
-                looked += usize::from(!blockers.is_empty());
-                if looked == LOOKAHEAD {
-                    return Err(blockers);
-                }
+        for latest in value.attributes.latest_dependencies() {
+            if self.is_incomplete(latest) {
+                return Err(latest);
             }
         }
-        if blockers.is_empty() {
-            Ok(edges)
-        } else {
-            Err(blockers)
+
+        let mut edges = Vec::new();
+        for other in self.pending.dependencies(value) {
+            match self.blocked_at.get(&other) {
+                Some(&latest) if self.is_incomplete(latest) => return Err(latest),
+                _ => edges.push(other),
+            }
+        }
+        Ok(edges)
+    }
+
+    /// Returns whether `latest` or an earlier instance of its replica is uncommitted. Any of them
+    /// may turn out to interfere.
+    fn is_incomplete(&self, latest: InstanceId) -> bool {
+        match self.frontiers.get(&latest.replica) {
+            Some(frontier) => !frontier.has_reached(latest.number),
+            None => latest.number > 0,
         }
     }
 
@@ -141,7 +134,8 @@ impl Execution {
         self.sort_component(&mut component);
 
         for instance in component {
-            if let Some(value) = self.committed.remove(&instance) {
+            self.blocked_at.remove(&instance);
+            if let Some(value) = self.pending.remove(instance) {
                 let outcomes = (0..).zip(&*value.commands).map(|(place, command)| {
                     // This holds only if all replicas execute interfering commands in the same
                     // order.
@@ -150,8 +144,6 @@ impl Execution {
                     self.map.execute(command)
                 });
                 progress.executed.push((instance, outcomes.collect()));
-                let executed = self.executed.entry(instance.replica).or_default();
-                executed.insert(instance.number);
             }
         }
     }
@@ -166,29 +158,7 @@ impl Execution {
             return;
         }
 
-        component.sort_unstable_by_key(|instance| {
-            let value = self.committed.get(instance);
-            let seq = value.map_or(0, |value| value.attributes.seq);
-            (seq, *instance)
-        });
-    }
-
-    fn is_executed(&self, instance: InstanceId) -> bool {
-        let executed = self.executed.get(&instance.replica);
-        executed.is_some_and(|executed| executed.contains(instance.number))
-    }
-}
-
-impl Executed {
-    fn contains(&self, number: u64) -> bool {
-        number <= self.up_to || self.beyond.contains(&number)
-    }
-
-    fn insert(&mut self, number: u64) {
-        self.beyond.insert(number);
-        while self.beyond.remove(&self.up_to.saturating_add(1)) {
-            self.up_to += 1;
-        }
+        self.pending.sort_by_seq(component);
     }
 }
 
@@ -239,10 +209,7 @@ mod tests {
         let progress = execution.commit(a, put("k", 3, &[b]));
         assert_eq!((executed(&progress), progress.blockers), (vec![], vec![b]));
         let progress = execution.commit(b, put("k", 2, &[a, c]));
-        assert_eq!(
-            (executed(&progress), progress.blockers),
-            (vec![], vec![c, c])
-        );
+        assert_eq!((executed(&progress), progress.blockers), (vec![], vec![c]));
         let progress = execution.commit(c, put("k", 1, &[]));
         assert_eq!(executed(&progress), [c, b, a]);
         assert_eq!(execution.commit(c, put("k", 1, &[])), Progress::default());
@@ -260,6 +227,23 @@ mod tests {
         let other = put("l", 1, &[instance(3, 1)]);
         let progress = execution.commit(instance(1, 1), other);
         assert_eq!(executed(&progress), [instance(2, 1)]);
+    }
+
+    #[test]
+    fn blockers_of_a_long_gap_come_in_bounded_rounds() {
+        let mut execution = Execution::new(None);
+        let progress = execution.commit(instance(2, 1), put("k", 1, &[instance(1, 2500)]));
+
+        let mut blockers = progress.blockers;
+        for expected in [1024, 1024, 452] {
+            assert_eq!(blockers.len(), expected);
+            for blocker in std::mem::take(&mut blockers).into_iter().rev() {
+                blockers.extend(execution.commit(blocker, Value::no_op()).blockers);
+            }
+            blockers.retain(|blocker| !execution.is_committed(*blocker));
+        }
+        assert_eq!(blockers, []);
+        assert_eq!(execution.map.get("k"), Some("1"));
     }
 
     #[test]

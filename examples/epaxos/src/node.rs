@@ -109,9 +109,13 @@ impl Member {
         let mut committed: Vec<(InstanceId, Value)> = committed.collect();
         // Most dependencies have a lower `seq`, so that few have to wait.
         committed.sort_unstable_by_key(|(instance, value)| (value.attributes.seq, *instance));
+
+        let mut blockers = Vec::new();
         for (instance, value) in committed {
-            execution.commit(instance, value);
+            blockers.extend(execution.commit(instance, value).blockers);
         }
+        blockers.retain(|blocker| !execution.is_committed(*blocker));
+
         let (proposals, waiting) = mpsc::channel(WAITING);
         let node = Arc::new(Node {
             id: system.id(),
@@ -127,7 +131,11 @@ impl Member {
                 recovering: HashSet::new(),
             }),
         });
+
         tokio::spawn(Node::lead_all(Arc::downgrade(&node), waiting));
+        for blocker in blockers {
+            node.recover_unless_committed(blocker);
+        }
         Ok(Self(node))
     }
 
