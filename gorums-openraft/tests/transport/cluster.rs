@@ -13,7 +13,7 @@ use gorums_runtime::server::{Groups, Router};
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::tonic::{Code, Status};
 use gorums_runtime::{
-    CallOptions, Manager, ManagerBuilder, NodeId, RunningSystem, System, SystemBuilder,
+    CallOptions, Manager, ManagerBuilder, NodeId, RunningSystem, System, SystemBuilder, Transport,
 };
 use openraft::{ChangeMembers, Config, SnapshotPolicy};
 use tokio::time::{sleep, timeout};
@@ -28,6 +28,7 @@ pub(crate) const GROUP: u64 = 7;
 pub(crate) const OTHER_GROUP: u64 = 8;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(200);
 pub(crate) const ENCODINGS: [Encoding; 2] = [Encoding::Postcard, Encoding::MessagePack];
+pub(crate) const TRANSPORTS: [Transport; 2] = [Transport::NodeStream, Transport::Grpc];
 
 const OPERATOR_HOST: Host = 1000;
 
@@ -156,6 +157,10 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         self
     }
 
+    pub(crate) fn transport(self, transport: Transport) -> Self {
+        self.configure(move |_, system| system.manager(|manager| manager.transport(transport)))
+    }
+
     pub(crate) fn max_message_size(self, bytes: usize) -> Self {
         self.configure(move |_, system| system.manager(|manager| manager.max_message_size(bytes)))
     }
@@ -246,17 +251,35 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
     ) -> Result<Groups<Member<C, Storage>>> {
         let groups = Groups::new();
         for &group in &self.group_ids {
-            let key = (system.id().get().into(), group);
-            let disk = self.disks.borrow_mut().entry(key).or_default().clone();
-            let mut builder = Member::builder(system, group, self.config.clone())
-                .encoding(setup.encoding)
-                .snapshot_codec(self.codec.clone());
-            if let Some(limit) = setup.append_timeout {
-                builder = builder.append_timeout(limit);
-            }
-            groups.insert(group, builder.start(disk.clone(), disk).await?);
+            groups.insert(group, self.start_member(system, group, setup).await?);
         }
         Ok(groups)
+    }
+
+    async fn start_member<C: Version>(
+        &self,
+        system: &System,
+        group: u64,
+        setup: &Setup,
+    ) -> Result<Member<C, Storage>> {
+        let key = (system.id().get().into(), group);
+        let disk = self.disks.borrow_mut().entry(key).or_default().clone();
+        let mut builder = Member::builder(system, group, self.config.clone())
+            .encoding(setup.encoding)
+            .snapshot_codec(self.codec.clone());
+        if let Some(limit) = setup.append_timeout {
+            builder = builder.append_timeout(limit);
+        }
+        Ok(builder.start(disk.clone(), disk).await?)
+    }
+
+    /// Gives a running process a new member of the group, on another `disk`.
+    pub(crate) async fn replace_member(&self, id: u64, disk: Storage, setup: &Setup) -> Result {
+        self.disks.borrow_mut().insert((id, self.group), disk);
+        let system = self.system(id);
+        let member = self.start_member(&system, self.group, setup).await?;
+        self.groups(id).insert(self.group, member);
+        Ok(())
     }
 
     pub(crate) async fn kill(&self, id: u64) -> Result {
@@ -305,9 +328,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         let mut copy = Self::with_codec(self.codec.clone());
         copy.network = self.network.clone();
         for (key, disk) in self.disks.borrow().iter() {
-            let copied = Storage::default();
-            *copied.state() = disk.state().clone();
-            copy.disks.borrow_mut().insert(*key, copied);
+            copy.disks.borrow_mut().insert(*key, disk.copy());
         }
         copy
     }

@@ -7,8 +7,8 @@ use gorums_runtime::testing::Link;
 use gorums_runtime::tonic::Code;
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{Cluster, OTHER_GROUP, Setup};
-use crate::storage::Health;
+use crate::cluster::{Cluster, GROUP, OTHER_GROUP, Setup, TRANSPORTS};
+use crate::storage::{Health, Storage};
 use crate::types::Command;
 use crate::{Result, SECOND};
 
@@ -127,6 +127,77 @@ async fn hung_group_does_not_use_up_the_handlers_of_another() -> Result {
     other.put(1, "second").await?;
     assert_eq!(timeout(SECOND, other.get(3)).await??, "second");
     Ok(())
+}
+
+/// Lets the disk of member 3 hang in several ways, and checks that the cluster is whole again after
+/// the `repair`.
+async fn check_repair(repair: impl AsyncFn(&Cluster, &Setup) -> Result) -> Result {
+    let hangs = [
+        (Health::Hung, with_timeout(APPEND_TIMEOUT), 5),
+        (Health::FlushHung, with_timeout(APPEND_TIMEOUT), 5),
+        (Health::Hung, with_timeout(APPEND_TIMEOUT), 1),
+        (Health::Hung, Setup::default(), 1),
+    ];
+    for (health, setup, seconds) in hangs {
+        for transport in TRANSPORTS {
+            let cluster = Cluster::new().short_logs().rare_heartbeats();
+            let cluster = cluster.transport(transport);
+            let cluster = cluster.three_voters(setup.clone()).await?;
+            sleep(SECOND).await;
+
+            // A task that waits for the member's shutdown would keep the member too.
+            let _hung_member = cluster.member(3);
+            cluster.disk(3).set_health(health);
+            write_steadily(&cluster, 1, seconds).await?;
+
+            repair(&cluster, &setup).await?;
+            write_steadily(&cluster, 1, 4).await?;
+            assert_eq!(
+                cluster.disk(3).state().records.len(),
+                cluster.disk(1).state().records.len(),
+                "{health:?} for {seconds} s, {transport:?}"
+            );
+            cluster.assert_healthy().await?;
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn hung_member_that_is_removed_and_added_again_catches_up() -> Result {
+    check_repair(async |cluster, setup| {
+        cluster.set_voters([1, 2]).await?;
+        cluster.groups(3).remove(GROUP);
+        cluster.replace_member(3, Storage::default(), setup).await?;
+        cluster.add_learner(3, 3).await
+    })
+    .await
+}
+
+#[tokio::test(start_paused = true)]
+async fn hung_member_that_starts_again_on_a_mirror_catches_up() -> Result {
+    check_repair(async |cluster, setup| {
+        let mirror = cluster.disk(3).copy();
+        cluster.replace_member(3, mirror, setup).await
+    })
+    .await
+}
+
+#[tokio::test(start_paused = true)]
+async fn report_of_a_hung_disk_ends_only_with_the_removal_of_its_group() -> Result {
+    let cluster = Cluster::new()
+        .three_voters(with_timeout(APPEND_TIMEOUT))
+        .await?;
+    cluster.disk(3).set_health(Health::Hung);
+    write_steadily(&cluster, 1, 4).await?;
+    cluster.set_voters([1, 2]).await?;
+
+    cluster.groups(3).remove(OTHER_GROUP);
+    cluster.groups(3).insert(GROUP, cluster.member(3));
+    cluster.assert_problem("check the storage").await?;
+
+    cluster.groups(3).remove(GROUP);
+    cluster.assert_healthy().await
 }
 
 /// Returns a cluster with a backlog of eight appends for member 3, which take a second each.

@@ -83,6 +83,13 @@ impl Storage {
         self.state.lock().expect("no holder has panicked")
     }
 
+    /// Returns a working disk with the same content.
+    pub(crate) fn copy(&self) -> Self {
+        let copy = Self::default();
+        *copy.state() = self.state().clone();
+        copy
+    }
+
     pub(crate) fn set_health(&self, health: Health) {
         self.health.send_replace(health);
         self.flush();

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use tokio::sync::Notify;
 use tonic::Status;
 
 use crate::server::handler::Context;
@@ -37,7 +38,13 @@ use crate::util::{RwLock, debug_fields};
 /// # Ok(())
 /// # }
 /// ```
-pub struct Groups<T>(Arc<RwLock<HashMap<u64, Arc<T>>>>);
+pub struct Groups<T>(Arc<Inner<T>>);
+
+struct Inner<T> {
+    replicas: RwLock<HashMap<u64, Arc<T>>>,
+    /// Notified after a replica is removed or replaced.
+    on_removal: Notify,
+}
 
 impl<T> Groups<T> {
     /// Creates an empty set of groups.
@@ -47,24 +54,25 @@ impl<T> Groups<T> {
 
     /// Sets the replica of `group`, and returns the previous one, if any.
     pub fn insert(&self, group: u64, replica: impl Into<Arc<T>>) -> Option<Arc<T>> {
-        let mut replicas = self.0.write();
-        replicas.insert(group, replica.into())
+        let previous = self.0.replicas.write().insert(group, replica.into());
+        previous.inspect(|_| self.0.on_removal.notify_waiters())
     }
 
     /// Removes a group and returns its replica. Running handlers are not affected.
     pub fn remove(&self, group: u64) -> Option<Arc<T>> {
-        let mut replicas = self.0.write();
-        replicas.remove(&group)
+        let removed = self.0.replicas.write().remove(&group);
+        removed.inspect(|_| self.0.on_removal.notify_waiters())
     }
 
     /// Returns the replica of `group`.
     pub fn get(&self, group: u64) -> Option<Arc<T>> {
-        let replicas = self.0.read();
+        let replicas = self.0.replicas.read();
         replicas.get(&group).cloned()
     }
 
     /// Returns the replica of the group that the call selects.
-    fn called(&self, context: &Context) -> Result<Arc<T>, Status> {
+    #[doc(hidden)]
+    pub fn called(&self, context: &Context) -> Result<Arc<T>, Status> {
         let named = context.group().and_then(|group| group.parse().ok());
         let group = named.ok_or_else(|| {
             Status::invalid_argument(
@@ -75,11 +83,28 @@ impl<T> Groups<T> {
         let replica = self.get(group);
         replica.ok_or_else(|| Status::not_found(format!("there is no group {group} here")))
     }
+
+    /// Waits until the call's group no longer has `replica`. For `gorums-openraft`, which ends the
+    /// calls of a removed member.
+    #[doc(hidden)]
+    pub async fn removed(&self, context: &Context, replica: &Arc<T>) {
+        loop {
+            let removal = self.0.on_removal.notified();
+            let current = self.called(context);
+            if !current.is_ok_and(|current| Arc::ptr_eq(&current, replica)) {
+                return;
+            }
+            removal.await;
+        }
+    }
 }
 
 impl<T> Default for Groups<T> {
     fn default() -> Self {
-        Self(Arc::default())
+        Self(Arc::new(Inner {
+            replicas: RwLock::default(),
+            on_removal: Notify::new(),
+        }))
     }
 }
 
@@ -89,7 +114,7 @@ impl<T> Clone for Groups<T> {
     }
 }
 
-debug_fields!([T] Groups<T>, |groups| (groups.0.read().keys()));
+debug_fields!([T] Groups<T>, |groups| (groups.0.replicas.read().keys()));
 
 /// The target of a service's calls: a single replica, or one per group.
 pub(super) enum Replicas<T> {
