@@ -11,18 +11,17 @@ use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::tonic::codec::CompressionEncoding::{Gzip, Zstd};
 use gorums_runtime::tonic::metadata::MetadataValue;
-use gorums_runtime::{Context, ManagerBuilder, MethodDescriptor, Transport};
-use tokio::time::sleep;
+use gorums_runtime::{Context, ManagerBuilder, MethodDescriptor};
+use tokio::time::{sleep, timeout};
 
-use crate::cluster::{Cluster, Setup};
+use crate::cluster::{Cluster, Setup, TRANSPORTS};
+use crate::network::Network;
 use crate::{Result, SECOND};
-
-const TRANSPORTS: [Transport; 2] = [Transport::NodeStream, Transport::Grpc];
 
 const SMALL_MESSAGE_BYTES: usize = 4096;
 
 /// An interceptor that adds a token at a client, and demands the token at a server.
-struct Token;
+pub(crate) struct Token;
 
 impl ClientInterceptor for Token {
     fn start(
@@ -129,7 +128,7 @@ impl ServerInterceptor for Jitter {
 async fn concurrent_writes_succeed_although_handlers_start_out_of_order() -> Result {
     for transport in TRANSPORTS {
         let cluster = Cluster::new()
-            .configure(move |_, system| system.manager(|manager| manager.transport(transport)))
+            .transport(transport)
             .configure_router(|router| router.intercept(Jitter::default()))
             .one_voter(Setup::default())
             .await?;
@@ -144,11 +143,35 @@ async fn concurrent_writes_succeed_although_handlers_start_out_of_order() -> Res
     Ok(())
 }
 
+/// The writer's pauses let each commit be announced alone. Some entries overtake the announcement.
+#[tokio::test(start_paused = true)]
+async fn lone_write_needs_one_round_trip() -> Result {
+    let round_trip = SECOND / 20;
+    for transport in TRANSPORTS {
+        let mut cluster = Cluster::new()
+            .rare_heartbeats()
+            .transport(transport)
+            .configure_router(|router| router.intercept(Jitter::default()));
+        cluster.network = Network::with_round_trip(round_trip);
+        let cluster = cluster.three_voters(Setup::default()).await?;
+        sleep(SECOND).await;
+
+        for number in 0..40 {
+            timeout(round_trip * 3 / 2, cluster.put(1, "text")).await??;
+            sleep(number % 8 * SECOND / 1000).await;
+        }
+        for id in [2, 3] {
+            assert_eq!(cluster.records(id).await?.len(), 41, "{transport:?}");
+        }
+    }
+    Ok(())
+}
+
 #[tokio::test(start_paused = true)]
 async fn status_shows_a_token_that_the_members_lack() -> Result {
     for transport in TRANSPORTS {
         let cluster = Cluster::new()
-            .configure(move |_, system| system.manager(|manager| manager.transport(transport)))
+            .transport(transport)
             .configure_router(|router| router.intercept(Token))
             .one_voter(Setup::default())
             .await?;
