@@ -4,6 +4,7 @@ mod access;
 mod addresses;
 mod cluster;
 mod disks;
+mod elections;
 mod encodings;
 mod life;
 mod messages;
