@@ -26,12 +26,10 @@ pub(crate) async fn monitor<C: TypeConfig, M: RaftStateMachine<C>>(
     raft: Raft<C, M>,
     network: Arc<Network<M::SnapshotData>>,
 ) {
-    let votes = &network.vote_outcomes;
     let fatal = tokio::select! {
         biased;
         fatal = follow(&raft, &network) => fatal,
         never = report_hung_storage(&network) => match never {},
-        never = votes.report_refusals(&raft, &network.system, network.group) => match never {},
     };
     network.own_stall.clear();
 

@@ -66,6 +66,25 @@ async fn status_shows_a_missing_group_until_a_leader_is_elected() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
+async fn report_outlasts_a_dropped_member_and_ends_with_openraft() -> Result {
+    for shuts_down in [true, false] {
+        let cluster = Cluster::new();
+        initialize(&cluster).await?;
+        let rafts = [1, 2, 3].map(|id| hide(&cluster, id).raft.clone());
+        cluster.assert_problem(CANNOT_ELECT).await?;
+
+        if shuts_down {
+            rafts[0].shutdown().await?;
+        } else {
+            drop(rafts);
+        }
+        sleep(SECOND / 10).await;
+        assert_no_report(&cluster, SECOND).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn status_shows_votes_that_lack_a_token() -> Result {
     for transport in TRANSPORTS {
         let cluster = Cluster::new()
