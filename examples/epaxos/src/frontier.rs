@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::instance::InstanceId;
 
-/// The maximum number of one replica's instances that are recovered at once.
+/// The maximum number of one replica's reported blockers, each of which starts a recovery.
 const MAX_BLOCKERS: u64 = 1024;
 
 /// The numbers of one replica's committed instances, whether executed or not.
