@@ -10,6 +10,7 @@ mod client_extensions;
 mod client_replies;
 mod documentation;
 mod go_goaway;
+mod go_headers;
 mod go_server;
 mod hostile_node;
 mod interoperability;

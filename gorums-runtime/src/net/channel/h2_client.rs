@@ -24,7 +24,7 @@ use tonic::{ConnectError, Status};
 use super::retry::{TransparentRetry, with_delivery};
 use super::unsent::{Unsent, WaitingStream};
 use crate::net::dial::{Opening, Reconnector};
-use crate::net::io::{MAX_FRAME_BYTES, Window};
+use crate::net::io::{HeaderLimit, Window};
 use crate::rpc::status::{self, ConnectionClosed};
 use crate::rpc::{Deadline, Recipient, SendNotifier};
 use crate::util::{Mutex, Tasks, debug_fields, delayable};
@@ -50,7 +50,7 @@ struct Inner {
     recipient: Recipient,
     user_agent: HeaderValue,
     window: Window,
-    max_header_bytes: u32,
+    header_limit: HeaderLimit,
     attempts: Reconnector,
     tasks: Tasks,
     state: Mutex<ConnectionState>,
@@ -81,7 +81,7 @@ impl H2Client {
         recipient: Recipient,
         user_agent: HeaderValue,
         window: Window,
-        max_header_bytes: u32,
+        header_limit: HeaderLimit,
         attempts: Reconnector,
         tasks: Tasks,
     ) -> Self {
@@ -90,7 +90,7 @@ impl H2Client {
             recipient,
             user_agent,
             window,
-            max_header_bytes,
+            header_limit,
             attempts,
             tasks,
             state: Mutex::new(ConnectionState::Idle),
@@ -106,7 +106,7 @@ impl H2Client {
             inner.recipient.clone(),
             inner.user_agent.clone(),
             inner.window,
-            inner.max_header_bytes,
+            inner.header_limit,
             inner.attempts.clone(),
             inner.tasks.clone(),
         )
@@ -305,7 +305,7 @@ impl H2Client {
                 ConnectionState::Idle => {
                     let attempts = self.0.attempts.clone();
                     let tasks = self.0.tasks.clone();
-                    let attempt = connect(attempts, self.0.window, self.0.max_header_bytes, tasks);
+                    let attempt = connect(attempts, self.0.window, self.0.header_limit, tasks);
                     let attempt = attempt.boxed().shared();
                     *state = ConnectionState::Connecting(attempt.clone());
                     attempt
@@ -366,15 +366,15 @@ async fn receive(
 async fn connect(
     attempts: Reconnector,
     window: Window,
-    max_header_bytes: u32,
+    header_limit: HeaderLimit,
     tasks: Tasks,
 ) -> Connected {
     let mut builder = h2::client::Builder::new();
     builder
         .initial_window_size(window.stream())
         .initial_connection_window_size(window.connection())
-        .max_frame_size(MAX_FRAME_BYTES)
-        .max_header_list_size(max_header_bytes)
+        .max_frame_size(header_limit.max_frame_bytes())
+        .max_header_list_size(header_limit.bytes())
         .max_send_buffer_size(MAX_SEND_BUFFER_BYTES)
         .initial_max_send_streams(INITIAL_MAX_STREAMS)
         .max_concurrent_reset_streams(MAX_RESET_STREAMS)

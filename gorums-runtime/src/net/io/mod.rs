@@ -32,7 +32,7 @@ pub(crate) use frames::{
 };
 pub(crate) use inserted::Inserted;
 pub(crate) use keepalive::{Heartbeat, PingSettings, Watchdog};
-pub(crate) use settings::{MAX_FRAME_BYTES, Window};
+pub(crate) use settings::{HeaderLimit, MAX_FRAME_BYTES, Window};
 pub(crate) use silence::{Probe, SilenceTimer};
 
 use std::io;

@@ -1,8 +1,43 @@
-//! HTTP/2 frame and window sizes.
+//! HTTP/2 frame, header and window sizes.
 
 /// The maximum HTTP/2 frame size that both ends announce. h2 0.4 writes each frame separately, so
 /// the default of 16 KiB costs a sixth of the throughput (1 KiB calls, 64 in flight).
 pub(crate) const MAX_FRAME_BYTES: u32 = 128 * 1024;
+
+/// A client's limit on the headers of a response, and on its trailers.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HeaderLimit(u32);
+
+impl HeaderLimit {
+    /// hyper's default.
+    pub(crate) const DEFAULT: Self = Self(16 * 1024);
+
+    /// Creates a limit of `bytes`, but not below the default.
+    pub(crate) fn new(bytes: usize) -> Self {
+        // A server may read the announced limit as a signed number.
+        let bytes = i32::try_from(bytes).unwrap_or(i32::MAX).unsigned_abs();
+        Self(bytes.max(Self::DEFAULT.0))
+    }
+
+    pub(crate) fn bytes(self) -> u32 {
+        self.0
+    }
+
+    /// Returns the frame size to announce with this limit.
+    ///
+    /// Beyond a few frames of headers, h2 0.4 expects frames of the announced size, and closes the
+    /// connection if it gets too many. Go's servers always cut headers at HTTP/2's default size.
+    pub(crate) fn max_frame_bytes(self) -> u32 {
+        const DEFAULT_FRAME_BYTES: u32 = 16 * 1024;
+        const ALWAYS_ALLOWED_FRAMES: u32 = 6;
+
+        if self.0 <= ALWAYS_ALLOWED_FRAMES * DEFAULT_FRAME_BYTES {
+            MAX_FRAME_BYTES
+        } else {
+            DEFAULT_FRAME_BYTES
+        }
+    }
+}
 
 const MIN_WINDOW_BYTES: usize = 64 * 1024;
 
