@@ -4,17 +4,19 @@
 //! repeat exactly.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use gorums_faults::{Client, Simulation};
 use gorums_runtime::server::Groups;
 use gorums_runtime::{CallOptions, Manager, System};
 use harness::workload::{self, Operation, Outcome, Workload};
-use openraft::{BasicNode, Config, SnapshotPolicy};
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::testing::log_id;
+use openraft::type_config::alias::EntryOf;
+use openraft::{BasicNode, Config, Entry, EntryPayload, SnapshotPolicy};
 use openraft_kv::proto::store::store_gorums::{StoreConfiguration, StoreNode};
 use openraft_kv::proto::store::{Key, Pair};
-use openraft_kv::{Log, Member, StateMachine, config, services};
+use openraft_kv::{Log, Member, StateMachine, Types, config, services};
 
 const GROUP: u64 = 7;
 
@@ -61,29 +63,36 @@ impl workload::Client for Registers {
     }
 }
 
-async fn start(system: System, groups: Groups<Member>, (log, machine): (Log, StateMachine)) {
+/// Returns the entry with which each member's log starts, so that the group does not depend on its
+/// first leader. `initialize` gives each member's entry another id, and a leader discards the others.
+fn first_entry(system: &System) -> EntryOf<Types> {
+    let configuration = system.configuration();
+    let nodes = configuration
+        .nodes()
+        .map(|node| (node.id().get().into(), BasicNode::new(node.address())));
+    let nodes: BTreeMap<u64, _> = nodes.collect();
+
+    Entry {
+        log_id: log_id::<Types>(0, 0, 0),
+        payload: EntryPayload::Membership(nodes.into()),
+    }
+}
+
+async fn start(system: System, groups: Groups<Member>, (mut log, machine): (Log, StateMachine)) {
+    let state = log.get_log_state().await.expect("a log in memory");
+    if state.last_log_id.is_none() {
+        let appended = log.blocking_append([first_entry(&system)]).await;
+        appended.expect("a log in memory");
+    }
+
     // A short log, so that lagging members need snapshots.
     let config = Config {
         snapshot_policy: SnapshotPolicy::LogsSinceLast(20),
         max_in_snapshot_log_to_keep: 5,
         ..config()
     };
-    let member = Arc::new(
-        Member::start(&system, GROUP, config, log, machine)
-            .await
-            .expect("start"),
-    );
-    // Every member initializes the group with the same list, so that the start does not depend on
-    // one of them.
-    if !member.raft.is_initialized().await.expect("running") {
-        let configuration = system.configuration();
-        let nodes = configuration
-            .nodes()
-            .map(|node| (node.id().get().into(), BasicNode::new(node.address())));
-        let nodes: BTreeMap<u64, _> = nodes.collect();
-        member.raft.initialize(nodes).await.expect("a new group");
-    }
-    groups.insert(GROUP, member);
+    let member = Member::start(&system, GROUP, config, log, machine).await;
+    groups.insert(GROUP, member.expect("start"));
 }
 
 fn simulation() -> Simulation<impl Client> {
