@@ -52,7 +52,7 @@ impl VoteOutcomes {
 
 /// The task that reports a problem while refusals keep a member's elections from reaching a quorum.
 ///
-/// It runs as long as openraft, because a program that forgets to serve its member may also drop it.
+/// It runs as long as openraft, because a program that forgets to serve its member may drop it.
 pub(crate) struct RefusalReporter<C: TypeConfig> {
     system: System,
     group: u64,

@@ -1,6 +1,6 @@
 //! The cost of executing a history must be proportional to its length.
 //!
-//! Allocated bytes measure the cost, because they do not depend on the machine. The allocator counts
+//! Allocated bytes measure the cost, because unlike times they repeat. The allocator counts
 //! for all threads, so this program has only one test.
 
 use std::alloc::System;

@@ -64,7 +64,7 @@ impl workload::Client for Registers {
 }
 
 /// Returns the entry with which each member's log starts, so that the group does not depend on its
-/// first leader. `initialize` gives each member's entry another id, and a leader discards the others.
+/// first leader. `initialize` gives each member's entry another id, and a leader discards those.
 fn first_entry(system: &System) -> EntryOf<Types> {
     let configuration = system.configuration();
     let nodes = configuration
