@@ -69,7 +69,7 @@ impl Execution {
         roots.push(instance);
 
         // Most dependencies have a lower `seq`, so this order leaves few of them to search.
-        self.pending.sort_by_seq(&mut roots);
+        self.sort(&mut roots);
         for root in roots {
             if let Err(latest) = self.execute(root, &mut progress) {
                 self.frontier(latest.replica).wait_for(latest.number, root);
@@ -131,7 +131,7 @@ impl Execution {
     }
 
     fn execute_component(&mut self, mut component: Vec<InstanceId>, progress: &mut Progress) {
-        self.sort_component(&mut component);
+        self.sort(&mut component);
 
         for instance in component {
             self.blocked_at.remove(&instance);
@@ -148,17 +148,17 @@ impl Execution {
         }
     }
 
-    /// Puts the instances of a component in the order of their execution.
-    fn sort_component(&self, component: &mut [InstanceId]) {
+    /// Puts instances in the order in which they execute within a component.
+    fn sort(&self, instances: &mut [InstanceId]) {
         if self.flaw == Some(Flaw::CyclesUnsorted) {
             return;
         }
         if self.flaw == Some(Flaw::SeqIgnored) {
-            component.sort_unstable();
+            instances.sort_unstable();
             return;
         }
 
-        self.pending.sort_by_seq(component);
+        self.pending.sort_by_seq(instances);
     }
 }
 
