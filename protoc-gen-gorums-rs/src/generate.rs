@@ -9,13 +9,13 @@ use crate::check::{Coverage, check};
 use crate::descriptor::Sources;
 use crate::docs::{self, Deprecated, Docs};
 use crate::lower::{Aliases, lower};
+use crate::merge::{Cache, Unit};
 use crate::messages;
 use crate::model::{self, Package, Service};
-use crate::output::{self, Cache, GeneratedFile, Included};
+use crate::output::{self, GeneratedFile, Included};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-use crate::unit::Unit;
 
 /// Generates the code for `files_to_generate`: one file for each of their packages, sorted by name.
 ///

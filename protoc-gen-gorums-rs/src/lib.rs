@@ -19,13 +19,13 @@
 
 mod cargo_crate;
 mod check;
-mod dependencies;
 mod descriptor;
 mod docs;
 mod emit;
 mod generate;
 mod graph;
 mod lower;
+mod merge;
 mod messages;
 mod model;
 mod names;
@@ -35,10 +35,8 @@ mod parameters;
 mod plugin;
 mod problem;
 mod problems;
-mod redeclared;
 #[cfg(test)]
 mod testing;
-mod unit;
 
 pub use descriptor::split_descriptor_set;
 pub use generate::{generate, generate_with_warnings};
@@ -51,10 +49,8 @@ pub use problems::Problems;
 #[doc(hidden)]
 pub use {
     check::Coverage,
-    dependencies::Dependency,
+    merge::{Dependency, Item, Redeclared, Reference, Unit},
     options::{have_same_options, option_names},
-    redeclared::{Item, Redeclared, Reference},
-    unit::Unit,
 };
 
 /// The contents of `gorums.proto`, which declares the method options.

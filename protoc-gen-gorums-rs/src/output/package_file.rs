@@ -9,10 +9,11 @@ use syn::{File, Item, ItemMod};
 
 use super::deprecated::{is_allowed, wrap as wrap_deprecated};
 use super::{
-    Cache, GeneratedFile, HEADER, conditional, file_name, message_attributes, missing_docs, spacing,
+    GeneratedFile, HEADER, conditional, file_name, message_attributes, missing_docs, spacing,
 };
 use crate::docs::Deprecated;
 use crate::emit::{self, ServiceCode};
+use crate::merge::Cache;
 use crate::messages::Generated;
 use crate::model::{Package, Service};
 use crate::parameters::Parameters;

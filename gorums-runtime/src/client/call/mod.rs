@@ -1,6 +1,7 @@
 //! The kinds of call: quorum, aggregate, correctable, `each`, single-node and one-way.
 
 mod aggregate;
+mod buffer_usage;
 mod correctable;
 mod decide;
 mod each;
@@ -23,7 +24,6 @@ mod responses;
 mod rest;
 mod running;
 mod single_node;
-mod streams;
 mod stub;
 mod task;
 

@@ -20,12 +20,12 @@
 
 use std::sync::Arc;
 
+use super::buffer_usage::ReplyLimitExceeded;
 use super::decide::Outstanding;
 use super::error::QuorumCallError;
 use super::losses::Losses;
 use super::outage::Outage;
 use super::replies::Replies;
-use super::streams::ReplyLimitExceeded;
 use crate::client::fan_out::{AnySlot, Slot};
 use crate::rpc::{DynMessage, NodeId};
 use crate::wire::Capacity;

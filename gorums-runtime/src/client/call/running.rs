@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 use tokio_util::sync::WaitForCancellationFutureOwned;
 use tonic::{Code, Status};
 
+use super::buffer_usage::ReplyLimitExceeded;
 use super::decide::Outstanding;
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
 use super::function_state::{CallFacts, FunctionState};
@@ -19,7 +20,6 @@ use super::plan::{Inbox, Plan};
 use super::poll_budget::PollBudget;
 use super::responses::RunningResponses;
 use super::rest::Rest;
-use super::streams::ReplyLimitExceeded;
 use crate::client::configuration::Configuration;
 use crate::client::fan_out::{
     CancelReason, FanOut, Fate, INLINE_NODES, NodeResponse, PerNode, Progress, Recipients,

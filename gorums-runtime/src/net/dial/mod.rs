@@ -2,7 +2,7 @@
 
 mod backoff;
 mod connector;
-mod happy_eyeballs;
+mod dialer;
 mod opening;
 mod options;
 mod preface;

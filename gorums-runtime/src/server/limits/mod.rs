@@ -1,14 +1,14 @@
 //! Limits on the resources that one client can use.
 
+mod chunked_body;
 mod orphans;
 mod per_address;
 mod reject_delay;
-mod stall;
 
+pub(crate) use chunked_body::{ChunkedBody, PolledFrame, ResponseSource, trailers};
 pub(crate) use orphans::{OrphanPermit, Orphans};
 pub(crate) use per_address::{AddressQuotas, QuotaGuard};
 pub(crate) use reject_delay::RejectDelay;
-pub(crate) use stall::{ChunkedBody, PolledFrame, ResponseSource, trailers};
 
 use std::time::Duration;
 

@@ -8,7 +8,7 @@ use crate::wire::Capacity;
 
 /// The buffer accounting for streamed replies.
 #[derive(Clone, Debug)]
-pub(super) struct Streams {
+pub(super) struct BufferUsage {
     limit: Capacity,
     /// The size of each reply in bytes, in arrival order.
     sizes: VecDeque<usize>,
@@ -20,7 +20,7 @@ pub(super) struct Streams {
 #[derive(Debug)]
 pub(crate) struct ReplyLimitExceeded(pub(crate) Capacity);
 
-impl Streams {
+impl BufferUsage {
     pub(super) fn new(limit: Capacity) -> Box<Self> {
         Box::new(Self {
             limit,

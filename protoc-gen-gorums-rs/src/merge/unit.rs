@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::OnceLock;
 
+use super::cache::Cache;
+use super::dependencies::{Dependencies, Dependency};
+use super::redeclared::{Declarations, Item, Redeclared};
 use crate::check::{Coverage, check_paths, empty_input, missing_packages, skipped_files};
-use crate::dependencies::{Dependencies, Dependency};
 use crate::descriptor::{Source, Sources};
 use crate::generate::generate_sources;
-use crate::output::{Cache, GeneratedFile, HEADER, source_file_name};
+use crate::output::{GeneratedFile, HEADER, source_file_name};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
-use crate::redeclared::{Declarations, Item, Redeclared};
 
 /// Decoded descriptors and valid parameters.
 #[derive(Debug)]

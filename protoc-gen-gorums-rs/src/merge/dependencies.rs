@@ -7,11 +7,11 @@ use syn::parse::Parser;
 use syn::punctuated::Punctuated;
 use syn::{Attribute, Path, Token};
 
+use super::redeclared::{Declarations, Item};
 use crate::descriptor::{Element, Sources, in_oneof, is_map_entry, qualified};
 use crate::lower::{Aliases, lower};
 use crate::parameters::{Parameters, Traits, matches};
 use crate::problems::Problems;
-use crate::redeclared::{Declarations, Item};
 use crate::{messages, model};
 
 /// The names of derive macros, without their paths.

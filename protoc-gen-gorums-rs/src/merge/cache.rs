@@ -15,7 +15,7 @@ impl Cache {
     }
 
     /// Returns the code for `key`, and calls `format` if there is none yet.
-    pub(super) fn get_or_format(
+    pub(crate) fn get_or_format(
         &self,
         key: String,
         format: impl FnOnce() -> Result<String, syn::Error>,
