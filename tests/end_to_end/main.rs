@@ -8,6 +8,7 @@ mod call_ends;
 mod calls;
 mod connections;
 mod generated;
+mod http2;
 mod interceptors;
 mod lanes;
 mod nodes;

@@ -1,43 +1,22 @@
 //! Clients that write HTTP/2 by hand, and do what h2 never does.
 
-use std::io;
-
 use gorums_runtime::Server;
 use gorums_runtime::testing::{Link, Socket};
 use prost::Message;
 use tests::courier::{Courier, Host, MIB, parcel};
 use tests::generated::courier::Task;
 use tests::{SECOND, soon};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep};
 use tonic::codegen::http;
 
-const DATA: u8 = 0;
-const HEADERS: u8 = 1;
-const SETTINGS: u8 = 4;
-const WINDOW_UPDATE: u8 = 8;
-const CONTINUATION: u8 = 9;
-const ACK: u8 = 1;
-const END_STREAM: u8 = 1;
-const END_HEADERS: u8 = 4;
-const PADDED: u8 = 8;
-
-fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    let len = u32::try_from(payload.len()).expect("it fits").to_be_bytes();
-    [&len[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
-}
+use crate::http2::{
+    ACK, CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, PADDED, PREFACE, SETTINGS,
+    WINDOW_UPDATE, frame, read_frame,
+};
 
 fn padded(payload: &[u8]) -> Vec<u8> {
     [&[20], payload, &[0; 20]].concat()
-}
-
-/// Reads a frame, and returns its header and payload.
-async fn read_frame(input: &mut (impl AsyncRead + Unpin)) -> io::Result<([u8; 9], Vec<u8>)> {
-    let mut header = [0; 9];
-    input.read_exact(&mut header).await?;
-    let mut payload = vec![0; usize::from(header[1]) << 8 | usize::from(header[2])];
-    input.read_exact(&mut payload).await?;
-    Ok((header, payload))
 }
 
 /// Returns the HPACK block of a call to `method`.
@@ -56,9 +35,8 @@ fn header_block(method: &str) -> Vec<u8> {
 
 async fn connect(host: &Host) -> Socket {
     let mut socket = host.connect();
-    let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
     let opening = [
-        preface,
+        PREFACE.to_vec(),
         frame(SETTINGS, 0, 0, &[]),
         frame(SETTINGS, ACK, 0, &[]),
     ];

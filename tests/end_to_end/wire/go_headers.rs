@@ -9,20 +9,11 @@ use tests::register::register_gorums::RegisterNode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tonic::Code;
 
+use crate::http2::{
+    CONTINUATION, END_HEADERS, END_STREAM, HEADERS, PREFACE, SETTINGS, frame, read_frame,
+};
+
 const KIB: usize = 1024;
-const PREFACE_BYTES: usize = 24;
-
-const HEADERS: u8 = 1;
-const SETTINGS: u8 = 4;
-const CONTINUATION: u8 = 9;
-
-const END_STREAM: u8 = 1;
-const END_HEADERS: u8 = 4;
-
-fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    let len = (payload.len() as u32).to_be_bytes();
-    [&len[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
-}
 
 /// Encodes a header as an uncompressed HPACK literal.
 fn literal(name: &str, value: &str) -> Vec<u8> {
@@ -61,16 +52,12 @@ fn long_error(stream: u32, bytes: usize) -> Vec<u8> {
 
 async fn serve(mut socket: DuplexStream, message_bytes: usize) -> io::Result<()> {
     socket.write_all(&frame(SETTINGS, 0, 0, &[])).await?;
-    socket.read_exact(&mut [0; PREFACE_BYTES]).await?;
+    socket.read_exact(&mut [0; PREFACE.len()]).await?;
 
     loop {
-        let len = socket.read_u16().await? as usize * 256 + socket.read_u8().await? as usize;
-        let kind = socket.read_u8().await?;
-        let _flags = socket.read_u8().await?;
-        let stream = socket.read_u32().await?;
-        socket.read_exact(&mut vec![0; len]).await?;
-
-        if kind == HEADERS {
+        let (header, _) = read_frame(&mut socket).await?;
+        if let [_, _, _, HEADERS, _, stream @ ..] = header {
+            let stream = u32::from_be_bytes(stream);
             socket.write_all(&long_error(stream, message_bytes)).await?;
         }
     }
