@@ -55,7 +55,7 @@ async fn session(input: &mut Input<'_>) {
     };
     let network = Network::new(transport);
     let hostile = Hostile::new(header_flags, input.rest());
-    network.serve(1, hostile.router());
+    network.serve_with_tonic(1, hostile.router());
     for number in [2, 3] {
         network.serve(number, Replica::new().router(StreamLimits::default()));
     }

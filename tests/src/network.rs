@@ -1,22 +1,27 @@
 //! An in-memory network whose hosts can crash, restart and hang.
 
 use std::collections::HashMap;
+use std::fmt::Debug;
+use std::future::pending;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use futures::StreamExt;
+use futures::stream::BoxStream;
 use gorums_runtime::server::Router;
-use gorums_runtime::{Manager, ManagerBuilder, NodeId, Transport};
+use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, Transport};
 use tokio::io::DuplexStream;
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::transport::Server;
 
 /// How many unread bytes a connection holds.
 const CONNECTION_BUFFER: usize = 64 * 1024;
+
+/// The connections that a replica accepts.
+type Incoming = BoxStream<'static, io::Result<DuplexStream>>;
 
 /// An in-memory network of replicas, numbered from 1, and their clients.
 #[derive(Clone, Debug)]
@@ -67,17 +72,32 @@ impl Network {
         format!("10.0.0.{number}:4000")
     }
 
-    /// Starts replica `number`, as a plain tonic server with default limits.
+    /// Starts replica `number`, as a [`Server`] with default options.
     pub fn serve(&self, number: u8, services: impl Into<Router>) {
-        self.serve_router(number, services.into());
+        self.serve_with(number, Server::new(services.into()));
     }
 
-    fn serve_router(&self, number: u8, services: Router) {
+    /// Starts `server` as replica `number`.
+    pub fn serve_with(&self, number: u8, server: Server) {
+        self.start(number, |incoming| {
+            server.serve_connections(incoming, pending())
+        });
+    }
+
+    /// Starts replica `number`, as a plain tonic server with tonic's defaults. Use it to test
+    /// a router in such a server, or to stand in for another implementation.
+    pub fn serve_with_tonic(&self, number: u8, services: Router) {
+        let server = tonic::transport::Server::builder().add_routes(services.into_routes());
+        self.start(number, |incoming| server.serve_with_incoming(incoming));
+    }
+
+    fn start<F, E>(&self, number: u8, serve: impl FnOnce(Incoming) -> F)
+    where
+        F: Future<Output = Result<(), E>> + Send + 'static,
+        E: Debug,
+    {
         let (accept, accepted) = mpsc::unbounded_channel();
-        let incoming = UnboundedReceiverStream::new(accepted).map(Ok::<_, io::Error>);
-        let server = Server::builder()
-            .add_routes(services.into_routes())
-            .serve_with_incoming(incoming);
+        let server = serve(UnboundedReceiverStream::new(accepted).map(Ok).boxed());
         let server = tokio::spawn(async move {
             server.await.expect("an in-memory listener does not fail");
         });
@@ -177,7 +197,7 @@ impl Network {
         };
         match accepted {
             Some(client) => Ok(client),
-            None => std::future::pending().await,
+            None => pending().await,
         }
     }
 

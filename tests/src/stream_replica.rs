@@ -74,7 +74,7 @@ impl Cluster {
             ..self.replica.clone()
         };
         let services = Router::new().add_service(OneWayServer::new(replica));
-        self.network.serve(number, services);
+        self.network.serve_with_tonic(number, services);
     }
 
     /// Waits for the next message and returns it with the number of its replica.

@@ -187,7 +187,7 @@ async fn spawned_reader_ends_with_its_upload_however_the_handler_ends() {
 /// Serves `service` with our server and with tonic's, which assemble requests in different places.
 async fn clients_of_both_servers(service: RowsReplicaServer) -> [Client; 2] {
     let network = Network::new(Transport::Grpc);
-    network.serve(1, service.clone());
+    network.serve_with_tonic(1, service.clone().into());
 
     let ours = Host::of(service).manager(Transport::Grpc).await;
     let tonics = network.manager(1).connect().await.expect("it is up");

@@ -162,7 +162,7 @@ fn zstd_frame(block_type: usize, len: usize, block: &[u8]) -> Vec<u8> {
 async fn connect(router: Router, is_tonic: bool) -> (Either<Network, Servers>, SendRequest<Bytes>) {
     let (server, socket) = if is_tonic {
         let network = Network::new(Transport::Grpc);
-        network.serve(1, router);
+        network.serve_with_tonic(1, router);
         let address = Network::address(1).parse().expect("an address");
         let socket = network.clone().connect(address).await;
         (Either::Left(network), socket.map(Either::Left))

@@ -375,7 +375,7 @@ async fn server_shutdown_cancels_the_handler_of_a_connected_sender() {
 async fn orphaned_handler_is_cancelled_when_a_tonic_server_ends() {
     let network = Network::new(Transport::NodeStream);
     let relay = Relay::to(&network).await;
-    network.serve(1, relay.service());
+    network.serve_with_tonic(1, relay.service().into());
     let manager = network.manager(1).connect().await.expect("it is up");
     let message = wish(1, Wish::Cancelled);
     assert!(Kind::Unicast.send(&stub(&manager), message).await);

@@ -86,8 +86,8 @@ async fn codes_from_foreign_servers(
     let mut codes = Vec::new();
     for response in [in_headers, in_trailers] {
         let network = Network::new(Transport::Grpc);
-        network.serve(1, RawService::<RegisterService>::router(response.clone()));
-        network.serve(2, RawService::<TransferService>::router(response));
+        network.serve_with_tonic(1, RawService::<RegisterService>::router(response.clone()));
+        network.serve_with_tonic(2, RawService::<TransferService>::router(response));
         let manager = configure(network.manager(2)).connect().await;
         let manager = manager.expect("both nodes are up");
         let node = |number| manager.node(Network::id(number)).expect("a node");

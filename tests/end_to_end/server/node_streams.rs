@@ -145,7 +145,9 @@ async fn backlog_byte_limit_includes_metadata() {
 async fn check_full_backlog(limits: StreamLimits) {
     const CALLS: u64 = 2000;
     let mut cluster = Cluster::start(0);
-    cluster.serve(1, limits);
+    // The default window would hold all requests.
+    let server = Server::new(cluster.router(1).stream_limits(limits)).window_size(1024 * 1024);
+    cluster.network.serve_with(1, server);
     let builder = cluster.network.manager(1).queue_limit(10, 1024 * 1024);
     let numbered = connect(builder, Count(1)).await;
     let node = numbered.nodes().next().expect("a node");
@@ -164,8 +166,7 @@ async fn check_full_backlog(limits: StreamLimits) {
         .collect();
     settle().await;
     // The pending requests fill the connection and then the client's queue.
-    let error = numbered
-        .quorum(request(0))
+    let error = soon("a refusal", numbered.quorum(request(0)).into_future())
         .await
         .expect_err("the queue is full");
     assert_eq!(error.errors()[0].code(), Code::ResourceExhausted);

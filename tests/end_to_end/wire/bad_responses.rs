@@ -65,7 +65,7 @@ fn malformed() -> [RawResponse; 5] {
 /// A network whose node 1 answers every call on the service `S` with `response`.
 fn network<S: ServiceName + 'static>(response: RawResponse) -> Network {
     let network = Network::new(Transport::Grpc);
-    network.serve(1, RawService::<S>::router(response));
+    network.serve_with_tonic(1, RawService::<S>::router(response));
     network
 }
 
@@ -74,7 +74,7 @@ async fn quorum_call_keeps_the_status_despite_malformed_details() {
     for response in malformed() {
         let cluster = Cluster::answering(Transport::Grpc, 2);
         let bad = RawService::<RegisterService>::router(response.clone());
-        cluster.network.serve(1, bad);
+        cluster.network.serve_with_tonic(1, bad);
         let builder = cluster.network.manager(2);
         let builder = builder.accept_compressed(CompressionEncoding::Gzip);
         let configuration = builder.connect().await.expect("both").configuration();
@@ -236,7 +236,7 @@ impl ServiceName for NodeStreams {
 async fn node_stream_keeps_the_status_despite_malformed_details() {
     for response in malformed() {
         let network = Network::new(Transport::NodeStream);
-        network.serve(1, RawService::<NodeStreams>::router(response));
+        network.serve_with_tonic(1, RawService::<NodeStreams>::router(response));
         let manager = network.manager(1).connect().await.expect("it is up");
         let register = RegisterConfiguration::new(manager.configuration()).with_spec(Count(1));
         let error = register.read(ReadRequest {}).await.expect_err("it fails");

@@ -78,9 +78,9 @@ fn answering(value: &str, timestamp: i64) -> Router {
 #[tokio::test(start_paused = true)]
 async fn plain_tonic_servers_answer_quorum_calls() {
     let network = Network::new(Transport::Grpc);
-    network.serve(1, answering("old", 1));
-    network.serve(2, answering("new", 2));
-    network.serve(3, answering("old", 1));
+    network.serve_with_tonic(1, answering("old", 1));
+    network.serve_with_tonic(2, answering("new", 2));
+    network.serve_with_tonic(3, answering("old", 1));
     let manager = network.manager(3).connect().await.expect("all are up");
     let register = RegisterConfiguration::new(manager.configuration()).with_spec(Count(3));
     let read = register.read(ReadRequest {}).await.expect("a quorum");
@@ -90,7 +90,7 @@ async fn plain_tonic_servers_answer_quorum_calls() {
 #[tokio::test(start_paused = true)]
 async fn a_server_without_the_service_is_unimplemented() {
     let network = Network::new(Transport::Grpc);
-    network.serve(1, Router::new());
+    network.serve_with_tonic(1, Router::new());
     let manager = network.manager(1).connect().await.expect("it is up");
     let register = RegisterConfiguration::new(manager.configuration()).with_spec(Count(1));
     let error = register.read(ReadRequest {}).await.expect_err("no service");

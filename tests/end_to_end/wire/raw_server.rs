@@ -52,7 +52,7 @@ impl RawNode {
     /// Starts node `number`, or restarts it.
     pub(crate) fn serve(network: &Network, number: u8, kind: Kind) -> Self {
         let (node, router) = Self::new(kind);
-        network.serve(number, router);
+        network.serve_with_tonic(number, router);
         node
     }
 

@@ -41,7 +41,9 @@ impl Server {
         let (replica, events) = Replica::new();
         let network = Network::new(Transport::NodeStream);
         let router = Router::from(StorageReplicaServer::new(replica.clone()));
-        network.serve(1, router.stream_limits(limits));
+        let server = gorums_runtime::Server::new(router.stream_limits(limits));
+        // A test fills the window.
+        network.serve_with(1, server.window_size(1024 * 1024));
         Self {
             replica,
             events,
