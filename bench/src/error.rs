@@ -14,6 +14,12 @@ pub(crate) enum Error {
     #[cfg(not(feature = "metrics"))]
     #[error("metrics require a build with --features metrics")]
     NoMetrics,
+    /// The program was built without tarpc.
+    #[error("tarpc requires a build with --features tarpc")]
+    NoTarpc,
+    /// The tarpc addresses of the remote servers are not given.
+    #[error("tarpc requires servers with --tarpc; pass their TCP addresses with --tcp-remotes")]
+    NoTarpcRemotes,
     /// The async runtime failed to start.
     #[error("cannot start the runtime: {0}")]
     Runtime(io::Error),

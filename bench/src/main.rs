@@ -1,4 +1,4 @@
-//! Benchmarks gorums-rs against a hand-written tonic client, bare tonic streams and raw TCP.
+//! Benchmarks gorums-rs against a hand-written tonic client, bare tonic streams, tarpc and raw TCP.
 
 mod args;
 mod bare;
@@ -11,10 +11,13 @@ mod load;
 mod memory;
 mod metrics;
 mod metrics_overhead;
+#[cfg(feature = "tarpc")]
+mod over_tarpc;
 mod payload;
 mod peers;
 mod process;
 mod progress;
+mod quorum;
 mod report;
 mod servers;
 mod stats;
@@ -58,7 +61,14 @@ mod storage {
 }
 
 fn main() -> ExitCode {
-    let outcome = match Args::parse().mode {
+    let mode = Args::parse().mode;
+    if cfg!(feature = "tarpc") && mode.may_measure_h2() {
+        eprintln!(
+            "gorums-bench: warning: the feature `tarpc` slows h2 down; measure the other systems with a build without it"
+        );
+    }
+
+    let outcome = match mode {
         Mode::Server(server) => servers::run(&server),
         Mode::Run(run) => load::run(&run),
         Mode::Memory(args) => memory::run(&args),

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinHandle;
 
-use crate::args::{Call, Memory, majority};
+use crate::args::{Call, Memory, Setup, majority};
 use crate::client::{Client, Load};
 use crate::error::Error;
 use crate::load::runtime;
@@ -28,8 +28,13 @@ const BURST: u32 = 100;
 /// Measures one system, and prints the results. A process can do so only once, because its memory
 /// does not shrink.
 pub(crate) fn run(args: &Memory) -> Result<(), Error> {
+    Client::check(args.system, Call::Quorum)?;
+    let setup = Setup {
+        tarpc: args.system.tarpc_handlers(),
+        ..args.setup.clone()
+    };
     let n = usize::from(args.n);
-    let mut servers = Servers::start_with(&args.setup, n, |_| NEVER)?;
+    let mut servers = Servers::start_with(&setup, n, |_| NEVER)?;
     let runtime = runtime(&args.setup)?;
     let waiting = runtime.block_on(measure(args, &servers))?;
     servers.check_running()?;

@@ -50,6 +50,7 @@ fn setup(args: &args::Metrics, metrics: bool) -> Setup {
         timeout: args::TIMEOUT_MS,
         tls: None,
         jobs: false,
+        tarpc: None,
     }
 }
 

@@ -124,6 +124,7 @@ mod tests {
             timeout: 13,
             tls: Some("a.pem".into()),
             jobs: false,
+            tarpc: None,
         }
     }
 

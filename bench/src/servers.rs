@@ -5,6 +5,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use futures::TryFutureExt;
 use gorums_runtime::server::{Router, StreamLimits, recommended_server};
 use gorums_runtime::{Context, Server as GrpcServer};
 use tokio::net::TcpListener;
@@ -13,7 +14,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status};
 
-use crate::args::{Server, Setup};
+use crate::args::{Server, Setup, name};
 use crate::bare::BareServer;
 use crate::error::Error;
 use crate::jobs::{CallCounter, JobHandler};
@@ -170,7 +171,16 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
     let (listener, tcp) = listen(&args.tcp_addr).await?;
     let mut addresses = vec![server.address().to_string(), tcp];
     serving.spawn(async { Ok(server.serve().await?) });
-    serving.spawn(async move { tcp::serve(listener, delay).await.map_err(Error::Listen) });
+    match args.tarpc {
+        None => serving.spawn(tcp::serve(listener, delay).map_err(Error::Listen)),
+        #[cfg(feature = "tarpc")]
+        Some(handlers) => {
+            let served = crate::over_tarpc::serve(listener, delay, handlers);
+            serving.spawn(served.map_err(Error::Listen))
+        }
+        #[cfg(not(feature = "tarpc"))]
+        Some(_) => return Err(Error::NoTarpc),
+    };
     if let Some(address) = &args.tonic_addr {
         let (listener, address) = listen(address).await?;
         addresses.push(address);
@@ -265,6 +275,11 @@ impl Servers {
             .args(["--replicas", &replicas.to_string()])
             .args(setup.metrics.then_some("--metrics"))
             .args(setup.jobs.then_some("--jobs"))
+            .args(
+                setup
+                    .tarpc
+                    .map(|handlers| format!("--tarpc={}", name(handlers))),
+            )
             .args(
                 setup
                     .tls

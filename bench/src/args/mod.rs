@@ -12,8 +12,8 @@ use serde::Serialize;
 
 use crate::error::Error;
 
-/// Benchmarks quorum calls over node streams and plain gRPC against three baselines: a hand-written
-/// tonic client, bare tonic streams and raw TCP.
+/// Benchmarks quorum calls over node streams and plain gRPC against four baselines: a hand-written
+/// tonic client, bare tonic streams, tarpc and raw TCP.
 #[derive(Debug, Parser)]
 #[command(name = "gorums-bench", version)]
 pub(crate) struct Args {
@@ -31,7 +31,7 @@ pub(crate) enum Mode {
     Run(Run),
     /// Measure the client's memory usage with many calls in flight
     Memory(Memory),
-    /// Measure all systems and compare them
+    /// Measure all systems except tarpc, and compare them
     Compare(Compare),
     /// Measure calls on slow and distant links, with crashing replicas and under overload
     Links(links::Links),
@@ -47,6 +47,19 @@ pub(crate) enum Mode {
     /// Run one replica of a replicated system until standard input is closed
     #[command(hide = true)]
     Replica(Replica),
+}
+
+impl Mode {
+    /// Returns whether the subcommand measures anything but tarpc.
+    pub(crate) fn may_measure_h2(&self) -> bool {
+        match self {
+            Self::Server(_) | Self::Replica(_) => false,
+            Self::Run(Run { system, .. }) | Self::Memory(Memory { system, .. }) => {
+                system.tarpc_handlers().is_none()
+            }
+            _ => true,
+        }
+    }
 }
 
 /// Arguments of `systems`.
@@ -387,9 +400,22 @@ pub(crate) struct Server {
     #[arg(long)]
     pub(crate) jobs: bool,
 
+    /// Serve tarpc at --tcp-addr, instead of raw frames; requires --features tarpc
+    #[arg(long, value_enum, value_name = "HANDLERS")]
+    pub(crate) tarpc: Option<TarpcHandlers>,
+
     /// Require mutual TLS, with the self-signed certificate and key in this PEM file
     #[arg(long, value_name = "FILE")]
     pub(crate) tls: Option<PathBuf>,
+}
+
+/// The tasks in which a tarpc server runs its handlers. The faster choice depends on the load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum TarpcHandlers {
+    /// Concurrently, in the connection's task
+    Inline,
+    /// In a task per request
+    Spawned,
 }
 
 /// The default timeout of a call. It is long, so that no call fails in a measurement.
@@ -448,6 +474,10 @@ pub(crate) struct Setup {
     /// Whether spawned servers get `--jobs`. It follows from the type of call.
     #[arg(skip)]
     pub(crate) jobs: bool,
+
+    /// The `--tarpc` of spawned servers. It follows from the system.
+    #[arg(skip)]
+    pub(crate) tarpc: Option<TarpcHandlers>,
 }
 
 impl Setup {
@@ -595,12 +625,17 @@ pub(crate) enum System {
     Bare,
     /// Raw TCP frames
     Tcp,
+    /// tarpc, with handlers in the connection's task; requires --features tarpc, and servers at
+    /// --tcp-remotes need --tarpc
+    Tarpc,
+    /// Like tarpc, but spawned servers run a task per request
+    TarpcSpawned,
     /// No calls: the overhead of the benchmark itself
     Idle,
 }
 
 impl System {
-    /// The systems that call servers.
+    /// The systems that call servers, except tarpc, which needs a build of its own.
     pub(crate) const ALL: [Self; 5] = [
         Self::Streams,
         Self::Grpc,
@@ -616,7 +651,18 @@ impl System {
             Self::Tonic => "tonic by hand",
             Self::Bare => "bare",
             Self::Tcp => "raw TCP",
+            Self::Tarpc => "tarpc",
+            Self::TarpcSpawned => "tarpc, spawned",
             Self::Idle => "nothing",
+        }
+    }
+
+    /// Returns how the servers run their handlers, if the system is tarpc.
+    pub(crate) fn tarpc_handlers(self) -> Option<TarpcHandlers> {
+        match self {
+            Self::Tarpc => Some(TarpcHandlers::Inline),
+            Self::TarpcSpawned => Some(TarpcHandlers::Spawned),
+            _ => None,
         }
     }
 }

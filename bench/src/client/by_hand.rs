@@ -3,19 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
-use tonic::{Extensions, Request, Response, Status};
+use tonic::{Extensions, Request};
 
 use super::channel::channel;
-use super::load::text;
 use crate::error::Error;
 use crate::jobs;
 use crate::proto::Payload;
 use crate::proto::plain_client::PlainClient;
 use crate::proto::plain_jobs_client::PlainJobsClient;
+use crate::quorum::wait_for_quorum;
 use crate::servers::Servers;
 
 /// The clients that tonic generates, one for each server.
@@ -85,23 +83,4 @@ impl ByHand {
         }
         request
     }
-}
-
-/// Waits until `quorum` calls have succeeded, and cancels the others.
-async fn wait_for_quorum(
-    mut calls: FuturesUnordered<impl Future<Output = Result<Response<Payload>, Status>>>,
-    quorum: usize,
-) -> Result<(), String> {
-    let mut replies = 0;
-    let mut error = None;
-    while let Some(reply) = calls.next().await {
-        match reply {
-            Ok(_) => replies += 1,
-            Err(status) => error = Some(status),
-        }
-        if replies == quorum {
-            return Ok(());
-        }
-    }
-    Err(error.map_or_else(|| "no quorum".to_string(), text))
 }

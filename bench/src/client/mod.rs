@@ -8,6 +8,8 @@ mod ours;
 
 use crate::args::{Call, Setup, System};
 use crate::error::Error;
+#[cfg(feature = "tarpc")]
+use crate::over_tarpc::TarpcClient;
 use crate::servers::Servers;
 use crate::tcp::TcpClient;
 
@@ -23,6 +25,8 @@ pub(crate) enum Client {
     ByHand(ByHand),
     Bare(Bare),
     Tcp(TcpClient),
+    #[cfg(feature = "tarpc")]
+    Tarpc(TarpcClient),
     Idle,
 }
 
@@ -51,6 +55,16 @@ impl Client {
                     source: source.into(),
                 })
             }
+            System::Tarpc | System::TarpcSpawned if servers.tcp.is_empty() => {
+                Err(Error::NoTarpcRemotes)
+            }
+            #[cfg(feature = "tarpc")]
+            System::Tarpc | System::TarpcSpawned => {
+                let client = TarpcClient::connect(&servers.tcp, quorum, setup.timeout()).await?;
+                Ok(Self::Tarpc(client))
+            }
+            #[cfg(not(feature = "tarpc"))]
+            System::Tarpc | System::TarpcSpawned => Err(Error::NoTarpc),
             System::Idle => Ok(Self::Idle),
         }
     }
@@ -65,6 +79,12 @@ impl Client {
             Self::ByHand(client) => load.of(move |payload| client.call(payload)),
             Self::Bare(client) => load.of(move |payload| client.call(&payload.data)),
             Self::Tcp(client) => load.of(move |payload| client.call(&payload.data)),
+            #[cfg(feature = "tarpc")]
+            Self::Tarpc(client) if call.is_job() => {
+                load.of(move |payload| client.clone().run_job(payload.clone()))
+            }
+            #[cfg(feature = "tarpc")]
+            Self::Tarpc(client) => load.of(move |payload| client.clone().call(payload.clone())),
             Self::Idle => load.of(|_| async {
                 tokio::task::yield_now().await;
                 Ok(())
@@ -72,11 +92,14 @@ impl Client {
         }
     }
 
-    /// Checks that the system supports the call type.
+    /// Checks that this build has the system, and that the system supports the call type.
     pub(crate) fn check(system: System, call: Call) -> Result<(), Error> {
         match (system, call) {
+            (System::Tarpc | System::TarpcSpawned, _) if !cfg!(feature = "tarpc") => {
+                Err(Error::NoTarpc)
+            }
             (System::Streams | System::Grpc, _) | (_, Call::Quorum) => Ok(()),
-            (System::Tonic, _) if call.is_job() => Ok(()),
+            (System::Tonic | System::Tarpc | System::TarpcSpawned, _) if call.is_job() => Ok(()),
             _ => Err(Error::NoSuchCall {
                 system: system.name(),
                 call: call.name(),

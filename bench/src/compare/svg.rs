@@ -137,7 +137,9 @@ fn color(system: System) -> RGBColor {
         System::Grpc => RGBColor(86, 180, 233),
         System::Tonic => RGBColor(230, 159, 0),
         System::Bare => RGBColor(204, 121, 167),
-        System::Tcp | System::Idle => RGBColor(120, 120, 120),
+        System::Tcp | System::Tarpc | System::TarpcSpawned | System::Idle => {
+            RGBColor(120, 120, 120)
+        }
     }
 }
 

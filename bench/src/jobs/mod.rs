@@ -12,8 +12,10 @@ use crate::proto::Payload;
 use crate::proto::jobs_gorums::JobsReplica;
 use crate::proto::plain_jobs_server::PlainJobs;
 
-pub(crate) use work::CallCounter;
-use work::{Worker, check_token};
+#[cfg(feature = "tarpc")]
+pub(crate) use work::TOKEN;
+use work::check_token;
+pub(crate) use work::{CallCounter, Worker};
 
 /// Returns the metadata of a new job. It changes, so that our server cannot reuse the last job's.
 pub(crate) fn metadata() -> MetadataMap {

@@ -11,7 +11,7 @@ use tonic::{Request, Status};
 
 const MAX_QUEUED_JOBS: usize = 1024;
 
-const TOKEN: &str = "0123456789abcdef";
+pub(crate) const TOKEN: &str = "0123456789abcdef";
 
 /// Returns the two metadata entries of a call.
 pub(crate) fn metadata(request_id: u32) -> MetadataMap {
@@ -65,16 +65,22 @@ impl<T: Send + 'static> Worker<T> {
 #[derive(Clone, Default)]
 pub(crate) struct CallCounter(Arc<AtomicU64>);
 
+impl CallCounter {
+    pub(crate) fn count(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
 impl ServerInterceptor for CallCounter {
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
-        self.0.fetch_add(1, Ordering::Relaxed);
+        self.count();
         next.run(call).await
     }
 }
 
 impl Interceptor for CallCounter {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        self.0.fetch_add(1, Ordering::Relaxed);
+        self.count();
         Ok(request)
     }
 }

@@ -40,6 +40,7 @@ pub(crate) fn run(args: &Run) -> Result<(), Error> {
     Client::check(args.system, args.call)?;
     let setup = Setup {
         jobs: args.call.is_job(),
+        tarpc: args.system.tarpc_handlers(),
         ..args.setup.clone()
     };
     let mut servers = Servers::start(&setup, args.n.into(), args.slow)?;
