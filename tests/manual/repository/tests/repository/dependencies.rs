@@ -40,6 +40,7 @@ fn public_parts(item: &Item, types: &BTreeSet<String>) -> Vec<proc_macro2::Token
         Item::Type(item) if is_public(&item.vis) => parts.push(item.ty.to_token_stream()),
         Item::Struct(item) if is_public(&item.vis) => {
             parts.push(item.generics.to_token_stream());
+            parts.push(item.generics.where_clause.to_token_stream());
             parts.extend(fields(&item.fields, false));
         }
         Item::Enum(item) if is_public(&item.vis) => {
@@ -55,6 +56,7 @@ fn public_parts(item: &Item, types: &BTreeSet<String>) -> Vec<proc_macro2::Token
         }
         Item::Impl(item) if is_type(&item.self_ty, types) => {
             parts.push(item.generics.to_token_stream());
+            parts.push(item.generics.where_clause.to_token_stream());
             parts.extend(
                 item.trait_
                     .as_ref()
