@@ -20,6 +20,9 @@ use tokio_stream::wrappers::UnboundedReceiverStream;
 /// How many unread bytes a connection holds.
 const CONNECTION_BUFFER: usize = 64 * 1024;
 
+/// A method of [`Network`] that starts a replica, for tests that choose their server.
+pub type Serve = fn(&Network, u8, Router);
+
 /// The connections that a replica accepts.
 type Incoming = BoxStream<'static, io::Result<DuplexStream>>;
 
@@ -77,8 +80,12 @@ impl Network {
         self.serve_with(number, Server::new(services.into()));
     }
 
-    /// Starts `server` as replica `number`.
-    pub fn serve_with(&self, number: u8, server: Server) {
+    /// Like [`serve`](Self::serve), with a window of 1 MiB, which a test can fill quickly.
+    pub fn serve_with_small_window(&self, number: u8, services: Router) {
+        self.serve_with(number, Server::new(services).window_size(1024 * 1024));
+    }
+
+    fn serve_with(&self, number: u8, server: Server) {
         self.start(number, |incoming| {
             server.serve_connections(incoming, pending())
         });

@@ -15,7 +15,7 @@ use crate::golden::streaming::transfer_gorums::{
     TransferNode, TransferReplica, TransferReplicaServer,
 };
 use crate::golden::streaming::{Chunk, Receipt};
-use crate::network::Network;
+use crate::network::{Network, Serve};
 use crate::waiting::Events;
 
 /// A replica that interprets the content of each request as a command and reports events.
@@ -188,12 +188,17 @@ pub struct Fixture {
 impl Fixture {
     /// Starts the replica and connects to it over `transport`.
     pub async fn start(transport: Transport) -> Self {
+        Self::start_with(transport, Network::serve).await
+    }
+
+    /// Like [`start`](Self::start), but `serve` starts the replica's server.
+    pub async fn start_with(transport: Transport, serve: Serve) -> Self {
         let (replica, events) = Replica::new();
         let services = Router::new()
             .add_replica(TransferReplicaServer::new(replica.clone()))
             .add_replica(OneWayReplicaServer::new(replica.clone()));
         let network = Network::new(transport);
-        network.serve(1, services);
+        serve(&network, 1, services);
         let manager = network.manager(1).connect().await.expect("it is up");
         let node = manager.node(Network::id(1)).expect("the node");
         Self {

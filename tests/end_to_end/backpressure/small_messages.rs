@@ -15,7 +15,10 @@ async fn busy_replica_applies_backpressure_and_handles_one_way_calls_in_order() 
     /// More than the backlog holds, so the rest is buffered in the connection.
     const BEFORE_THE_FIRST_ENDS: u64 = 4_000;
     let mut cluster = Cluster::start_on(Transport::NodeStream, 0);
-    cluster.serve(1, StreamLimits::new().backlog(100, usize::MAX));
+    let limits = StreamLimits::new().backlog(100, usize::MAX);
+    let router = cluster.router(1).stream_limits(limits);
+    // h2's limit on small frames is within reach only with tonic's window.
+    cluster.network.serve_with_tonic(1, router);
     let numbered = cluster.numbered(1).await;
     let node = numbered.nodes().next().expect("a node");
     node.unicast(wish(0, Wish::Wait)).await.expect("sent");

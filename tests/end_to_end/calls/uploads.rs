@@ -123,7 +123,8 @@ async fn unread_small_chunks_do_not_close_the_connection() {
     // Also queue the small chunks behind a large one, and behind one that exceeds the read-ahead
     // limit.
     for large in [0, 20_000, 3_000_000] {
-        let fixture = Fixture::start(Transport::Grpc).await;
+        // h2's limit on small frames is within reach only with tonic's window.
+        let fixture = Fixture::start_with(Transport::Grpc, Network::serve_with_tonic).await;
         let begin = |_| {
             let mut client = fixture.client();
             let (chunks, requests) = mpsc::channel(1);

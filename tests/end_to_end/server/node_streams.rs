@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use gorums_runtime::server::{StreamLimits, recommended_server};
 use gorums_runtime::{Manager, NodeId, Server};
+use tests::network::{Network, Serve};
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, connect, request, wish};
@@ -133,21 +134,23 @@ async fn concurrent_handlers_per_stream_are_limited() {
 
 #[tokio::test(start_paused = true)]
 async fn backlog_request_limit_applies_backpressure_without_loss() {
-    check_full_backlog(StreamLimits::new().backlog(10, usize::MAX)).await;
+    for serve in [Network::serve_with_small_window, Network::serve_with_tonic] {
+        check_full_backlog(serve, StreamLimits::new().backlog(10, usize::MAX)).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn backlog_byte_limit_includes_metadata() {
-    check_full_backlog(StreamLimits::new().backlog(usize::MAX, 100_000)).await;
+    for serve in [Network::serve_with_small_window, Network::serve_with_tonic] {
+        check_full_backlog(serve, StreamLimits::new().backlog(usize::MAX, 100_000)).await;
+    }
 }
 
 /// Blocks the first handler and then makes many small calls with large metadata.
-async fn check_full_backlog(limits: StreamLimits) {
+async fn check_full_backlog(serve: Serve, limits: StreamLimits) {
     const CALLS: u64 = 2000;
     let mut cluster = Cluster::start(0);
-    // The default window would hold all requests.
-    let server = Server::new(cluster.router(1).stream_limits(limits)).window_size(1024 * 1024);
-    cluster.network.serve_with(1, server);
+    serve(&cluster.network, 1, cluster.router(1).stream_limits(limits));
     let builder = cluster.network.manager(1).queue_limit(10, 1024 * 1024);
     let numbered = connect(builder, Count(1)).await;
     let node = numbered.nodes().next().expect("a node");

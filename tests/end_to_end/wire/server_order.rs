@@ -10,7 +10,7 @@ use gorums_runtime::{Manager, ManagerBuilder, Node, Transport};
 use prost::bytes::Bytes;
 use tests::golden::proto::WriteRequest;
 use tests::golden::proto::storage_gorums::StorageReplicaServer;
-use tests::network::Network;
+use tests::network::{Network, Serve};
 use tests::{settle, soon};
 use tokio::sync::oneshot;
 use tonic::{Code, Status};
@@ -38,12 +38,14 @@ impl Server {
     }
 
     fn with_limits(limits: StreamLimits) -> Self {
+        Self::start_with(Network::serve, limits)
+    }
+
+    fn start_with(serve: Serve, limits: StreamLimits) -> Self {
         let (replica, events) = Replica::new();
         let network = Network::new(Transport::NodeStream);
         let router = Router::from(StorageReplicaServer::new(replica.clone()));
-        let server = gorums_runtime::Server::new(router.stream_limits(limits));
-        // A test fills the window.
-        network.serve_with(1, server.window_size(1024 * 1024));
+        serve(&network, 1, router.stream_limits(limits));
         Self {
             replica,
             events,
@@ -240,7 +242,8 @@ async fn streams_of_other_clients_do_not_wait() {
 #[tokio::test(start_paused = true)]
 async fn waiting_stream_buffers_only_its_backlog_and_window() {
     const REQUESTS: usize = 200;
-    let mut server = Server::with_limits(StreamLimits::new().backlog(1, 100_000));
+    let limits = StreamLimits::new().backlog(1, 100_000);
+    let mut server = Server::start_with(Network::serve_with_small_window, limits);
     let older = server.open(ALICE, "1").await.expect("a stream");
     older.send(read(1, "hold"));
     assert_eq!(server.event().await, "holding");
@@ -415,7 +418,9 @@ async fn waiting_stream_survives_thousands_of_small_frames() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn requests_are_handled_in_stream_order_across_rapid_reconnects() {
     const STREAMS: usize = 300;
-    let mut server = Server::start();
+    let limits = StreamLimits::new();
+    // h2's limit on small frames is within reach only with tonic's window.
+    let mut server = Server::start_with(Network::serve_with_tonic, limits);
     let mut connections = Vec::new();
     for _ in 0..3 {
         connections.push(node(server.network.manager(1)).await);

@@ -60,9 +60,10 @@ async fn ten_thousand_cancellations_keep_the_connections_open() {
         for number in 1..=3 {
             let services = cluster.services(number, Behaviour::AnswerAfter(gate.clone()));
             let limits = StreamLimits::new().handlers(CALLS);
+            // tonic's server has the lower limits on resets.
             cluster
                 .network
-                .serve(number, services.stream_limits(limits));
+                .serve_with_tonic(number, services.stream_limits(limits));
         }
         let register = cluster.register(3, Count(2)).await;
         let mut calls: Vec<_> = (0..CALLS)
