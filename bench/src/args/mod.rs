@@ -25,7 +25,7 @@ pub(crate) struct Args {
 /// The subcommands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Mode {
-    /// Run a server that supports all systems, until interrupted
+    /// Run a server for the systems of `run`, until interrupted
     Server(Server),
     /// Measure one system
     Run(Run),
@@ -625,8 +625,8 @@ pub(crate) enum System {
     Bare,
     /// Raw TCP frames
     Tcp,
-    /// tarpc, with handlers in the connection's task; requires --features tarpc, and servers at
-    /// --tcp-remotes need --tarpc
+    /// tarpc, with handlers in the connection's task; requires --features tarpc. Running servers
+    /// need --tarpc, and must be listed in both --remotes and --tcp-remotes
     Tarpc,
     /// Like tarpc, but spawned servers run a task per request
     TarpcSpawned,
