@@ -418,9 +418,7 @@ async fn waiting_stream_survives_thousands_of_small_frames() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn requests_are_handled_in_stream_order_across_rapid_reconnects() {
     const STREAMS: usize = 300;
-    let limits = StreamLimits::new();
-    // h2's limit on small frames is within reach only with tonic's window.
-    let mut server = Server::start_with(Network::serve_with_tonic, limits);
+    let mut server = Server::start();
     let mut connections = Vec::new();
     for _ in 0..3 {
         connections.push(node(server.network.manager(1)).await);
