@@ -109,10 +109,13 @@ async fn expired_deadline_is_deadline_exceeded_whichever_side_notices() {
 #[tokio::test(start_paused = true)]
 async fn cancelled_status_at_the_deadline_becomes_deadline_exceeded() {
     on_both(async |transport| {
-        let cluster = Cluster::start(
-            transport,
-            vec![Behaviour::FailAfter(TIMEOUT, Status::cancelled("Timeout expired")); 3],
-        );
+        let cluster = Cluster::start(transport, []);
+        for number in 1..=3 {
+            let status = Status::cancelled("Timeout expired");
+            let services = cluster.services(number, Behaviour::FailAfter(TIMEOUT, status));
+            // Our server would replace the status itself.
+            cluster.network.serve_with_tonic(number, services);
+        }
         let register = cluster.register(3, Count(2)).await;
         let error = register.read(ReadRequest {}).with_timeout(TIMEOUT).await;
         let error = error.expect_err("no quorum");

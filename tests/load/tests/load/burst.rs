@@ -60,7 +60,7 @@ async fn ten_thousand_cancellations_keep_the_connections_open() {
         for number in 1..=3 {
             let services = cluster.services(number, Behaviour::AnswerAfter(gate.clone()));
             let limits = StreamLimits::new().handlers(CALLS);
-            // tonic's server has the lower limits on resets.
+            // Our server admits only 4096 plain gRPC calls per connection.
             cluster
                 .network
                 .serve_with_tonic(number, services.stream_limits(limits));
