@@ -18,17 +18,19 @@ macro_rules! chapters {
 
 chapters! {
     services: "services.md"
+    replicas: "replicas.md"
     calls: "calls.md"
     quorum_functions: "quorum_functions.md"
+    call_types: "call_types.md"
+    streams: "streams.md"
+    peers: "peers.md"
     quorum_systems: "quorum_systems.md"
     wide_area: "wide_area.md"
-    atomic_register: "atomic_register.md"
     certificates: "certificates.md"
     nodes: "nodes.md"
-    replicas: "replicas.md"
-    interceptors: "interceptors.md"
-    peers: "peers.md"
     testing: "testing.md"
+    interceptors: "interceptors.md"
+    atomic_register: "atomic_register.md"
     guarantees: "guarantees.md"
     glossary: "glossary.md"
 }

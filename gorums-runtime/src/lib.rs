@@ -5,25 +5,36 @@
 //! crate makes that one typed call. A [`Manager`] holds the connections to the replicas, the
 //! [`Node`]s. A [`Configuration`] is a set of nodes. Generated code adds a service's methods to it.
 //!
-//! Mark a method with `option (gorums.quorumcall) = true`. Its calls go to all nodes, and you
-//! choose the [`Replies`] to wait for:
+//! Below, `Read` has `option (gorums.qc) = true`, so your *quorum function* computes its result
+//! from the [`Replies`]. `Write` has the option `quorumcall`, so its caller says what to wait for:
 //!
 //! ```no_run
 //! # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 //! # use std::time::Duration;
-//! # use gorums_runtime::Manager;
-//! # use register::{ReadRequest, register_gorums::RegisterConfiguration};
+//! # use gorums_runtime::{Manager, Replies};
+//! # use register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
+//! # use register::{ReadRequest, State};
+//! struct Newest;
+//!
+//! impl RegisterQuorumSpec for Newest {
+//!     /// Waits for a majority of the replicas, and returns the newest of their states.
+//!     fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
+//!         if !replies.is_majority() {
+//!             return None;
+//!         }
+//!         replies.take_max_by_key(|state| state.timestamp)
+//!     }
+//! }
+//!
 //! # async fn example(addresses: Vec<String>) -> Result<(), Box<dyn std::error::Error>> {
-//! let manager = Manager::builder().addresses(addresses).connect_lazy().await?;
-//! let register = RegisterConfiguration::new(manager.configuration());
+//! let builder = Manager::builder().addresses(addresses).default_timeout(Duration::from_secs(1));
+//! let manager = builder.connect_lazy().await?;
+//! let register = RegisterConfiguration::new(manager.configuration()).with_spec(Newest);
 //!
-//! let read = register.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
-//! let newest = read.majority().await?.take_max_by_key(|state| state.timestamp);
+//! let hello = State { value: "hello".into(), timestamp: 1 };
+//! register.write(hello).majority().await?;
 //!
-//! // A quorum function: wait until a majority has sent the same value.
-//! let majority = manager.configuration().majority();
-//! let read = register.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
-//! let agreed = read.quorum(move |replies| replies.agree(&majority, |state| state.value.clone()));
+//! let newest = register.read(ReadRequest {}).await?;
 //! # Ok(())
 //! # }
 //! ```

@@ -1,4 +1,4 @@
 fn main() -> Result<(), gorums_build::Error> {
     gorums_build::compile_protos("proto/table.proto")?;
-    gorums_build::compile_protos("proto/register.proto")
+    gorums_build::compile_protos("../tour/proto/register.proto")
 }

@@ -2,12 +2,14 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Context, Manager, Server};
+use gorums_runtime::{Context, Manager, Replies, Server};
 
 mod register {
     gorums_runtime::include_proto!("register");
 }
-use register::register_gorums::{RegisterConfiguration, RegisterReplica, RegisterReplicaServer};
+use register::register_gorums::{
+    RegisterConfiguration, RegisterQuorumSpec, RegisterReplica, RegisterReplicaServer,
+};
 use register::{ReadRequest, State, WriteResponse};
 
 /// Keeps the newest state.
@@ -28,6 +30,19 @@ impl RegisterReplica for Replica {
     }
 }
 
+/// The client's quorum functions.
+struct Newest;
+
+impl RegisterQuorumSpec for Newest {
+    /// Waits for a majority of the replicas, and returns the newest of their states.
+    fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
+        if !replies.is_majority() {
+            return None;
+        }
+        replies.take_max_by_key(|state| state.timestamp)
+    }
+}
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     // Three replicas in this process, on free ports.
@@ -38,21 +53,15 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let addresses = servers.iter().map(|server| server.address().to_string());
 
-    let manager = Manager::builder().addresses(addresses).connect_lazy().await?;
-    let register = RegisterConfiguration::new(manager.configuration());
+    let builder = Manager::builder().addresses(addresses).default_timeout(Duration::from_secs(1));
+    let manager = builder.connect_lazy().await?;
+    let register = RegisterConfiguration::new(manager.configuration()).with_spec(Newest);
 
     let hello = State { value: "hello".into(), timestamp: 1 };
-    register.write(hello).with_timeout(Duration::from_secs(1)).majority().await?;
+    register.write(hello).majority().await?;
 
-    let read = register.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
-    let newest = read.majority().await?.take_max_by_key(|state| state.timestamp);
-    println!("{}", newest.unwrap_or_default().value);
-
-    // A quorum function: wait until a majority has sent the same value.
-    let majority = manager.configuration().majority();
-    let read = register.read(ReadRequest {}).with_timeout(Duration::from_secs(1));
-    let agreed = read.quorum(move |replies| replies.agree(&majority, |state| state.value.clone()));
-    assert_eq!(agreed.await?, "hello");
+    let newest = register.read(ReadRequest {}).await?;
+    println!("{}", newest.value);
 
     // Let the slowest replica receive its requests before the process exits.
     manager.shutdown(Duration::from_secs(2)).await?;

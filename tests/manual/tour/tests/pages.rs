@@ -5,6 +5,7 @@ use std::process::Command;
 const RUNTIME_README: &str = include_str!("../../../../gorums-runtime/README.md");
 const CHAPTER: &str = include_str!("../../../../gorums-runtime/guide/services.md");
 const REPLICAS: &str = include_str!("../../../../gorums-runtime/guide/replicas.md");
+const FUNCTIONS: &str = include_str!("../../../../gorums-runtime/guide/quorum_functions.md");
 
 /// The blocks of code in this language.
 fn blocks(page: &'static str, language: &str) -> Vec<&'static str> {
@@ -26,6 +27,7 @@ fn the_files_of_the_first_service_are_those_of_this_crate() {
     let code = [include_str!("../build.rs"), include_str!("../src/main.rs")];
     assert_eq!(blocks(CHAPTER, "rust,ignore"), code);
     assert_eq!(blocks(REPLICAS, "rust,ignore"), [include_str!("../src/bin/replica.rs")]);
+    assert_eq!(blocks(FUNCTIONS, "rust,ignore"), [include_str!("../src/bin/client.rs")]);
 }
 
 #[test]
@@ -66,22 +68,4 @@ fn it_prints_what_it_wrote() {
     let output = output.expect("it runs");
     assert!(output.status.success(), "{output:?}");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "hello\n");
-}
-
-#[test]
-#[cfg(unix)]
-fn the_replica_serves_until_it_is_terminated() {
-    use std::io::{BufRead, BufReader};
-    use std::process::Stdio;
-
-    let mut replica = Command::new(env!("CARGO_BIN_EXE_replica"));
-    let replica = replica.args(["127.0.0.1:0", env!("CARGO_TARGET_TMPDIR")]);
-    let mut replica = replica.stdout(Stdio::piped()).spawn().expect("it starts");
-    let output = replica.stdout.take().expect("it is piped");
-    let mut line = String::new();
-    BufReader::new(output).read_line(&mut line).expect("it prints");
-    assert!(line.starts_with("serving on 127.0.0.1:"), "{line}");
-    let killed = Command::new("kill").arg(replica.id().to_string()).status();
-    assert!(killed.expect("there is kill").success());
-    assert!(replica.wait().expect("it ends").success());
 }

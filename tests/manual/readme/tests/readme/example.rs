@@ -4,6 +4,8 @@ use std::{error::Error, time::Duration};
 
 gorums_runtime::include_proto!("register");
 
+type BoxError = Box<dyn Error + Send + Sync>;
+
 struct Newest;
 
 impl RegisterQuorumSpec for Newest {
@@ -16,11 +18,11 @@ impl RegisterQuorumSpec for Newest {
     }
 }
 
-pub async fn write_and_read(addresses: Vec<String>, state: State) -> Result<State, Box<dyn Error>> {
+pub async fn write_and_read(addresses: Vec<String>, state: State) -> Result<State, BoxError> {
     let builder = Manager::builder().addresses(addresses).default_timeout(Duration::from_secs(5));
     let manager = builder.connect_lazy().await?;
     let register = RegisterConfiguration::new(manager.configuration()).with_spec(Newest);
 
     register.write(state).majority().await?;
-    Ok(register.read(Empty {}).await?)
+    Ok(register.read(ReadRequest {}).await?)
 }

@@ -7,12 +7,12 @@ mod table;
 use std::sync::Mutex;
 
 use example::register_gorums::{RegisterReplica, RegisterReplicaServer};
-use example::{Empty, State, write_and_read};
+use example::{ReadRequest, State, WriteResponse, write_and_read};
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, Server};
 use tokio::net::TcpSocket;
 
-type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 const README: &str = include_str!("../../../../../README.md");
 
@@ -27,13 +27,13 @@ fn blocks(language: &str) -> Vec<&'static str> {
 struct Replica(Mutex<State>);
 
 impl RegisterReplica for Replica {
-    async fn read(&self, _: &Context, _: Empty) -> std::result::Result<State, Status> {
+    async fn read(&self, _: &Context, _: ReadRequest) -> std::result::Result<State, Status> {
         Ok(self.0.lock().unwrap().clone())
     }
 
-    async fn write(&self, _: &Context, state: State) -> std::result::Result<Empty, Status> {
+    async fn write(&self, _: &Context, state: State) -> std::result::Result<WriteResponse, Status> {
         *self.0.lock().unwrap() = state;
-        Ok(Empty {})
+        Ok(WriteResponse {})
     }
 }
 
@@ -58,7 +58,7 @@ async fn run_example(up: usize, down: usize, state: State) -> Result<State> {
         servers.push(server);
     }
 
-    write_and_read(addresses, state).await
+    tokio::spawn(write_and_read(addresses, state)).await?
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,7 +74,7 @@ async fn example_needs_only_two_of_three_replicas() -> Result {
 
 #[test]
 fn code_blocks_are_the_compiled_files() {
-    assert_eq!(blocks("proto"), [include_str!("../../proto/register.proto")]);
+    assert_eq!(blocks("proto"), [include_str!("../../../tour/proto/register.proto")]);
 
     let build_script = include_str!("../../../tour/build.rs");
     assert_eq!(blocks("rust,ignore"), [include_str!("example.rs"), build_script]);

@@ -55,8 +55,8 @@ impl RegisterReplica for Replica {
     async fn write(&self, ctx: &Context, written: State) -> Result<WriteResponse, Status> {
         let _permit = self.disk.acquire(ctx).await?;
         if written.timestamp > self.state.lock().unwrap().timestamp {
-            // Make the write durable before acknowledging it. This is not cancel safe, because
-            // `save` must not outlive the permit.
+            // Make the write durable before acknowledging it. Always await `save` to its end,
+            // because it must not outlive the permit.
             let dir = self.dir.clone();
             let state = written.clone();
             let saving = spawn_blocking(move || save(&dir, &state));

@@ -1,0 +1,41 @@
+use std::time::Duration;
+
+use gorums_runtime::quorum::Quorums;
+use gorums_runtime::{Manager, NodeId, Replies};
+
+mod register {
+    gorums_runtime::include_proto!("register");
+}
+use register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
+use register::{ReadRequest, State};
+
+struct Agreed {
+    quorums: Quorums<NodeId>,
+}
+
+impl RegisterQuorumSpec for Agreed {
+    /// Waits until a quorum of the replicas has sent the same state.
+    fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
+        replies.agree(&self.quorums, |state| state.clone())
+    }
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let addresses = std::env::args().skip(1);
+    let builder = Manager::builder().addresses(addresses).default_timeout(Duration::from_secs(5));
+    let manager = builder.connect_lazy().await?;
+
+    let nodes = manager.configuration();
+    let quorums = nodes.majority();
+    let register = RegisterConfiguration::new(nodes).with_spec(Agreed { quorums });
+
+    let world = State { value: "world".into(), timestamp: 2 };
+    register.write(world).majority().await?;
+
+    let agreed = register.read(ReadRequest {}).await?;
+    println!("{}", agreed.value);
+
+    manager.shutdown(Duration::from_secs(10)).await?;
+    Ok(())
+}

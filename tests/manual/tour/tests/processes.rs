@@ -1,0 +1,81 @@
+//! Runs the guide's replica and client as separate processes.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{self, Child, Command, Output, Stdio};
+
+/// A replica process with its own directory. Dropping it removes both.
+struct Replica {
+    process: Child,
+    address: String,
+    dir: PathBuf,
+}
+
+impl Replica {
+    fn start(name: &str) -> Self {
+        let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", process::id()));
+        fs::create_dir_all(&dir).expect("a writable directory");
+
+        let mut command = Command::new(env!("CARGO_BIN_EXE_replica"));
+        command.arg("127.0.0.1:0").arg(&dir).stdout(Stdio::piped());
+        let mut process = command.spawn().expect("the replica starts");
+
+        let output = process.stdout.take().expect("the output is piped");
+        let mut line = String::new();
+        BufReader::new(output).read_line(&mut line).expect("the replica prints");
+        let address = line.trim().strip_prefix("serving on ").expect(&line).to_owned();
+        Self { process, address, dir }
+    }
+
+    fn kill(&mut self) {
+        self.process.kill().expect("the replica is a child process");
+        self.process.wait().expect("the replica ends");
+    }
+}
+
+impl Drop for Replica {
+    fn drop(&mut self) {
+        self.kill();
+        fs::remove_dir_all(&self.dir).expect("the directory exists");
+    }
+}
+
+fn run_client(replicas: &[Replica]) -> Output {
+    let addresses = replicas.iter().map(|replica| &replica.address);
+    Command::new(env!("CARGO_BIN_EXE_client")).args(addresses).output().expect("the client runs")
+}
+
+#[track_caller]
+fn assert_client_succeeds(replicas: &[Replica]) {
+    let output = run_client(replicas);
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "world\n");
+}
+
+#[test]
+fn client_survives_one_killed_replica_and_names_two() {
+    let mut replicas = ["data1", "data2", "data3"].map(Replica::start);
+    assert_client_succeeds(&replicas);
+
+    replicas[0].kill();
+    assert_client_succeeds(&replicas);
+
+    replicas[1].kill();
+    let output = run_client(&replicas);
+    assert!(!output.status.success(), "{output:?}");
+
+    let error = String::from_utf8_lossy(&output.stderr);
+    for killed in &replicas[..2] {
+        assert!(error.contains(&killed.address), "{error}");
+    }
+}
+
+#[test]
+#[cfg(unix)]
+fn replica_exits_normally_on_sigterm() {
+    let mut replica = Replica::start("terminated");
+    let signalled = Command::new("kill").arg(replica.process.id().to_string()).status();
+    assert!(signalled.expect("kill is installed").success());
+    assert!(replica.process.wait().expect("the replica ends").success());
+}
