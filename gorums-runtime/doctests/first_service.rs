@@ -24,14 +24,55 @@ pub struct WriteResponse {}
 pub mod register_gorums {
     #![allow(dead_code)]
 
+    /// The quorum functions of the `register.Register` service.
+    ///
+    /// A quorum function runs after each reply, with all replies so far in order of arrival. It returns
+    /// the result of the call, or `None` to wait for more replies.
+    #[diagnostic::on_unimplemented(
+        message = "`{Self}` has no quorum functions for the service `register.Register`",
+        label = "this needs a `RegisterQuorumSpec`",
+        note = "add one with `with_spec`: `RegisterConfiguration::new(members).with_spec(spec)`"
+    )]
+    pub trait RegisterQuorumSpec: Send + Sync + 'static {
+        /// Computes the result of [`RegisterConfiguration::read`].
+        fn read_qf(
+            &self,
+            replies: &mut gorums_runtime::Replies<super::State>,
+        ) -> Option<super::State>;
+    }
+
     /// A client that calls the `register.Register` service on a set of nodes.
-    #[derive(Clone, Debug)]
-    pub struct RegisterConfiguration(gorums_runtime::codegen::Caller<()>);
+    pub struct RegisterConfiguration<Q = ()>(gorums_runtime::codegen::Caller<Q>);
+
+    impl<Q> Clone for RegisterConfiguration<Q> {
+        fn clone(&self) -> Self {
+            Self(self.0.clone())
+        }
+    }
+
+    impl<Q> std::fmt::Debug for RegisterConfiguration<Q> {
+        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.debug_tuple("RegisterConfiguration").field(&self.0).finish()
+        }
+    }
 
     impl RegisterConfiguration {
-        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time. Methods
+        /// with a quorum function also require [`with_spec`](Self::with_spec).
         pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
             Self(gorums_runtime::codegen::Caller::new(members, ()))
+        }
+    }
+
+    impl<Q> RegisterConfiguration<Q> {
+        /// Returns a client that uses the quorum functions of `spec`, which implements [`RegisterQuorumSpec`].
+        pub fn with_spec<S>(&self, spec: S) -> RegisterConfiguration<S> {
+            RegisterConfiguration(self.0.with_spec(spec))
+        }
+
+        /// Returns the quorum spec.
+        pub fn spec(&self) -> &Q {
+            self.0.spec()
         }
 
         /// Returns a client that uses `options` for every call.
@@ -64,12 +105,15 @@ pub mod register_gorums {
             self.0.nodes().map(RegisterNode)
         }
 
-        /// Calls `register.Register/Read` on every node; the caller chooses how to aggregate the replies.
+        /// Calls `register.Register/Read` on every node; [`RegisterQuorumSpec::read_qf`] computes the result.
         pub fn read(
             &self,
             request: super::ReadRequest,
-        ) -> gorums_runtime::AggregateCall<methods::Read> {
-            gorums_runtime::AggregateCall::new(&self.0, request)
+        ) -> gorums_runtime::QuorumCall<methods::Read, Q>
+        where
+            Q: RegisterQuorumSpec,
+        {
+            gorums_runtime::QuorumCall::new(&self.0, request)
         }
 
         /// Calls `register.Register/Write` on every node; the caller chooses how to aggregate the replies.
@@ -168,9 +212,9 @@ pub mod register_gorums {
         }
     }
 
-    impl gorums_runtime::Each for RegisterConfiguration {
+    impl<Q> gorums_runtime::Each for RegisterConfiguration<Q> {
         type Handle = each_::RegisterHandle;
-        type Spec = ();
+        type Spec = Q;
         const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
             "/register.Register/each",
         );
@@ -178,7 +222,7 @@ pub mod register_gorums {
             RegisterNode(node),
         );
 
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
             &configuration.0
         }
     }
@@ -240,6 +284,15 @@ pub mod register_gorums {
         type Request = super::ReadRequest;
         type Reply = super::State;
         const PATH: &'static str = "/register.Register/Read";
+    }
+
+    impl<Q: RegisterQuorumSpec> gorums_runtime::calls::Decide<Q> for methods::Read {
+        type Output = super::State;
+        fn decide(
+            tally: gorums_runtime::calls::Tally<'_, Self, Q>,
+        ) -> Option<Self::Output> {
+            tally.spec.read_qf(tally.replies)
+        }
     }
 
     impl gorums_runtime::Method for methods::Write {
