@@ -246,6 +246,21 @@ impl<C: Client> Simulation<C> {
     /// The environment variable `SEEDS=10000` sets the number of seeds. `SEED=7` runs only that
     /// seed, and prints its operations, messages, commits and faults.
     ///
+    /// # Unchecked seeds
+    ///
+    /// In these cases a seed passes unchecked, with a warning that the test harness does not hide:
+    ///
+    /// * Code inside `spawn_blocking` panics or states a fact. Unwrap its result, and state the
+    ///   fact, in the task that awaits it.
+    /// * A [`Cluster`](crate::Cluster) runs outside [`simulate`](crate::simulate), and so ignores
+    ///   panics and facts. Two clusters that overlap ignore facts.
+    /// * Within `simulate`, a task that the test itself has spawned panics.
+    /// * No operation returns, as without clients. Invariants run only when one does.
+    /// * A seed with extreme faults, such as a crash loop, is undecided.
+    ///
+    /// The simulator does not see threads that you start yourself, and within `simulate` it can
+    /// miss facts and panics before a cluster's replicas run.
+    ///
     /// # Panics
     ///
     /// If a [run](Self::run) fails. Its seed is printed at once, and the run is then shrunk to the

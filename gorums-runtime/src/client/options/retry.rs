@@ -22,6 +22,10 @@ use crate::net::dial::Backoff;
 /// requests of calls that started later, even if all these calls succeed. Retry reads, or writes
 /// that carry a version which the replica compares.
 ///
+/// **Pause between the attempts of your own retry loop**, with `tokio::time::sleep`. A call to a
+/// removed node or on a closed manager fails without yielding. A loop without a pause then keeps
+/// its thread, and a `tokio::time::timeout` around the loop never fires.
+///
 /// ```
 /// use gorums_runtime::tonic::Code;
 /// use gorums_runtime::{CallOptions, Retry};

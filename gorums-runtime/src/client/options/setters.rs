@@ -15,6 +15,10 @@ macro_rules! option_methods {
         /// error includes the further [errors](crate::errors::QuorumCallError::agreed_cause) too. A
         /// thrifty call contacts no further nodes once it is decided.
         ///
+        /// Without a grace period, a call that fails early cancels its requests to healthy nodes,
+        /// so a busy replica may never handle its request. Set one if part of a failed call is
+        /// still useful, as with [a batch of keys](crate::guide::quorum_systems#leaderless-stores).
+        ///
         /// A quorum function waits with [`done_waiting`](crate::Replies::done_waiting) instead.
         /// This method compiles only if the call's result is its [`Replies`](crate::Replies), or
         /// before the ending of an `async` method. Even then, the period does not delay the result

@@ -101,7 +101,7 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     /// The status fails the call, and the handler does not run. Over plain gRPC, `Unauthenticated`
     /// and `PermissionDenied` end the whole stream of a streaming `multicast`, whose messages share
     /// the metadata of the first. The client then offers the refused message again with its own
-    /// metadata; see `docs/options.md` in the repository.
+    /// metadata; see [`Multicast`](crate::Multicast#metadata-of-a-stream).
     fn admit(&self, _method: &MethodDescriptor, _context: &Context) -> Result<(), Status> {
         Ok(())
     }
@@ -134,7 +134,7 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     /// # Errors
     ///
     /// The status is sent to the caller instead of a reply. For a one-way method, it becomes the
-    /// node's error on a node stream, and the caller does not see it over plain gRPC.
+    /// node's error.
     fn intercept(
         &self,
         call: ServerCall,

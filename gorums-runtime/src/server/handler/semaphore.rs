@@ -15,7 +15,7 @@ use crate::util::{Mutex, debug_fields};
 ///
 /// With an ordinary semaphore or mutex, the queue grows under overload until every call times out,
 /// although the resource is busy all the time. This one skips the requests that would be late, so
-/// that the others succeed. It needs no tuning, and works on both transports.
+/// that the others succeed. It works on both transports.
 ///
 /// ```
 /// use gorums_runtime::Context;
@@ -45,6 +45,22 @@ use crate::util::{Mutex, debug_fields};
 ///   the capacity is wasted.
 ///
 /// Clones share the permits.
+///
+/// # Choosing the number of permits
+///
+/// A handler that holds a permit should need less than half of the timeout, even if all permits are
+/// in use. For a disk that makes 100 writes/s, and a timeout of 1 s, that means fewer than 50.
+///
+/// Group commit needs many permits, because each write holds one while it waits for the shared
+/// `fsync`. On a busy processor, that wait is much longer than the `fsync` itself. Use at least
+/// rate × timeout / 4 permits: 2,500 for 10,000 writes/s and a timeout of 1 s.
+///
+/// # Setting up the calls
+///
+/// * Use `with_timeout` or `default_timeout`, not `tokio::time::timeout`. A replica detects
+///   overload from missed deadlines, and a call that is dropped early does not count as one.
+/// * Mark the method `concurrent` if it needs no order, so that all requests wait in the
+///   semaphore's queue.
 #[derive(Clone)]
 pub struct Semaphore {
     permits: Arc<tokio::sync::Semaphore>,

@@ -15,6 +15,8 @@ impl<T> Replies<T> {
     /// Returns the errors of the failed nodes, in order of failure. A node that will be retried has
     /// not failed yet.
     ///
+    /// If nodes may lie, believe an error only once it has come from more nodes than may be faulty.
+    ///
     /// Once a quorum function has called this method, it also runs after each later failure. To run
     /// it on failures before the first reply as well, give the call or its handle
     /// [`observe_failures`](crate::CallOptions::observe_failures). A skipped node or the end of a
@@ -169,6 +171,8 @@ impl<T> Replies<T> {
     /// such run once the parent call is cancelled or the manager is closed. A
     /// [grace period](crate::QuorumCall::grace) does not extend the wait. A call that is polled
     /// only after `limit` gets `true` at once, even if further replies are ready.
+    ///
+    /// Keep `limit` well below the timeout. In a handler, the deadline is also that of its caller.
     ///
     /// A [thrifty](crate::Thrifty) call that waits contacts its other nodes only after its first
     /// quorum has replied, so build its policy from the fast system.

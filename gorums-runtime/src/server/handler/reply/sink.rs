@@ -18,7 +18,7 @@ use crate::util::debug_fields;
 /// may store the sink or move it to a task. The stream fails if the handler returns an error, or if
 /// the sink's owner calls [`fail`](Self::fail) or panics. A task that is aborted or outlives its
 /// runtime looks like a normal end, unless it has a
-/// [guard](crate::guide::replicas#sending-from-another-task). So does a panic that drops only one
+/// [guard](crate::guide::streams#sending-from-another-task). So does a panic that drops only one
 /// of several `Arc`s of the sink.
 ///
 /// **Call [`release`](crate::Context::release) before you store a sink**, or make the method
@@ -64,8 +64,19 @@ use crate::util::debug_fields;
 /// The replies of one call arrive in order, followed by its end or error. A node stream also keeps
 /// the order between calls until about 1 MiB of streamed replies is unsent. Beyond that, reply
 /// streams send in round robin, and single replies overtake them. Streams that are buffered to
-/// their end pool their bandwidth, and so end one after the other instead of all last. Give
-/// downloads a lane of their own if they would leave too little bandwidth to a watch.
+/// their end pool their bandwidth, and so end one after the other instead of all last.
+///
+/// Sharing a [lane](crate::guide::wide_area#lanes) therefore has limits:
+///
+/// * **A write's reply can overtake its events on a watch**, once the unsent events of all watches
+///   on that client's lane total 1 MiB. If the client needs the events first, put a revision in the
+///   events and in the write's reply, and wait until the watch has reached it.
+/// * **A watch with large events, such as 2 MiB, gets no more bandwidth than each download on its
+///   lane.** Give the downloads a lane of their own. A [feed](Self::with_buffer_limit) gets even
+///   less.
+/// * **If a link is too slow for the timeouts of its reply streams, many of them can fail
+///   together.** That happens over plain gRPC, and on a node stream if a burst exceeds its
+///   [buffers](Self#backpressure). Start fewer calls at once, or raise their timeout.
 pub struct ReplySink<T> {
     sink: AnySink,
     erase: fn(T) -> AnyMessage,
@@ -121,7 +132,7 @@ impl<T> ReplySink<T> {
     /// Server interceptors and metrics see only that result, and not `status`.
     ///
     /// Does nothing if the call has already failed. The code `Ok` becomes `Unknown`. The
-    /// [guide](crate::guide::replicas#sending-from-another-task) has an example.
+    /// [guide](crate::guide::streams#sending-from-another-task) has an example.
     pub fn fail(&self, status: Status) {
         let status = match status.code() {
             Code::Ok => Status::unknown(status.message()),
