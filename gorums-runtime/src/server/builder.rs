@@ -197,11 +197,11 @@ impl Server {
     /// connection makes progress.
     ///
     /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends
-    /// keepalives on its node stream, and loses the stream if it is silent for `interval +
-    /// timeout`. For plain gRPC, Go and `legacy_protocol`, only the proxy's timeouts apply. nginx
-    /// answers no ping while a reply waits for its client, so a client can lose its call if a large
-    /// reply waits for `interval + timeout`. Over a slow link, that happens even if the client
-    /// reads all the time, as with replies of 3 MiB at 2 Mbit/s.
+    /// keepalives on its node stream, and loses the stream if it is silent for
+    /// `interval + timeout`. For plain gRPC, Go and `legacy_protocol`, only the proxy's timeouts
+    /// apply. nginx answers no ping while a reply waits for its client, so a client can lose its
+    /// call if a large reply waits for `interval + timeout`. Over a slow link, that happens even if
+    /// the client reads all the time, as with replies of 3 MiB at 2 Mbit/s.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         let interval = timer_or(interval, PING_INTERVAL);
         let timeout = timer_or(timeout, PING_TIMEOUT);

@@ -66,9 +66,10 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 ///
 /// The client sends messages again only if the server says in a trailer where it has stopped. If a
 /// proxy ends the stream or drops that trailer, the unconfirmed messages count as lost. An older
-/// gorums-rs server cannot say so, and the client takes either code after a receipt for its
-/// refusal. A proxy that ends such a server's stream with one of them can therefore cause
-/// duplicates. So can one that also removes the header `gorums-announces-stop` of a current server.
+/// gorums-rs server sends no such trailer. If its stream ends with either code after a receipt, the
+/// client assumes that `admit` has refused it. A proxy that ends such a server's stream with one of
+/// them can therefore cause duplicates. So can one that also removes the header
+/// `gorums-announces-stop` of a current server. The repository's `docs/wire.md` has the protocol.
 ///
 /// Use node streams for anything more: single-use tokens, the tokens of several users on one
 /// manager, or any other metadata that must belong to its own call.

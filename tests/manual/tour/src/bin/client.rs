@@ -22,8 +22,12 @@ impl RegisterQuorumSpec for Agreed {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let addresses = std::env::args().skip(1);
-    let builder = Manager::builder().addresses(addresses).default_timeout(Duration::from_secs(5));
+    let addresses: Vec<String> = std::env::args().skip(1).collect();
+    if addresses.is_empty() {
+        return Err("usage: client HOST:PORT...".into());
+    }
+
+    let builder = Manager::builder().addresses(addresses).default_timeout(Duration::from_secs(1));
     let manager = builder.connect_lazy().await?;
 
     let nodes = manager.configuration();
@@ -36,6 +40,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let agreed = register.read(ReadRequest {}).await?;
     println!("{}", agreed.value);
 
-    manager.shutdown(Duration::from_secs(10)).await?;
+    manager.shutdown(Duration::from_secs(2)).await?;
     Ok(())
 }
