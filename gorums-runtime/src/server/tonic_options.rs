@@ -45,9 +45,9 @@ pub(super) const PING_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// You can override individual options afterwards.
 ///
-/// Use a [`StreamShutdown`](crate::server::StreamShutdown), or tonic's shutdown waits until all
-/// clients disconnect. A tower layer sees a whole node stream as one request, so put per-call
-/// checks in an [interceptor](crate::guide::interceptors).
+/// Use a [`StreamShutdown`](crate::server::StreamShutdown) as in its example, or tonic's shutdown
+/// waits until all clients disconnect. A tower layer sees a whole node stream as one request, so
+/// put per-call checks in an [interceptor](crate::guide::interceptors).
 ///
 /// Such a server lacks some protections of a [`Server`](crate::Server). The memory budget covers
 /// neither its windows nor plain gRPC requests, so a connection can leave 480 MiB unread. Its
