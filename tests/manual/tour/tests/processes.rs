@@ -25,6 +25,7 @@ impl Replica {
         let mut line = String::new();
         BufReader::new(output).read_line(&mut line).expect("the replica prints");
         let address = line.trim().strip_prefix("serving on ").expect(&line).to_owned();
+        assert!(address.starts_with("127.0.0.1:"), "{line}");
         Self { process, address, dir }
     }
 
