@@ -13,13 +13,14 @@ use crate::Result;
 use crate::suite::Suite;
 
 /// The releases that can run the workloads, oldest first.
-pub(crate) const RELEASES: [Release; 6] = [
+pub(crate) const RELEASES: [Release; 7] = [
     Release("73e1716e"),
     Release("2f6c8fcc"),
     Release("c002395c"),
     Release("3c6bb9ef"),
     Release("497b0b53"),
     Release("e8569812"),
+    Release("55703958"),
 ];
 
 /// The index of 497b0b53 in [`RELEASES`]. From this release on, a file omits the records that equal
