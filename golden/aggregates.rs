@@ -568,6 +568,17 @@ pub mod mixed_gorums {
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `aggregates.Mixed` service on a set of nodes.
@@ -874,6 +885,10 @@ pub mod mixed_gorums {
         ) -> Option<Self::Output> {
             tally.spec.count_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as MixedQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Read {
@@ -919,6 +934,17 @@ pub mod deciding_gorums {
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `aggregates.Deciding` service on a set of nodes.
@@ -1291,6 +1317,10 @@ pub mod deciding_gorums {
         ) -> Option<Self::Output> {
             tally.spec.count_of_each_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as DecidingQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CountAsync {
@@ -1306,6 +1336,10 @@ pub mod deciding_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_async_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as DecidingQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1326,6 +1360,10 @@ pub mod deciding_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_stream_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as DecidingQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -142,6 +142,17 @@ pub mod names_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Message>,
         ) -> Option<Self::CRC32>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `associated_type_names.Names` service on a set of nodes.
@@ -975,6 +986,10 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.q_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::T {
@@ -989,6 +1004,10 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.t_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1005,6 +1024,10 @@ pub mod names_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.output_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Decision {
@@ -1019,6 +1042,10 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.decision_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1035,6 +1062,10 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.request_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Reply {
@@ -1049,6 +1080,10 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.reply_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1065,6 +1100,10 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.handle_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Spec {
@@ -1079,6 +1118,10 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.spec_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1095,6 +1138,10 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.option_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Result {
@@ -1109,6 +1156,10 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.result_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1125,6 +1176,10 @@ pub mod names_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.send_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::OfMessage {
@@ -1139,6 +1194,10 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.of_message_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1155,6 +1214,10 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.of_trait_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Acronym {
@@ -1169,6 +1232,10 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.acronym_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 }
@@ -1197,6 +1264,17 @@ pub mod other_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Message>,
         ) -> Option<Self::Output>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `associated_type_names.Other` service on a set of nodes.
@@ -1423,6 +1501,10 @@ pub mod other_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.old_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as OtherQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -95,6 +95,17 @@ pub mod paxos_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Promise>,
         ) -> Option<gorums_runtime::Correction<Self::Ballots>>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `associated_types.Paxos` service on a set of nodes.
@@ -750,6 +761,10 @@ pub mod paxos_gorums {
         ) -> Option<Self::Output> {
             tally.spec.prepare_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::PrepareFuture {
@@ -766,6 +781,10 @@ pub mod paxos_gorums {
         ) -> Option<Self::Output> {
             tally.spec.prepare_future_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Highest {
@@ -780,6 +799,10 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.highest_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -796,6 +819,10 @@ pub mod paxos_gorums {
         ) -> Option<Self::Output> {
             tally.spec.count_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CountAsync {
@@ -810,6 +837,10 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_async_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -830,6 +861,10 @@ pub mod paxos_gorums {
         ) -> Option<Self::Output> {
             tally.spec.collect_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Learn {
@@ -844,6 +879,10 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.learn_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -863,6 +902,10 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.watch_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 }

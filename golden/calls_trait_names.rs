@@ -25,6 +25,17 @@ pub mod names_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Message>,
         ) -> Option<super::Message>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `calls_trait_names.Names` service on a set of nodes.
@@ -366,6 +377,10 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.type_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 

@@ -58,6 +58,17 @@ pub mod correctables_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<gorums_runtime::Correction<super::Value>>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `correctables.Correctables` service on a set of nodes.
@@ -392,6 +403,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::ReadPrelim {
@@ -411,6 +426,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_prelim_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -432,6 +451,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_stream_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::WritePerNode {
@@ -447,6 +470,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.write_per_node_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 }

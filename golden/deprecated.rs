@@ -240,6 +240,17 @@ pub mod old_service_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::New>,
         ) -> Option<super::New>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `deprecated.OldService` service on a set of nodes.
@@ -522,6 +533,10 @@ pub mod old_service_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as OldServiceQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -968,6 +983,17 @@ pub mod new_service_gorums {
             request: &super::New,
             replies: &mut gorums_runtime::Replies<super::Old>,
         ) -> Option<super::Old>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `deprecated.NewService` service on a set of nodes.
@@ -1289,6 +1315,10 @@ pub mod new_service_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as NewServiceQuorumSpec>::observes_progress(spec)
         }
     }
 

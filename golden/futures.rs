@@ -59,6 +59,17 @@ pub mod futures_gorums {
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `futures.Futures` service on a set of nodes.
@@ -392,6 +403,10 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_future_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CountFuture {
@@ -407,6 +422,10 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_future_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -424,6 +443,10 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.write_per_node_future_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CountAsync {
@@ -438,6 +461,10 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_async_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -99,6 +99,17 @@ pub mod type_service_gorums {
             request: &super::Self_,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `keywords.type_service` service on a set of nodes.
@@ -422,6 +433,10 @@ pub mod type_service_gorums {
         ) -> Option<Self::Output> {
             tally.spec.type_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as TypeServiceQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Self_ {
@@ -436,6 +451,10 @@ pub mod type_service_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.self_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as TypeServiceQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -726,6 +745,17 @@ pub mod own_names_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `keywords.OwnNames` service on a set of nodes.
@@ -1218,6 +1248,10 @@ pub mod own_names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.new_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Id {
@@ -1232,6 +1266,10 @@ pub mod own_names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.id_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1254,6 +1292,10 @@ pub mod own_names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.nodes_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Configuration {
@@ -1270,6 +1312,10 @@ pub mod own_names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.configuration_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Spec {
@@ -1284,6 +1330,10 @@ pub mod own_names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.spec_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1635,6 +1685,17 @@ pub mod http_server2_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `keywords.HTTPServer2` service on a set of nodes.
@@ -2161,6 +2222,10 @@ pub mod http_server2_gorums {
         ) -> Option<Self::Output> {
             tally.spec.into_disk_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as HttpServer2QuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Drop {
@@ -2568,6 +2633,17 @@ pub mod unknown_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `keywords.Unknown` service on a set of nodes.
@@ -2821,6 +2897,10 @@ pub mod unknown_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.replies_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as UnknownQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -279,6 +279,17 @@ pub mod sink_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<::gorums_runtime::prost_types::Any>,
         ) -> Option<::gorums_runtime::prost_types::Any>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `kitchen_sink.Sink` service on a set of nodes.
@@ -587,6 +598,10 @@ pub mod sink_gorums {
         ) -> Option<Self::Output> {
             tally.spec.take_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as SinkQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::TakeInner {
@@ -602,6 +617,10 @@ pub mod sink_gorums {
         ) -> Option<Self::Output> {
             tally.spec.take_inner_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as SinkQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Old {
@@ -616,6 +635,10 @@ pub mod sink_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.old_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as SinkQuorumSpec>::observes_progress(spec)
         }
     }
 

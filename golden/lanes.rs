@@ -39,6 +39,17 @@ pub mod blobs_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Blob>,
         ) -> Option<gorums_runtime::Correction<super::Blob>>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `lanes.Blobs` service on a set of nodes.
@@ -625,6 +636,10 @@ pub mod blobs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as BlobsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::ReadFuture {
@@ -643,6 +658,10 @@ pub mod blobs_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_future_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as BlobsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -663,6 +682,10 @@ pub mod blobs_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.scan_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as BlobsQuorumSpec>::observes_progress(spec)
         }
     }
 }

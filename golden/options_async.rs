@@ -87,6 +87,17 @@ pub mod asyncs_gorums {
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `options_async.Asyncs` service on a set of nodes.
@@ -646,6 +657,10 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.async_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AsyncsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::AsyncPerNode {
@@ -668,6 +683,10 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.async_per_node_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AsyncsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::AsyncReqCustom {
@@ -684,6 +703,10 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.async_req_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AsyncsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::AsyncReqPerNodeCustom {
@@ -699,6 +722,10 @@ pub mod asyncs_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.async_req_per_node_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AsyncsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -732,6 +759,10 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_async_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AsyncsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallAsyncPerNode {
@@ -754,6 +785,10 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_async_per_node_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AsyncsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallAsyncReqCustom {
@@ -769,6 +804,10 @@ pub mod asyncs_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_async_req_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AsyncsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -787,6 +826,10 @@ pub mod asyncs_gorums {
             tally
                 .spec
                 .quorum_call_async_req_per_node_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AsyncsQuorumSpec>::observes_progress(spec)
         }
     }
 

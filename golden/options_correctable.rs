@@ -147,6 +147,17 @@ pub mod correctables_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `options_correctable.Correctables` service on a set of nodes.
@@ -802,6 +813,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableCustom {
@@ -817,6 +832,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_custom_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -834,6 +853,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_per_node_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePerNodeCustom {
@@ -849,6 +872,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_per_node_custom_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -866,6 +893,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_req_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableReqCustom {
@@ -881,6 +912,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_req_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -898,6 +933,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_req_per_node_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableReqPerNodeCustom {
@@ -913,6 +952,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_req_per_node_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -934,6 +977,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_ordered_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStream {
@@ -953,6 +1000,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -974,6 +1025,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_custom_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStreamPerNode {
@@ -993,6 +1048,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_per_node_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1014,6 +1073,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_per_node_custom_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStreamReq {
@@ -1033,6 +1096,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_req_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1054,6 +1121,10 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_req_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStreamReqPerNode {
@@ -1073,6 +1144,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_req_per_node_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1096,6 +1171,10 @@ pub mod correctables_gorums {
                 .spec
                 .correctable_stream_req_per_node_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStreamOrdered {
@@ -1116,6 +1195,10 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_ordered_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -89,6 +89,17 @@ pub mod streamed_correctables_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `options_correctable_pr.StreamedCorrectables` service on a set of nodes.
@@ -467,6 +478,10 @@ pub mod streamed_correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrCustom {
@@ -486,6 +501,10 @@ pub mod streamed_correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_custom_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -507,6 +526,10 @@ pub mod streamed_correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_per_node_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrPerNodeCustom {
@@ -526,6 +549,10 @@ pub mod streamed_correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_per_node_custom_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -547,6 +574,10 @@ pub mod streamed_correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_req_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrReqCustom {
@@ -567,6 +598,10 @@ pub mod streamed_correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_req_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrReqPerNode {
@@ -586,6 +621,10 @@ pub mod streamed_correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_req_per_node_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -609,6 +648,10 @@ pub mod streamed_correctables_gorums {
                 .spec
                 .correctable_pr_req_per_node_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrOrdered {
@@ -629,6 +672,10 @@ pub mod streamed_correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_ordered_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -89,6 +89,17 @@ pub mod quorum_calls_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `options_qc.QuorumCalls` service on a set of nodes.
@@ -476,6 +487,10 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcCustom {
@@ -491,6 +506,10 @@ pub mod quorum_calls_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_custom_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -508,6 +527,10 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_per_node_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcPerNodeCustom {
@@ -524,6 +547,10 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_per_node_custom_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcReq {
@@ -538,6 +565,10 @@ pub mod quorum_calls_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_req_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -555,6 +586,10 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_req_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcReqPerNode {
@@ -571,6 +606,10 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_req_per_node_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcReqPerNodeCustom {
@@ -586,6 +625,10 @@ pub mod quorum_calls_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_req_per_node_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -606,6 +649,10 @@ pub mod quorum_calls_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_ordered_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -89,6 +89,17 @@ pub mod futures_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `options_qc_future.Futures` service on a set of nodes.
@@ -524,6 +535,10 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_future_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcFutureCustom {
@@ -539,6 +554,10 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_custom_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -556,6 +575,10 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_future_per_node_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcFuturePerNodeCustom {
@@ -571,6 +594,10 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_per_node_custom_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -588,6 +615,10 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_future_req_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcFutureReqCustom {
@@ -603,6 +634,10 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_req_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -620,6 +655,10 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_future_req_per_node_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QcFutureReqPerNodeCustom {
@@ -635,6 +674,10 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_req_per_node_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -655,6 +698,10 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_ordered_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -87,6 +87,17 @@ pub mod aggregates_gorums {
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `options_quorumcall.Aggregates` service on a set of nodes.
@@ -534,6 +545,10 @@ pub mod aggregates_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AggregatesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallPerNode {
@@ -556,6 +571,10 @@ pub mod aggregates_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_per_node_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AggregatesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallReqCustom {
@@ -572,6 +591,10 @@ pub mod aggregates_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_req_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AggregatesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallReqPerNodeCustom {
@@ -587,6 +610,10 @@ pub mod aggregates_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_req_per_node_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AggregatesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -628,6 +655,10 @@ pub mod aggregates_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_stream_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AggregatesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallStreamPerNode {
@@ -660,6 +691,10 @@ pub mod aggregates_gorums {
                 .spec
                 .quorum_call_stream_per_node_custom_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AggregatesQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallStreamReqCustom {
@@ -679,6 +714,10 @@ pub mod aggregates_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_stream_req_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AggregatesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -701,6 +740,10 @@ pub mod aggregates_gorums {
             tally
                 .spec
                 .quorum_call_stream_req_per_node_custom_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as AggregatesQuorumSpec>::observes_progress(spec)
         }
     }
 

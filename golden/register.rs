@@ -84,6 +84,17 @@ pub mod register_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `register.Register` service on a set of nodes.
@@ -504,6 +515,10 @@ pub mod register_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::ReadAgreed {
@@ -526,6 +541,10 @@ pub mod register_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_agreed_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::ReadForWrite {
@@ -542,6 +561,10 @@ pub mod register_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_for_write_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Write {
@@ -556,6 +579,10 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -572,6 +599,10 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_per_node_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 

@@ -114,6 +114,17 @@ pub mod register_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `register_2017.Register` service on a set of nodes.
@@ -867,6 +878,10 @@ pub mod register_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::ReadFuture {
@@ -882,6 +897,10 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_future_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -899,6 +918,10 @@ pub mod register_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_custom_return_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::ReadCorrectable {
@@ -914,6 +937,10 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -935,6 +962,10 @@ pub mod register_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_prelim_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Write {
@@ -949,6 +980,10 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -965,6 +1000,10 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_future_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -991,6 +1030,10 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_per_node_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 }

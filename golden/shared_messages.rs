@@ -50,6 +50,17 @@ pub mod imports_gorums {
                 ::gorums_runtime::prost::alloc::string::String,
             >,
         ) -> Option<i64>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `imports.Imports` service on a set of nodes.
@@ -371,6 +382,10 @@ pub mod imports_gorums {
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as ImportsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::GetVersion {
@@ -385,6 +400,10 @@ pub mod imports_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_version_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as ImportsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -401,6 +420,10 @@ pub mod imports_gorums {
         ) -> Option<Self::Output> {
             tally.spec.count_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as ImportsQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Name {
@@ -415,6 +438,10 @@ pub mod imports_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.name_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as ImportsQuorumSpec>::observes_progress(spec)
         }
     }
 }

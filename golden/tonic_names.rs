@@ -1049,6 +1049,17 @@ pub mod t_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::M>,
         ) -> Option<super::M>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `tonic_names.T` service on a set of nodes.
@@ -1290,6 +1301,10 @@ pub mod t_gorums {
         ) -> Option<Self::Output> {
             tally.spec.a_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as TQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::_1 {
@@ -1304,6 +1319,10 @@ pub mod t_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec._1_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as TQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -69,6 +69,17 @@ pub mod log_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Index>,
         ) -> Option<super::Index>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `two_services.Log` service on a set of nodes.
@@ -326,6 +337,10 @@ pub mod log_gorums {
         ) -> Option<Self::Output> {
             tally.spec.append_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as LogQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Last {
@@ -340,6 +355,10 @@ pub mod log_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.last_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as LogQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -366,6 +385,17 @@ pub mod journal_gorums {
     pub trait JournalQuorumSpec: Send + Sync + 'static {
         /// Computes the result of [`JournalConfiguration::clear`].
         fn clear_qf(&self, replies: &mut gorums_runtime::Replies<()>) -> Option<()>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `two_services.Journal` service on a set of nodes.
@@ -625,6 +655,10 @@ pub mod journal_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.clear_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as JournalQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -40,6 +40,17 @@ pub mod wrappers_gorums {
             request: &u64,
             replies: &mut gorums_runtime::Replies<()>,
         ) -> Option<::gorums_runtime::prost::alloc::string::String>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `wrappers.Wrappers` service on a set of nodes.
@@ -334,6 +345,10 @@ pub mod wrappers_gorums {
         ) -> Option<Self::Output> {
             tally.spec.text_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as WrappersQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Raw {
@@ -349,6 +364,10 @@ pub mod wrappers_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.raw_qf(tally.request, tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as WrappersQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Number {
@@ -363,6 +382,10 @@ pub mod wrappers_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.number_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as WrappersQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -121,6 +121,17 @@ pub mod storage_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::ReadResponse>,
         ) -> Option<gorums_runtime::Correction<super::ReadResponse>>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `proto.Storage` service on a set of nodes.
@@ -591,6 +602,10 @@ pub mod storage_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qc_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::WriteQc {
@@ -605,6 +620,10 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_qc_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -625,6 +644,10 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -980,6 +1003,17 @@ pub mod bulk_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::ReadResponse>,
         ) -> Option<super::ReadResponse>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `proto.Bulk` service on a set of nodes.
@@ -1242,6 +1276,10 @@ pub mod bulk_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_future_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as BulkQuorumSpec>::observes_progress(spec)
         }
     }
 

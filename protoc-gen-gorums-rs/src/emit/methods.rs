@@ -131,6 +131,10 @@ fn decide(code: &MethodCode<'_>, names: &Names) -> TokenStream {
             fn #trait_fn(tally: gorums_runtime::calls::Tally<'_, Self, Q>) -> Option<#decision> {
                 tally.spec.#function(#request tally.replies)
             }
+
+            fn observes_progress(spec: &Q) -> bool {
+                <Q as #quorum_spec>::observes_progress(spec)
+            }
         }
     }
 }

@@ -29,6 +29,7 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
         "A quorum function runs after each reply, with all replies so far in order of arrival. It returns",
         "the result of the call, or `None` to wait for more replies.",
     ]);
+    let observes_progress = observes_progress();
 
     let missing = format!(
         "`{{Self}}` has no quorum functions for the service `{}`",
@@ -46,6 +47,26 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
         pub trait #quorum_spec: Send + Sync + 'static {
             #(#types)*
             #(#functions)*
+            #observes_progress
+        }
+    }
+}
+
+fn observes_progress() -> TokenStream {
+    let doc = doc(&[
+        "Returns whether the quorum functions also run once their call has started, and whenever a node",
+        "fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.",
+        "",
+        "Return `true` if a function fails early or waits. Each call asks once, and then behaves as with",
+        "`CallOptions::observe_progress`. Do not start a call under a lock that its function takes.",
+        "",
+        "A spec that wraps another one must forward this method too.",
+    ]);
+
+    quote! {
+        #doc
+        fn observes_progress(&self) -> bool {
+            false
         }
     }
 }

@@ -5,6 +5,7 @@ mod endings;
 mod giving_up;
 mod observers;
 mod patience;
+mod progress;
 mod quorums;
 mod rest;
 mod retries;

@@ -1,6 +1,5 @@
 //! The responses that remain after a quorum call is decided.
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -124,12 +123,72 @@ async fn reply_that_arrived_with_the_decision_is_ready_at_once() {
     assert!(matches!(rest.next().now_or_never(), Some(Some((_, Ok(_))))));
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn calls_that_start_with_their_rest_keep_their_order() {
+    let cluster = Cluster::start(Transport::NodeStream, [0; 3]);
+    let (_manager, disk) = cluster.connect().await;
+    let jobs = [1, 0, 0, 2, 0, 1, 1, 0].map(|wait_ms| Job { wait_ms, ..EMPTY });
+
+    let calls = jobs.map(|job| disk.write(job).majority().start_with_rest());
+    for call in calls.into_iter().rev() {
+        let (replies, rest) = call.await.expect("a majority");
+        assert_eq!((replies.len(), rest.count().await), (2, 1));
+    }
+
+    for index in 0..3 {
+        assert_eq!(cluster.replica(index).jobs, jobs);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn started_call_yields_its_nodes_and_its_rest() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 10]);
+        let disk = cluster.client().await;
+        cluster.replica(0).failures = vec![Code::Internal];
+
+        let call = disk.write(EMPTY).first().start_with_rest();
+        sleep(5 * MS).await;
+        assert!(call.is_done());
+
+        let decided = call.with_node_ids().await.expect("node 2");
+        assert_eq!(decided.node_ids, [IDS[1]]);
+
+        let (_, rest) = decided.value;
+        let rest = rest.map(|(node, response)| (node, response.is_ok()));
+        let rest: Vec<_> = rest.collect().await;
+        assert_eq!(rest, [(IDS[0], false), (IDS[2], true)]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropping_the_handle_cancels_the_requests_only_before_the_decision() {
+    on_both(async |transport| {
+        for (held_ms, cancelled) in [(3, 1), (20, 0)] {
+            let cluster = Cluster::start(transport, [2, 10, 2]);
+            let disk = cluster.client().await;
+            cluster.replica(2).delay = 100 * MS;
+
+            let call = disk.write(EMPTY).majority().start_with_rest();
+            sleep(held_ms * MS).await;
+            drop(call);
+
+            sleep(TIMEOUT).await;
+            assert_eq!(cluster.replica(2).cancelled, cancelled, "{held_ms} ms");
+        }
+    })
+    .await;
+}
+
 /// A replica whose writes with a wait first write to all members, and whose other writes are
 /// counted.
 struct Coordinator {
     members: DiskConfiguration,
     /// Whether a write fails like its first straggler.
     awaits_rest: bool,
+    /// Whether a write uses `start_with_rest` instead of `with_rest`.
+    is_started: bool,
     writes: Arc<AtomicUsize>,
 }
 
@@ -140,7 +199,11 @@ impl DiskReplica for Coordinator {
             return Ok(job);
         }
         let call = self.members.write(EMPTY).independent().majority();
-        let mut call = pin!(call.with_rest());
+        let mut call = if self.is_started {
+            call.start_with_rest().boxed()
+        } else {
+            call.with_rest().boxed()
+        };
         assert!(futures::poll!(&mut call).is_pending());
         sleep(job.wait_ms * MS).await;
         let (_, mut rest) = call.await?;
@@ -168,13 +231,18 @@ impl DiskReplica for Coordinator {
 
 /// Lets the first of three members coordinate a write for itself. Returns its result, and the
 /// number of applied writes.
-async fn coordinate(wait_ms: u32, awaits_rest: bool) -> (Result<(), QuorumCallError>, usize) {
+async fn coordinate(
+    wait_ms: u32,
+    awaits_rest: bool,
+    is_started: bool,
+) -> (Result<(), QuorumCallError>, usize) {
     let writes = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&writes);
     let coordinator = move |system: &System| {
         DiskReplicaServer::new(Coordinator {
             members: DiskConfiguration::new(system.configuration()),
             awaits_rest,
+            is_started,
             writes: Arc::clone(&counter),
         })
     };
@@ -189,20 +257,19 @@ async fn coordinate(wait_ms: u32, awaits_rest: bool) -> (Result<(), QuorumCallEr
 
 #[tokio::test(start_paused = true)]
 async fn self_deadlock_through_the_rest_is_detected() {
-    let error = coordinate(1, true)
-        .await
-        .0
-        .expect_err("it waits for itself");
-    assert_eq!(
-        error.errors()[0].code(),
-        Code::FailedPrecondition,
-        "{error}"
-    );
+    for is_started in [false, true] {
+        let (result, _) = coordinate(1, true, is_started).await;
+        let error = result.expect_err("it waits for itself");
+        let code = error.errors()[0].code();
+        assert_eq!(code, Code::FailedPrecondition, "{error}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn unread_rest_reaches_the_process_that_its_handler_has_blocked() {
-    let (result, writes) = coordinate(1500, false).await;
-    result.expect("a majority");
-    assert_eq!(writes, 3);
+    for is_started in [false, true] {
+        let (result, writes) = coordinate(1500, false, is_started).await;
+        result.expect("a majority");
+        assert_eq!(writes, 3);
+    }
 }

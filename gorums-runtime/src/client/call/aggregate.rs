@@ -124,7 +124,7 @@ impl<M: Method> AggregateCall<M> {
     /// The call fails with [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete) as soon
     /// as no key can reach a quorum. The error then
     /// [holds all replies](QuorumCallError::replies_of). This method does not compile if the nodes
-    /// stream their replies; use [`Replies::agree`] there.
+    /// stream their replies; use [`Replies::find_agreed`] there.
     ///
     /// ```no_run
     /// # use gorums_runtime::errors::QuorumCallError;
@@ -175,7 +175,8 @@ impl<M: Method> AggregateCall<M> {
     /// Uses `decide` as the quorum function.
     ///
     /// It is called with all replies so far after each successful reply, until it returns `Some`.
-    /// It can also [fail early or wait](crate::guide::quorum_functions).
+    /// To [fail early or wait](crate::guide::quorum_functions), it also needs
+    /// [`observe_progress`](Self::observe_progress).
     pub fn quorum<T, F>(self, decide: F) -> QuorumCall<Aggregated<M>, Decision<F>>
     where
         T: Send + 'static,

@@ -293,6 +293,10 @@ impl<M: Correct<Q>, Q> Decide<Publisher<Q, M::Output>> for Corrected<M> {
         // Only the final value decides the call.
         if last { published } else { None }
     }
+
+    fn observes_progress(publisher: &Publisher<Q, M::Output>) -> bool {
+        M::observes_progress(&publisher.spec)
+    }
 }
 
 /// Connects a correctable method to its quorum function in the quorum spec `Q`.
@@ -305,9 +309,18 @@ pub trait Correct<Q>: Method {
     /// Returns an improved result, if there is one. Called at the same moments as
     /// [`Decide::decide`].
     fn correct(tally: Tally<'_, Self, Q>) -> Option<Correction<Self::Output>>;
+
+    /// See [`Decide::observes_progress`].
+    #[doc(hidden)]
+    fn observes_progress(_spec: &Q) -> bool {
+        false
+    }
 }
 
 /// A preliminary or final value of a correctable call, with its level.
+///
+/// A level is a small count, such as that of the nodes that have replied. Do not use a version: if
+/// it overflows the `i32`, later values no longer raise the level, and are not published.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Correction<T> {
     pub(crate) value: T,

@@ -12,9 +12,16 @@ pub trait Decide<Q>: Method {
     type Output: Send + 'static;
 
     /// Returns the result of the call, or `None` if more replies are needed. Called after each
-    /// successful reply, and on request also after a [failure](Replies::errors) or a
-    /// [wait](Replies::done_waiting).
+    /// successful reply, and on request also after [other
+    /// progress](crate::CallOptions::observe_progress) or a [wait](Replies::done_waiting).
     fn decide(tally: Tally<'_, Self, Q>) -> Option<Self::Output>;
+
+    /// Returns whether the call behaves as with
+    /// [`observe_progress`](crate::CallOptions::observe_progress), whatever its options.
+    #[doc(hidden)]
+    fn observes_progress(_spec: &Q) -> bool {
+        false
+    }
 
     /// Returns whether the outstanding nodes can still decide the call. If not, the call fails
     /// without waiting for them.

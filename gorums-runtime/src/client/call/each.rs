@@ -26,6 +26,7 @@ use super::stub::{Caller, NodeCaller};
 use super::task::CallTask;
 use crate::client::configuration::Configuration;
 use crate::client::fan_out::{AnyReply, AnySlot, CallKind, CallScope, FanOut, Slot, UserFuture};
+use crate::client::nested::Waiter;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
@@ -265,7 +266,8 @@ impl<T: Send + Sync + 'static, O: Send + 'static> EachQuorumCall<T, O> {
         let (mut call, mut plan) = self.begin()?;
         poll_fn(|cx| call.poll_decision(&mut plan, cx)).await?;
         let value = plan.take_output();
-        Ok((value, call.into_rest(plan.selects_replies(), plan.inbox)))
+        let rest = call.into_rest(plan.selects_replies(), plan.inbox, Waiter::new());
+        Ok((value, rest))
     }
 
     /// Starts the call in a background task and returns a handle to its result. A node's first step
@@ -374,6 +376,10 @@ impl<T: Send + Sync + 'static, O> Plan for EachPlan<T, O> {
     fn decide(&mut self) -> bool {
         self.output = self.ending.decide(&mut self.inbox.replies);
         self.output.is_some()
+    }
+
+    fn observes_progress(&self) -> bool {
+        false
     }
 
     fn is_complete(&mut self) -> Option<bool> {

@@ -92,7 +92,8 @@ impl<R> Ending<R> for AllReplies {
     }
 
     fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
-        Some(replies.reaches_threshold(replies.asked()))
+        // A call that has skipped every node must not succeed.
+        Some(replies.reaches_threshold(replies.asked().max(1)))
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {

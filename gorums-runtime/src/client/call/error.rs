@@ -32,6 +32,8 @@ struct ErrorDetails {
     unanswered: Vec<NodeId>,
     /// The number of nodes contacted. `None` if it is unknown because the call's task was lost.
     contacted: Option<usize>,
+    /// The number of nodes that the per-node function skipped.
+    skipped: usize,
     /// Whether no request could be encoded. The call may end before it has each node's error.
     is_unsendable: bool,
     /// Whether the quorum function has given up.
@@ -117,6 +119,7 @@ impl QuorumCallError {
             errors,
             unanswered: Vec::new(),
             contacted: None,
+            skipped: 0,
             is_unsendable: false,
             has_given_up: false,
         }))
@@ -143,6 +146,12 @@ impl QuorumCallError {
     /// Records the number of nodes that the call contacted.
     pub(crate) fn with_contacted(mut self, nodes: usize) -> Self {
         self.0.contacted = Some(nodes);
+        self
+    }
+
+    /// Records the number of nodes that the per-node function skipped.
+    pub(super) fn with_skipped(mut self, nodes: usize) -> Self {
+        self.0.skipped = nodes;
         self
     }
 
@@ -313,6 +322,7 @@ impl fmt::Display for QuorumCallError {
             shortage,
             errors,
             unanswered,
+            skipped,
             has_given_up,
             ..
         } = &*self.0;
@@ -335,6 +345,14 @@ impl fmt::Display for QuorumCallError {
         // After a timeout, the unanswered nodes already appear among the errors.
         if !unanswered.is_empty() && self.kind() != QuorumCallErrorKind::DeadlineExceeded {
             write!(f, "{separator} no answer from {}", NodeList(unanswered))?;
+            separator = ';';
+        }
+        if *skipped > 0 && self.kind() == QuorumCallErrorKind::Incomplete {
+            let noun = node_noun(*skipped);
+            write!(
+                f,
+                "{separator} the per-node function skipped {skipped} {noun}"
+            )?;
             separator = ';';
         }
 
@@ -370,9 +388,13 @@ struct NodeList<'a>(&'a [NodeId]);
 
 impl fmt::Display for NodeList<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let noun = if self.0.len() == 1 { "node" } else { "nodes" };
+        let noun = node_noun(self.0.len());
         write!(f, "{noun} {}", comma_separated(self.0))
     }
+}
+
+fn node_noun(count: usize) -> &'static str {
+    if count == 1 { "node" } else { "nodes" }
 }
 
 impl QuorumCallErrorKind {

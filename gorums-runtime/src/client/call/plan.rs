@@ -31,7 +31,7 @@ use crate::rpc::{DynMessage, NodeId};
 use crate::wire::Capacity;
 
 /// The request, replies and quorum function of a call. [`Decide`](super::Decide) describes the last
-/// three methods.
+/// four methods.
 pub(super) trait Plan {
     /// Returns the request, or `None` if the call runs a user's steps instead.
     fn request(&mut self) -> Option<&mut dyn DynMessage>;
@@ -42,6 +42,8 @@ pub(super) trait Plan {
 
     /// Runs the quorum function, and keeps its result. Returns whether it has decided.
     fn decide(&mut self) -> bool;
+
+    fn observes_progress(&self) -> bool;
 
     fn is_complete(&mut self) -> Option<bool>;
 

@@ -12,6 +12,7 @@ use super::quorum_future::{FutureState, QuorumCallFuture, WithNodeIdsFuture};
 use super::rest::Rest;
 use super::stub::{CallArgs, Caller};
 use super::task::{CallTask, TaskError};
+use crate::client::nested::Waiter;
 use crate::client::options::option_methods;
 use crate::rpc::{MethodDescriptor, NodeId};
 use crate::util::debug_fields;
@@ -102,7 +103,8 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
 
     /// Runs the call, and returns its result together with a stream of the remaining responses.
     ///
-    /// Use the [`Rest`] for read repair or hinted handoff.
+    /// Use the [`Rest`] for read repair or hinted handoff. The call starts only when it is polled,
+    /// so spawned calls lose their order; use [`start_with_rest`](Self::start_with_rest) for those.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -128,17 +130,54 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
     ///
     /// Fails in the same cases as awaiting the call.
     pub async fn with_rest(self) -> Result<(M::Output, Rest<M::Reply>), QuorumCallError> {
-        FutureState::run_with_rest(self).await
+        let decided = FutureState::run_with_rest(self, Waiter::new).await?;
+        Ok(decided.value)
     }
 }
 
 impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
     /// Starts the call immediately and returns a handle to its result.
     ///
-    /// Calls are sent in the order in which they are started.
+    /// Calls are sent in the order in which they are started. The quorum function may run before
+    /// this method returns, so do not start a call under a lock that its function takes.
     pub fn start(self) -> QuorumCallHandle<M::Output> {
         let runtime = self.args.setup.configuration.tasks().runtime().clone();
         let call = self.with_node_ids().into_future();
+        QuorumCallHandle::new(M::DESCRIPTOR, CallTask::start(call, &runtime))
+    }
+
+    /// Like [`start`](Self::start), but the handle yields the result together with the remaining
+    /// responses, as [`with_rest`](Self::with_rest) does.
+    ///
+    /// Use it to pipeline ordered calls whose stragglers matter, such as a leader's appends.
+    /// Dropping the handle of a decided call drops its [`Rest`].
+    ///
+    /// ```no_run
+    /// # use gorums_runtime::errors::QuorumCallError;
+    /// # use gorums_runtime::{AggregateCall, Method};
+    /// # async fn example<M: Method>(appends: Vec<AggregateCall<M>>) -> Result<(), QuorumCallError> {
+    /// use futures::StreamExt;
+    ///
+    /// let calls = appends.into_iter().map(|append| append.majority().start_with_rest());
+    /// let started: Vec<_> = calls.collect();
+    ///
+    /// for call in started {
+    ///     let (_, rest) = call.await?;
+    ///     tokio::spawn(rest.for_each(async |(node, response)| {
+    ///         if let Err(error) = response {
+    ///             println!("node {node} may have missed an entry: {error}");
+    ///         }
+    ///     }));
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn start_with_rest(self) -> QuorumCallHandle<(M::Output, Rest<M::Reply>)> {
+        let runtime = self.args.setup.configuration.tasks().runtime().clone();
+
+        // The call is decided in its own task, which cannot tell whether a handler has made it.
+        let waiter = Waiter::new();
+        let call = FutureState::run_with_rest(self, || waiter);
         QuorumCallHandle::new(M::DESCRIPTOR, CallTask::start(call, &runtime))
     }
 }

@@ -19,7 +19,8 @@ use crate::rpc::{Deadline, DeadlineTimer, NodeId};
 use crate::util::{debug_fields, delayable};
 
 /// A stream of the remaining responses to a decided quorum call. Created by
-/// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest).
+/// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest) and
+/// [`start_with_rest`](crate::QuorumCall::start_with_rest).
 ///
 /// It yields the errors that occurred before the decision, the replies that `matching` has left
 /// out, and then the reply or error of each straggler as it arrives. Skipped nodes do not appear.
@@ -46,20 +47,22 @@ use crate::util::{debug_fields, delayable};
 pub struct Rest<R: Send + 'static>(AnyRest, PhantomData<fn() -> R>);
 
 impl<R: Send + Sync + 'static> Rest<R> {
-    /// Moves the stragglers of a call that was just decided to a task.
+    /// Moves the stragglers of a call that was just decided to a task, which `waiter` links to the
+    /// handler that made the call.
     pub(super) fn new(
         errors: Vec<NodeError>,
         unused: Vec<(NodeId, R)>,
         stragglers: RunningResponses,
         slot: Slot<R>,
         fate: Fate,
+        waiter: Waiter,
     ) -> Self {
         let mut ready: VecDeque<_> = errors.into_iter().map(failure).collect();
         for (node, reply) in unused {
             ready.push_back((node, Ok(Box::new(reply))));
         }
         Self(
-            AnyRest::new(ready, stragglers, Box::new(slot), fate),
+            AnyRest::new(ready, stragglers, Box::new(slot), fate, waiter),
             PhantomData,
         )
     }
@@ -99,6 +102,7 @@ impl AnyRest {
         stragglers: RunningResponses,
         slot: Box<dyn AnySlot>,
         fate: Fate,
+        waiter: Waiter,
     ) -> Self {
         let nodes = stragglers.fan_out.nodes();
         // Each node of a unary call responds once, so only reply streams can fill the channel.
@@ -126,7 +130,6 @@ impl AnyRest {
             }
         });
 
-        let waiter = Waiter::new();
         if task.stragglers.fan_out.pending() > 0 {
             runtime.spawn(delayable(waiter.clone().run(Box::new(task).run())));
         }

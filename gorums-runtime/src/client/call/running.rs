@@ -25,6 +25,7 @@ use crate::client::fan_out::{
     CancelReason, FanOut, Fate, INLINE_NODES, NodeResponse, PerNode, Progress, Recipients,
     RequestState, reply_limit,
 };
+use crate::client::nested::Waiter;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::CallOptions;
@@ -38,12 +39,27 @@ pub(super) struct RunningCall {
     /// The nodes that have replied, in order of arrival.
     nodes: SmallVec<[NodeId; INLINE_NODES]>,
     function: FunctionState,
+    observation: Observation,
     grace: Option<Box<Grace>>,
     outage: Option<Arc<Outage>>,
     /// `None` for node streams, which fail their requests when the manager closes.
     closing: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     /// The fate of the requests that are pending at the decision.
     rest: Fate,
+}
+
+/// Whether the quorum function [observes the call's progress](CallOptions::observe_progress), and
+/// the state of its first run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Observation {
+    Off,
+    /// The first poll has not ended. That poll may run inside the caller of `start`, so the first
+    /// run waits for the next one.
+    Deferred,
+    /// The next poll begins with the first run.
+    Due,
+    /// The function runs whenever the call loses a node.
+    On,
 }
 
 /// The end of a call: a decision, or the reason that it has none.
@@ -73,6 +89,7 @@ impl RunningCall {
             grace,
             nodes: SmallVec::new(),
             function: FunctionState::new(facts, options.observes_failures),
+            observation: Observation::Off,
             outage,
             closing,
             rest: if options.cancel_rest {
@@ -98,22 +115,30 @@ impl RunningCall {
                 .allow_streams(reply_limit(self.fan_out.nodes()));
         }
 
-        if options.thrifty.is_some() {
-            return Ok(());
-        }
-
-        let started = self
-            .contact(plan, Recipients::All)
-            .and_then(|()| self.check_reachable(plan));
-        if let Err(cause) = started {
+        if let Err(cause) = self.try_start(plan, options) {
             self.fan_out.scope.end(cause.kind.into());
             let error =
                 QuorumCallError::new(self.fan_out.method().full_name(), cause, 0, Vec::new());
             return Err(error
                 .with_contacted(self.fan_out.contacted())
+                .with_skipped(self.fan_out.count(RequestState::Skipped))
                 .with_unsendable(self.fan_out.is_unsendable()));
         }
         Ok(())
+    }
+
+    /// Performs the steps of [`start`](Self::start) that can fail.
+    #[inline]
+    fn try_start(&mut self, plan: &mut dyn Plan, options: &CallOptions) -> Result<(), Undecided> {
+        if options.observes_progress || catch_panic(|| plan.observes_progress())? {
+            self.observation = Observation::Deferred;
+        }
+
+        if options.thrifty.is_some() {
+            return Ok(());
+        }
+        self.contact(plan, Recipients::All)?;
+        self.check_reachable(plan)
     }
 
     /// Sends the request to `nodes`.
@@ -193,7 +218,17 @@ impl RunningCall {
     /// that period.
     #[inline]
     fn poll(&mut self, plan: &mut dyn Plan, cx: &mut Context<'_>) -> Poll<End> {
+        if self.observation == Observation::Due {
+            self.observation = Observation::On;
+            if let Some(end) = self.decide_without_reply(plan) {
+                return Poll::Ready(end);
+            }
+        }
+
         let mut end = self.poll_responses(plan, cx);
+        if self.observation == Observation::Deferred {
+            end = self.schedule_first_run(plan, end, cx);
+        }
         if self.function.is_waiting() {
             end = self.poll_patience(plan, end, cx);
         }
@@ -219,6 +254,32 @@ impl RunningCall {
             }
         };
         Poll::Ready(decision.unwrap_or(Err(QuorumCallErrorKind::Incomplete.into())))
+    }
+
+    /// Schedules the quorum function's first run, unless the first poll has come to a final `end`.
+    #[cold]
+    fn schedule_first_run(
+        &mut self,
+        plan: &dyn Plan,
+        end: Poll<End>,
+        cx: &Context<'_>,
+    ) -> Poll<End> {
+        let may_decide = match &end {
+            Poll::Pending => true,
+            // A function can decide even if no node is left. If it does not, the next poll comes to
+            // the same end.
+            Poll::Ready(Err(cause)) if cause.kind == QuorumCallErrorKind::Incomplete => {
+                !self.function.has_given_up && self.check_reachable(plan).is_ok()
+            }
+            Poll::Ready(_) => false,
+        };
+        if !may_decide {
+            return end;
+        }
+
+        self.observation = Observation::Due;
+        cx.waker().wake_by_ref();
+        Poll::Pending
     }
 
     /// Runs a waiting quorum function at its next limit, or before the call comes to an `end` for
@@ -313,6 +374,7 @@ impl RunningCall {
     #[inline]
     fn contact_selected(&mut self, plan: &mut dyn Plan, nodes: &[usize]) -> Option<End> {
         let is_first = self.fan_out.count(RequestState::NotContacted) == self.fan_out.nodes().len();
+        let lost_before = self.function.losses.nodes().len();
         if let Err(cause) = self.contact(plan, Recipients::At(nodes)) {
             return Some(Err(cause));
         }
@@ -321,6 +383,11 @@ impl RunningCall {
             // A call that can never succeed has no grace period.
             let cause = self.check_reachable(plan).err()?;
             return Some(Err(cause));
+        }
+
+        let has_skipped = self.function.losses.nodes().len() > lost_before;
+        if has_skipped {
+            return self.process_loss(plan, false);
         }
         self.fail_if_unreachable(plan)
     }
@@ -338,7 +405,7 @@ impl RunningCall {
             NodeResponse::Reply => {}
             NodeResponse::EndOfStream => {
                 self.lose(plan, node, None);
-                return self.fail_if_unreachable(plan);
+                return self.process_loss(plan, false);
             }
             NodeResponse::Failed(error) => return self.fail(plan, error),
         }
@@ -418,16 +485,33 @@ impl RunningCall {
         let node = error.node_id();
         self.lose(plan, node, Some(error));
         let observes_failures = plan.inbox().fail(node) || self.function.observes_failures;
+        self.process_loss(plan, observes_failures)
+    }
 
-        // Errors caused by the deadline or a closed manager must not decide the call.
-        if observes_failures && self.undecided() == QuorumCallErrorKind::Incomplete {
-            let end = self.decide(plan);
-            if end.is_some() {
-                return end;
-            }
+    /// Runs the quorum function after the loss of a node, if the function observes progress or the
+    /// loss `is_observed_failure`. Returns `Some` if the loss ends the call.
+    fn process_loss(&mut self, plan: &mut dyn Plan, is_observed_failure: bool) -> Option<End> {
+        let must_run = match self.observation {
+            Observation::Off => is_observed_failure,
+            // The first run will see the loss.
+            Observation::Deferred | Observation::Due => false,
+            Observation::On => true,
+        };
+        if must_run && let Some(end) = self.decide_without_reply(plan) {
+            return Some(end);
         }
 
         self.fail_if_unreachable(plan)
+    }
+
+    /// Like [`decide`](Self::decide), for a run that no reply has caused.
+    #[cold]
+    fn decide_without_reply(&mut self, plan: &mut dyn Plan) -> Option<End> {
+        // Errors caused by the deadline or a closed manager must not decide the call.
+        if self.undecided() != QuorumCallErrorKind::Incomplete {
+            return None;
+        }
+        self.decide(plan)
     }
 
     /// Records that a node will send no more replies, with its `error` if it has failed.
@@ -518,6 +602,7 @@ impl RunningCall {
         plan.inbox().move_to(&mut error);
         error
             .with_contacted(self.fan_out.contacted())
+            .with_skipped(self.fan_out.count(RequestState::Skipped))
             .with_unsendable(self.fan_out.is_unsendable())
             .with_given_up(self.function.has_given_up)
             .with_nodes(self.replied(), unanswered)
@@ -528,6 +613,7 @@ impl RunningCall {
         mut self,
         selects_replies: bool,
         mut inbox: Inbox<R>,
+        waiter: Waiter,
     ) -> Rest<R> {
         self.fan_out.decide(self.rest);
 
@@ -539,7 +625,7 @@ impl RunningCall {
 
         let stragglers = RunningResponses::new(self.fan_out);
         let errors = self.function.losses.errors().to_vec();
-        Rest::new(errors, unused, stragglers, inbox.slot, self.rest)
+        Rest::new(errors, unused, stragglers, inbox.slot, self.rest, waiter)
     }
 
     /// Returns the nodes that have replied, in order of arrival.

@@ -42,6 +42,13 @@ macro_rules! option_methods {
             self
         }
 
+        /// Also runs the quorum function once the call has started, and whenever it loses a node.
+        /// See [`CallOptions::observe_progress`](crate::CallOptions::observe_progress).
+        pub fn observe_progress(mut self) -> Self {
+            self.$($options)+ = self.$($options)+.observe_progress();
+            self
+        }
+
         /// Runs the quorum function after each failure too, even before the first reply. See
         /// [`CallOptions::observe_failures`](crate::CallOptions::observe_failures).
         pub fn observe_failures(mut self) -> Self {

@@ -18,24 +18,32 @@ impl<T> Replies<T> {
     /// If nodes may lie, believe an error only once it has come from more nodes than may be faulty.
     ///
     /// Once a quorum function has called this method, it also runs after each later failure. To run
-    /// it on failures before the first reply as well, give the call or its handle
-    /// [`observe_failures`](crate::CallOptions::observe_failures). A skipped node or the end of a
-    /// reply stream is no failure, and does not run the function.
+    /// it on failures before the first reply as well, let it [observe the call's
+    /// progress](crate::CallOptions::observe_progress). A skipped node or the end of a reply stream
+    /// is no failure, and has no error.
+    ///
+    /// A single error may come from a stale or misconfigured node, so let errors decide only once
+    /// the quorum is out of reach:
     ///
     /// ```no_run
     /// # use gorums_runtime::errors::QuorumCallError;
-    /// # use gorums_runtime::{AggregateCall, Method};
-    /// # async fn example<M: Method>(call: AggregateCall<M>) -> Result<(), QuorumCallError> {
+    /// # use gorums_runtime::quorum::Quorums;
+    /// # use gorums_runtime::{AggregateCall, Method, NodeId};
+    /// # async fn example<M: Method>(call: AggregateCall<M>, majority: Quorums<NodeId>) -> Result<Outcome, QuorumCallError> {
     /// use gorums_runtime::tonic::Code;
     ///
-    /// let call = call.observe_failures().quorum(|replies| {
-    ///     if replies.errors().iter().any(|error| error.code() == Code::PermissionDenied) {
-    ///         return replies.give_up();
+    /// let call = call.observe_progress().quorum(move |replies| {
+    ///     if replies.can_form(&majority, |_| true) {
+    ///         return replies.form(&majority).then_some(Outcome::Done);
     ///     }
-    ///     replies.is_majority().then_some(())
+    ///     if replies.errors().iter().any(|error| error.code() == Code::ResourceExhausted) {
+    ///         return Some(Outcome::BackOff);
+    ///     }
+    ///     replies.give_up()
     /// });
     /// call.await
     /// # }
+    /// # enum Outcome { Done, BackOff }
     /// ```
     pub fn errors(&mut self) -> &[NodeError] {
         self.observe_losses();
@@ -55,17 +63,16 @@ impl<T> Replies<T> {
     /// | will send no more, and has sent no reply that `counts` | no |
     /// | is not in the call's configuration | no, unless the configuration has no quorum at all |
     ///
-    /// So a node never drops out once it has sent a reply that counts. To notice that an endless
-    /// stream has lost its quorum, use [`errors`](Self::errors).
+    /// So a node never drops out once it has sent a reply that counts. To ask whether a quorum of
+    /// streams is still open, pass `|_| false`, and keep each node's latest reply.
     ///
     /// Absent nodes have an exception, because an early failure would keep the request from the
     /// configuration's nodes. A unit test has no configuration, so mark an absent node with
     /// [`with_failed`](Self::with_failed) there.
     ///
     /// Once a quorum function has called this method, it also runs after each later failure. To run
-    /// it on failures before the first reply as well, give the call or its handle
-    /// [`observe_failures`](crate::CallOptions::observe_failures). A skipped node or the end of a
-    /// reply stream does not run the function, so it notices those only in its next run.
+    /// it on failures before the first reply as well, and on skipped nodes and the ends of streams,
+    /// let it [observe the call's progress](crate::CallOptions::observe_progress).
     ///
     /// Each run applies `counts` to all replies again, so a call's cost grows with the square of
     /// its nodes.
@@ -76,11 +83,11 @@ impl<T> Replies<T> {
     /// # use gorums_runtime::NodeId;
     /// # struct Vote { is_granted: bool }
     /// # async fn example(call: gorums_runtime::calls::EachCall<Vote>, majority: Quorums<NodeId>) -> Result<(), QuorumCallError> {
-    /// let is_elected = call.observe_failures().quorum(move |votes| {
+    /// let is_elected = call.observe_progress().quorum(move |votes| {
     ///     if !votes.can_form(&majority, |vote| vote.is_granted) {
     ///         return Some(false);
     ///     }
-    ///     votes.agree(&majority, |vote| vote.is_granted)
+    ///     votes.form_with(&majority, |vote| vote.is_granted).then_some(true)
     /// });
     /// println!("elected: {}", is_elected.await?);
     /// # Ok(())
@@ -146,7 +153,7 @@ impl<T> Replies<T> {
     /// # use gorums_runtime::quorum::Quorums;
     /// # use gorums_runtime::{AggregateCall, Method, NodeId};
     /// # async fn example<M: Method>(call: AggregateCall<M>, majority: Quorums<NodeId>) -> Result<(), QuorumCallError> {
-    /// let call = call.observe_failures().quorum(move |replies| {
+    /// let call = call.observe_progress().quorum(move |replies| {
     ///     if !replies.can_form(&majority, |_| true) {
     ///         return replies.give_up();
     ///     }
@@ -172,6 +179,9 @@ impl<T> Replies<T> {
     /// [grace period](crate::QuorumCall::grace) does not extend the wait. A call that is polled
     /// only after `limit` gets `true` at once, even if further replies are ready.
     ///
+    /// The wait takes effect only once the function has run. If it must end even when all nodes are
+    /// silent, let the function [observe the call's progress](crate::CallOptions::observe_progress).
+    ///
     /// Keep `limit` well below the timeout. In a handler, the deadline is also that of its caller.
     ///
     /// A [thrifty](crate::Thrifty) call that waits contacts its other nodes only after its first
@@ -188,7 +198,7 @@ impl<T> Replies<T> {
     /// # async fn example<M: Method>(call: AggregateCall<M>, all: Quorums<NodeId>) -> Result<(), QuorumCallError> {
     /// const PATIENCE: Duration = Duration::from_millis(20);
     ///
-    /// let call = call.observe_failures().quorum(move |replies| {
+    /// let call = call.observe_progress().quorum(move |replies| {
     ///     if !replies.is_majority() {
     ///         return None;
     ///     }
