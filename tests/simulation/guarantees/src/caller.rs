@@ -207,6 +207,10 @@ macro_rules! end {
             });
         }
         match quorum {
+            _ if ending.finds_agreement => {
+                let $ended = call.quorum(move |replies| caller.take_agreeing(replies));
+                $finish
+            }
             _ if ending.is_matching => {
                 let $ended = call.matching(&system, move |reply| caller.dissents(reply));
                 $finish
@@ -295,6 +299,12 @@ impl Caller {
                         .aggregated(with_grace!(self, call).start().await)),
                 }
             }
+            Kind::Aggregate if plan.reads_rest && plan.starts_with_rest => {
+                end!(self, all.aggregate(request(0)), |call| {
+                    let started = with_grace!(self, call).start_with_rest();
+                    self.read_rest(started.await).await
+                })
+            }
             Kind::Aggregate => end!(self, all.aggregate(request(0)), |call| finish!(self, call)),
             Kind::AggregateAsync => {
                 let call = with_grace!(self, all.aggregate_async(request(0), per_node));
@@ -353,6 +363,11 @@ impl Caller {
         if self.plan.observes_failures {
             options = options.observe_failures();
         }
+        // The other kinds of call ask the quorum spec.
+        let has_closure = matches!(self.plan.kind, Kind::Aggregate | Kind::AggregateAsync);
+        if self.plan.observes_progress && has_closure {
+            options = options.observe_progress();
+        }
         if self.plan.cancel_rest {
             options = options.cancel_rest();
         }
@@ -387,6 +402,16 @@ impl Caller {
         let history = self.world.history();
         let run = history.runs.get(reply.run as usize);
         run.is_some_and(|run| Some(run.node) == self.plan.ending.dissenter)
+    }
+
+    /// Takes the replies that agree, once they form a quorum.
+    fn take_agreeing(&self, replies: &mut Replies<Reply>) -> Option<Replies<Reply>> {
+        let dissents = self
+            .function
+            .agreed(replies, |reply| self.dissents(reply))?;
+        let all = replies.take_all().into_iter();
+        let agreeing = all.filter(|(_, reply)| self.dissents(reply) == dissents);
+        Some(agreeing.collect())
     }
 
     async fn read_rest(
@@ -470,6 +495,10 @@ impl Caller {
 }
 
 impl SimQuorumSpec for Caller {
+    fn observes_progress(&self) -> bool {
+        self.plan.observes_progress
+    }
+
     fn quorum_qf(&self, replies: &mut Replies<Reply>) -> Option<Reply> {
         self.decide(replies)
     }

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use gorums_runtime::quorum::Quorums;
 use gorums_runtime::{NodeId, Replies};
 
 use crate::plan::Plan;
@@ -22,6 +23,8 @@ struct LastRun {
     replies: usize,
     has_given_up: bool,
     is_waiting: bool,
+    /// The number of runs so far that neither a reply nor a wait has caused.
+    runs_without_reply: usize,
 }
 
 impl Function {
@@ -42,36 +45,71 @@ impl Function {
         replies: &mut Replies<Reply>,
         counts: impl Fn(&Reply) -> bool,
     ) -> bool {
+        let Some(system) = self.begin_run(replies, &counts) else {
+            return false;
+        };
+        if !replies.form_with(&system, &counts) {
+            return false;
+        }
+
+        let senders = replies.messages().filter(|reply| counts(reply)).count();
+        self.is_done_waiting(replies, senders)
+    }
+
+    /// Returns the `key` on which a quorum agrees, once the wait for the other nodes is over.
+    pub(crate) fn agreed(
+        &self,
+        replies: &mut Replies<Reply>,
+        key: impl Fn(&Reply) -> bool,
+    ) -> Option<bool> {
+        let system = self.begin_run(replies, |_| true)?;
+        let agreed = replies.find_agreed(&system, key)?;
+
+        let senders = replies.len();
+        self.is_done_waiting(replies, senders).then_some(agreed)
+    }
+
+    /// Checks and records a run. Returns the quorum system, unless the function gives up.
+    fn begin_run(
+        &self,
+        replies: &mut Replies<Reply>,
+        counts: impl Fn(&Reply) -> bool,
+    ) -> Option<Quorums<NodeId>> {
         let mut run = self.last_run.lock().unwrap();
+        if replies.len() == run.replies && !run.is_waiting {
+            run.runs_without_reply += 1;
+        }
         self.check_reason(&run, replies);
         run.replies = replies.len();
 
         let system = self.plan.quorum.over(&self.nodes).unwrap();
-        if self.plan.gives_up && !replies.can_form(&system, &counts) {
+        if self.plan.gives_up && !replies.can_form(&system, counts) {
             run.has_given_up = true;
-            return replies.give_up::<()>().is_some();
+            return replies.give_up();
         }
+        Some(system)
+    }
 
-        let counting = replies.iter().filter(|(_, reply)| counts(reply));
-        let senders: Vec<NodeId> = counting.map(|(node, _)| node).collect();
-        if !system.is_quorum_of(&senders) {
-            return false;
-        }
-
-        run.is_waiting = match self.plan.patience {
-            Some(limit) if senders.len() < self.nodes.len() => !replies.done_waiting(limit),
-            _ => false,
+    /// Returns whether a function that has its quorum from `senders` nodes may decide.
+    fn is_done_waiting(&self, replies: &mut Replies<Reply>, senders: usize) -> bool {
+        let is_done = match self.plan.patience {
+            Some(limit) if senders < self.nodes.len() => replies.done_waiting(limit),
+            _ => true,
         };
-        !run.is_waiting
+        self.last_run.lock().unwrap().is_waiting = !is_done;
+        is_done
     }
 
     fn check_reason(&self, last: &LastRun, replies: &Replies<Reply>) {
         let observes_failures =
             self.plan.observes_failures || (self.plan.gives_up && last.replies > 0);
+        let may_lack_reply = self.plan.observes_progress || observes_failures || last.is_waiting;
         let fault = if last.has_given_up {
             "after it gave up"
-        } else if replies.len() == last.replies && !observes_failures && !last.is_waiting {
+        } else if replies.len() == last.replies && !may_lack_reply {
             "without a new reply"
+        } else if last.runs_without_reply > 1 + self.nodes.len() {
+            "more often than its start and its lost nodes explain"
         } else {
             return;
         };

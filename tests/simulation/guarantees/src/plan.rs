@@ -105,8 +105,11 @@ pub(crate) struct Plan {
     pub(crate) is_thrifty: bool,
     pub(crate) cancel_rest: bool,
     pub(crate) reads_rest: bool,
+    /// Whether a call that reads its rest uses `start_with_rest`.
+    pub(crate) starts_with_rest: bool,
     pub(crate) ending: Ending,
     pub(crate) observes_failures: bool,
+    pub(crate) observes_progress: bool,
     /// Whether a quorum function gives up once its quorum is out of reach.
     pub(crate) gives_up: bool,
     /// The limit up to which a quorum function waits for more than its quorum.
@@ -125,6 +128,8 @@ pub(crate) struct Ending {
     /// The node whose reply the check rejects.
     pub(crate) forger: Option<NodeId>,
     pub(crate) is_matching: bool,
+    /// Whether a quorum function with `find_agreed` takes the place of `matching`.
+    pub(crate) finds_agreement: bool,
     /// The node whose reply has a key of its own.
     pub(crate) dissenter: Option<NodeId>,
     pub(crate) grace: Option<Duration>,
@@ -139,11 +144,13 @@ impl Ending {
         };
         let (verify, grace) = (duration(Feature::Verify), duration(Feature::GracePeriods));
         let is_matching = scenario.sometimes(Feature::Matching, 2, rng);
+        let finds_agreement = is_matching && scenario.sometimes(Feature::FoundAgreement, 2, rng);
         let mut node = || NodeId::new(rng.u32(1..=2 * scenario.servers));
         Self {
             verify,
             forger: verify.map(|_| node()),
             is_matching,
+            finds_agreement,
             dissenter: is_matching.then(node),
             grace,
             // The checks of admission control assume that it sheds whole calls.
@@ -183,8 +190,10 @@ impl Plan {
             is_thrifty: false,
             cancel_rest: false,
             reads_rest: false,
+            starts_with_rest: false,
             ending: Ending::default(),
             observes_failures: false,
+            observes_progress: false,
             gives_up: false,
             patience: None,
             has_retry_policy: false,
@@ -252,11 +261,13 @@ impl Plan {
                 && !kind.is_single_node(),
             cancel_rest: scenario.sometimes(Feature::CancelRest, 2, rng),
             reads_rest: kind == Kind::Aggregate && scenario.sometimes(Feature::Rest, 2, rng),
+            starts_with_rest: scenario.sometimes(Feature::StartedRest, 2, rng),
             ending: match kind {
                 Kind::Aggregate | Kind::AggregateAsync => Ending::draw(scenario, rng),
                 _ => Ending::default(),
             },
             observes_failures: scenario.sometimes(Feature::ObservedFailures, 2, rng),
+            observes_progress: scenario.sometimes(Feature::ObservedProgress, 2, rng),
             gives_up: scenario.sometimes(Feature::GivingUp, 2, rng),
             patience: scenario
                 .sometimes(Feature::Patience, 2, rng)
@@ -269,6 +280,8 @@ impl Plan {
             handlers: Handlers::Random,
         };
         plan.is_thrifty &= !plan.ending.is_each;
+        // Only `matching` passes a dissenter's reply on to the rest.
+        plan.ending.finds_agreement &= !plan.reads_rest;
         if is_cancelled && rng.u32(..3) == 0 {
             plan.run_until_cancelled();
         }

@@ -137,6 +137,12 @@ features! {
     GivingUp: 40,
     /// Quorum functions that have their quorum wait a while for all nodes.
     Patience: 40,
+    /// Quorum functions also run at the start, and after each lost node.
+    ObservedProgress: 40,
+    /// Callers that read the rest of a call start it in the background.
+    StartedRest: 50,
+    /// With `Matching`, a quorum function looks for the agreement.
+    FoundAgreement: 50,
 }
 
 impl Feature {
