@@ -8,8 +8,6 @@ macro_rules! guide_handlers {
     (@write) => { $crate::guide_handlers! { @writes write } };
     (@write_shards) => { $crate::guide_handlers! { @writes write_shards } };
     (@write_future) => { $crate::guide_handlers! { @writes write_future } };
-    (@history) => { $crate::guide_handlers! { @streams history } };
-    (@follow) => { $crate::guide_handlers! { @streams follow } };
     (@get) => {
         async fn get(&self, _: &Context, key: Key) -> Result<Entry, Status> {
             let entry = Some(self.entries.get(&key)).filter(|entry| entry.version > 0);
@@ -27,14 +25,29 @@ macro_rules! guide_handlers {
             Ok(Ack { new })
         }
     };
-    (@streams $method:ident) => {
-        async fn $method(
+    (@history) => {
+        async fn history(
             &self,
             _: &Context,
             key: Key,
             replies: ReplySink<Entry>,
         ) -> Result<(), Status> {
             replies.send(self.entries.get(&key)).await
+        }
+    };
+    (@follow) => {
+        /// Sends only the current entry, so a watch sees a change in its next subscription.
+        async fn follow(
+            &self,
+            ctx: &Context,
+            subscription: Subscription,
+            replies: ReplySink<Entry>,
+        ) -> Result<(), Status> {
+            let name = subscription.key;
+            replies.send(self.entries.get(&Key { name })).await?;
+
+            ctx.cancelled().await;
+            Ok(())
         }
     };
     (@$method:ident) => {

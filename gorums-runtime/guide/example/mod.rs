@@ -13,3 +13,4 @@ pub mod paxos;
 pub mod prelude;
 mod quorum_functions;
 pub mod storage;
+pub mod zyzzyva;

@@ -69,7 +69,7 @@ fn services_of_doctests() {
 #[test]
 fn services_of_the_guide() {
     let folder = golden().join("../gorums-runtime/guide/example");
-    for name in ["log", "paxos", "storage"] {
+    for name in ["log", "paxos", "storage", "zyzzyva"] {
         let proto = format!("{name}.proto");
         let parameter = parameters(&folder.join(&proto));
         let files = generate(&folder, &[&proto], &parameter).expect("a good proto");

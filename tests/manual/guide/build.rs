@@ -5,6 +5,7 @@
 //!
 //! * `<!-- before: CODE -->` and `<!-- after: CODE -->` run before and after it.
 //! * `<!-- omitted: CODE -->` replaces its `// ...` line.
+//! * `<!-- continues -->` puts the previous example in front of it.
 //!
 //! An example that uses the cluster also runs with each node down, and with each node hung. It must
 //! succeed then too, or at least end if it is marked `<!-- may-fail -->`.
@@ -37,6 +38,7 @@ fn chapter_tests(chapter: &str, markdown: &str) -> String {
     let service = if chapter == "peers" { "log" } else { "storage" };
     let parts: Vec<&str> = markdown.split("```").collect();
     let mut tests = String::new();
+    let mut listing = String::new();
     for index in (1..parts.len()).step_by(2) {
         let (language, code) = parts[index].split_once('\n').expect("a code block");
         let attribute = match language.trim() {
@@ -46,7 +48,11 @@ fn chapter_tests(chapter: &str, markdown: &str) -> String {
         };
         let [before, omitted, after] =
             ["before", "omitted", "after"].map(|kind| hidden_code(parts[index - 1], kind));
-        let mut code = format!("{before}\n{}{after}", code.replace("// ...", &omitted));
+        if !parts[index - 1].contains("<!-- continues -->") {
+            listing.clear();
+        }
+        listing += &code.replace("// ...", &omitted);
+        let mut code = format!("{before}\n{listing}{after}");
         let has = |words: &[&str]| words.iter().any(|word| code.contains(word));
         if has(&["storage.", "manager."])
             && !has(&["bind(", "Servers::", "builder()", "\"storage.", "fn main("])

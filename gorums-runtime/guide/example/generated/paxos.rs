@@ -4,6 +4,7 @@
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Ballot {
+    /// A round in the high 32 bits, and the proposer's id in the low ones.
     #[prost(uint64, tag = "1")]
     pub number: u64,
 }
@@ -53,6 +54,17 @@ pub mod paxos_gorums {
             request: &super::Ballot,
             replies: &mut gorums_runtime::Replies<super::Promise>,
         ) -> Option<Self::Prepared>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `paxos.Paxos` service on a set of nodes.
@@ -275,6 +287,10 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.prepare_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 }

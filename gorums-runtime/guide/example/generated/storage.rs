@@ -21,6 +21,17 @@ pub struct Entry {
 }
 
 #[allow(missing_docs)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Subscription {
+    #[prost(string, tag = "1")]
+    pub key: ::gorums_runtime::prost::alloc::string::String,
+    /// The caller waits for a version above this one.
+    #[prost(uint64, tag = "2")]
+    pub after: u64,
+}
+
+#[allow(missing_docs)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Ack {
@@ -102,8 +113,20 @@ pub mod storage_gorums {
         /// Computes the current result and level of [`StorageConfiguration::follow`].
         fn follow_qf(
             &self,
+            request: &super::Subscription,
             replies: &mut gorums_runtime::Replies<super::Entry>,
         ) -> Option<gorums_runtime::Correction<super::Entry>>;
+
+        /// Returns whether the quorum functions also run once their call has started, and whenever a node
+        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
+        ///
+        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
+        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
+        ///
+        /// A spec that wraps another one must forward this method too.
+        fn observes_progress(&self) -> bool {
+            false
+        }
     }
 
     /// A client that calls the `storage.Storage` service on a set of nodes.
@@ -282,7 +305,7 @@ pub mod storage_gorums {
         /// The call starts immediately, without being awaited.
         pub fn follow(
             &self,
-            request: super::Key,
+            request: super::Subscription,
         ) -> gorums_runtime::Correctable<super::Entry>
         where
             Q: StorageQuorumSpec,
@@ -618,7 +641,7 @@ pub mod storage_gorums {
         /// Calls [`StorageConfiguration::follow`].
         fn follow(
             &self,
-            request: super::Key,
+            request: super::Subscription,
         ) -> gorums_runtime::Correctable<super::Entry> {
             gorums_runtime::codegen::not_mocked("StorageCalls::follow")
         }
@@ -760,7 +783,7 @@ pub mod storage_gorums {
 
         fn follow(
             &self,
-            request: super::Key,
+            request: super::Subscription,
         ) -> gorums_runtime::Correctable<super::Entry> {
             Self::follow(self, request)
         }
@@ -887,7 +910,7 @@ pub mod storage_gorums {
         fn follow(
             &self,
             ctx: &gorums_runtime::Context,
-            request: super::Key,
+            request: super::Subscription,
             replies: gorums_runtime::ReplySink<super::Entry>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
@@ -1015,6 +1038,10 @@ pub mod storage_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Write {
@@ -1029,6 +1056,10 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1046,6 +1077,10 @@ pub mod storage_gorums {
         ) -> Option<Self::Output> {
             tally.spec.write_shards_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::ReadAgreed {
@@ -1060,6 +1095,10 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_agreed_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1076,6 +1115,10 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_future_qf(tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1121,16 +1164,21 @@ pub mod storage_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
         }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
+        }
     }
 
     impl gorums_runtime::Method for methods::Follow {
-        type Request = super::Key;
+        type Request = super::Subscription;
         type Reply = super::Entry;
         const PATH: &'static str = "/storage.Storage/Follow";
         const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
                 Self::PATH,
             )
-            .with_reply_stream();
+            .with_reply_stream()
+            .with_concurrency();
     }
 
     impl<Q: StorageQuorumSpec> gorums_runtime::codegen::Correct<Q> for methods::Follow {
@@ -1138,7 +1186,11 @@ pub mod storage_gorums {
         fn correct(
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
-            tally.spec.follow_qf(tally.replies)
+            tally.spec.follow_qf(tally.request, tally.replies)
+        }
+
+        fn observes_progress(spec: &Q) -> bool {
+            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1485,7 +1537,7 @@ pub mod storage_client {
 
         pub async fn follow(
             &mut self,
-            request: impl tonic::IntoRequest<super::Key>,
+            request: impl tonic::IntoRequest<super::Subscription>,
         ) -> std::result::Result<
             tonic::Response<tonic::codec::Streaming<super::Entry>>,
             tonic::Status,

@@ -191,8 +191,8 @@ fn guide_needs_no_rustdoc_to_render() {
 fn every_proto_in_the_guide_is_part_of_its_service() {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let guide = root().join("gorums-runtime/guide");
-    let protos = ["example/storage.proto", "example/paxos.proto"]
-        .map(|path| fs::read_to_string(guide.join(path)).expect("a proto"));
+    let protos = ["storage.proto", "paxos.proto", "zyzzyva.proto"]
+        .map(|file| fs::read_to_string(guide.join("example").join(file)).expect("a proto"));
     let mut texts = BTreeMap::new();
     read(&guide, &mut texts);
     // The first service has a proto of its own, which `tests/manual/tour` checks.

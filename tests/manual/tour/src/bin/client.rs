@@ -16,7 +16,7 @@ struct Agreed {
 impl RegisterQuorumSpec for Agreed {
     /// Waits until a quorum of the replicas has sent the same state.
     fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
-        replies.agree(&self.quorums, |state| state.clone())
+        replies.find_agreed(&self.quorums, |state| state).cloned()
     }
 }
 

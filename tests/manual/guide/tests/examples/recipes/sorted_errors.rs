@@ -1,29 +1,33 @@
+use crate::recipes::{Seen, Verdict, check_all_orders, newest, storage_server};
+
+fn model(seen: &Seen<Entry>) -> Verdict<Outcome> {
+    let tolerated = seen.nodes - seen.majority();
+    let denials = seen.errors.iter().filter(|code| **code == Code::PermissionDenied);
+
+    if seen.replies.len() >= seen.majority() {
+        Verdict::Decide(Outcome::Newest(newest(&seen.replies)))
+    } else if seen.errors.len() <= tolerated {
+        Verdict::Wait
+    } else if denials.count() > tolerated {
+        Verdict::Decide(Outcome::Denied)
+    } else if seen.errors.contains(&Code::ResourceExhausted) {
+        Verdict::Decide(Outcome::BackOff)
+    } else {
+        Verdict::GiveUp
+    }
+}
+
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn test() -> crate::Result {
-    use crate::recipes::Script::{Fails, Hangs, Replies};
-    use crate::recipes::{run, storage_servers};
-
-    let outcome = async |scripts| run(storage_servers([1, 2, 1]).await, scripts, read).await;
-    let down = Fails(Code::Unavailable);
-    let denies = Fails(Code::PermissionDenied);
-    let overloaded = Fails(Code::ResourceExhausted);
-    let newest = Outcome::Newest(entry("value", 2));
-
-    assert_eq!(
-        outcome([overloaded, Replies(1), Replies(2)]).await,
-        (Ok(newest), 2)
-    );
-    assert_eq!(
-        outcome([denies, Hangs, Hangs]).await,
-        (Ok(Outcome::Denied), 0)
-    );
-    assert_eq!(
-        outcome([overloaded, down, Hangs]).await,
-        (Ok(Outcome::BackOff), 0)
-    );
-    assert_eq!(
-        outcome([down, down, Hangs]).await,
-        (Err(QuorumCallErrorKind::Incomplete), 0)
-    );
+    let responses = [
+        Ok(entry("new", 2)),
+        Ok(entry("stale", 1)),
+        Err(Code::Unavailable),
+        Err(Code::PermissionDenied),
+        Err(Code::ResourceExhausted),
+    ];
+    for nodes in 3..=5 {
+        check_all_orders(nodes, storage_server, &responses, read, model).await;
+    }
     Ok(())
 }
