@@ -196,7 +196,8 @@ impl QuorumCallError {
         Some(message)
     }
 
-    /// Returns the number of replies that the quorum function saw.
+    /// Returns the number of replies that the quorum function saw. A reply counts again each time
+    /// that the function puts it back with `extend`.
     pub fn replies(&self) -> usize {
         self.0.replies
     }

@@ -48,8 +48,7 @@ pub(super) struct RunningCall {
     rest: Fate,
 }
 
-/// Whether the quorum function [observes the call's progress](CallOptions::observe_progress), and
-/// the state of its first run.
+/// The state of a quorum function's [observation of progress](CallOptions::observe_progress).
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Observation {
     Off,
@@ -488,8 +487,9 @@ impl RunningCall {
         self.process_loss(plan, observes_failures)
     }
 
-    /// Runs the quorum function after the loss of a node, if the function observes progress or the
-    /// loss `is_observed_failure`. Returns `Some` if the loss ends the call.
+    /// Processes the loss of a node. Returns `Some` if it ends the call.
+    ///
+    /// The quorum function runs if it observes progress, or if `is_observed_failure` is set.
     fn process_loss(&mut self, plan: &mut dyn Plan, is_observed_failure: bool) -> Option<End> {
         let must_run = match self.observation {
             Observation::Off => is_observed_failure,

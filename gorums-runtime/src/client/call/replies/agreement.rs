@@ -9,7 +9,8 @@ impl<T> Replies<T> {
     /// Returns whether the nodes whose latest reply `counts` form a quorum of `system`.
     ///
     /// Senders outside the system are ignored. [`can_form`](Self::can_form) tells whether such a
-    /// quorum is still possible.
+    /// quorum is still possible. It considers all replies of a streaming node, so keep only each
+    /// node's latest if a node can withdraw a reply that counts.
     ///
     /// Each run applies `counts` to all senders again, so a call's cost grows with the square of
     /// its nodes.

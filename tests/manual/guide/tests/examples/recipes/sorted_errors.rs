@@ -10,6 +10,8 @@ fn model(seen: &Seen<Entry>) -> Verdict<Outcome> {
         Verdict::Wait
     } else if denials.count() > tolerated {
         Verdict::Decide(Outcome::Denied)
+    } else if seen.pending() > 0 && seen.elapsed < PATIENCE {
+        Verdict::Wait
     } else if seen.errors.contains(&Code::ResourceExhausted) {
         Verdict::Decide(Outcome::BackOff)
     } else {
