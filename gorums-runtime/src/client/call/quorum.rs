@@ -149,8 +149,9 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
     /// Like [`start`](Self::start), but the handle yields the result together with the remaining
     /// responses, as [`with_rest`](Self::with_rest) does.
     ///
-    /// Use it to pipeline ordered calls whose stragglers matter, such as a leader's appends.
-    /// Dropping the handle of a decided call drops its [`Rest`].
+    /// Use it to pipeline calls whose stragglers matter, such as a leader's appends. Only node
+    /// streams keep their [order](crate::guide::guarantees). Dropping the handle of a decided call
+    /// drops its [`Rest`].
     ///
     /// ```no_run
     /// # use gorums_runtime::errors::QuorumCallError;
