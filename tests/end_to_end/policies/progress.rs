@@ -43,7 +43,7 @@ enum Fate {
     Hangs,
 }
 
-/// What a function has seen in one run.
+/// The inputs and the time of one run of a quorum function.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Run {
     elapsed: Duration,
