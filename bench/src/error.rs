@@ -112,6 +112,9 @@ pub(crate) enum Error {
     /// No call succeeded.
     #[error("no call over {system} succeeded: {error}")]
     NoCall { system: &'static str, error: String },
+    /// Some calls failed, which would distort a ratio.
+    #[error("calls over {system} failed, so the results are not valid: {error}")]
+    FailedCalls { system: &'static str, error: String },
     /// No command succeeded.
     #[error("no command of {system} succeeded: {error}")]
     NoCommand { system: String, error: String },
@@ -128,9 +131,15 @@ pub(crate) enum Error {
     /// The memory usage of this process is unavailable.
     #[error("cannot measure memory usage: /proc is not available")]
     NoProc,
-    /// A client process cannot be started, or its output cannot be parsed.
+    /// The program of a client process cannot be found, or its output cannot be parsed.
     #[error("cannot run a client process: {0}")]
     Client(io::Error),
+    /// A client process cannot be started.
+    #[error("cannot run {}: {source}; check the path, and that it is built", program.display())]
+    Program { program: PathBuf, source: io::Error },
+    /// Go's benchmark failed.
+    #[error("cannot measure Go with {}: {source}; --go takes a build of its cmd/benchmark", program.display())]
+    Go { program: PathBuf, source: io::Error },
     /// A measurement failed in its client process.
     #[error("{0}")]
     Measurement(String),

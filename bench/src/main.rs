@@ -24,6 +24,7 @@ mod stats;
 mod systems;
 mod tcp;
 mod thrifty;
+mod throughput;
 mod tls;
 mod usage;
 
@@ -73,6 +74,7 @@ fn main() -> ExitCode {
         Mode::Run(run) => load::run(&run),
         Mode::Memory(args) => memory::run(&args),
         Mode::Compare(compare) => compare::run(&compare),
+        Mode::Throughput(args) => throughput::run(&args),
         Mode::Links(args) => links::run(&args),
         Mode::Peers(args) => peers::run(&args),
         Mode::Metrics(args) => metrics_overhead::run(&args),

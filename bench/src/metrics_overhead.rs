@@ -38,19 +38,9 @@ pub(crate) fn run(args: &args::Metrics) -> Result<(), Error> {
 
 fn setup(args: &args::Metrics, metrics: bool) -> Setup {
     Setup {
-        remotes: Vec::new(),
-        tcp_remotes: Vec::new(),
-        tonic_remotes: Vec::new(),
-        pids: Vec::new(),
-        one_process: false,
-        duration: args.duration,
-        warmup: args.warmup,
         threads: args.threads,
         metrics,
-        timeout: args::TIMEOUT_MS,
-        tls: None,
-        jobs: false,
-        tarpc: None,
+        ..Setup::local(args.duration, args.warmup)
     }
 }
 

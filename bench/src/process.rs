@@ -1,5 +1,6 @@
 //! Runs measurements in child processes.
 
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use serde::de::DeserializeOwned;
@@ -17,12 +18,20 @@ pub(crate) trait Job {
 /// Runs a job to completion and parses its output.
 pub(crate) fn run<T: DeserializeOwned>(job: &impl Job) -> Result<T, Error> {
     let program = std::env::current_exe().map_err(Error::Client)?;
+    run_in(&program, job)
+}
+
+/// Like [`run`], but in another build of this program.
+pub(crate) fn run_in<T: DeserializeOwned>(program: &Path, job: &impl Job) -> Result<T, Error> {
     let output = Command::new(program)
         .args(job.arguments())
         .arg("--json")
         .stdin(Stdio::null())
         .output()
-        .map_err(Error::Client)?;
+        .map_err(|source| Error::Program {
+            program: program.to_path_buf(),
+            source,
+        })?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
         let message = message.trim_end();

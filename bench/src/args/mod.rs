@@ -1,6 +1,7 @@
 //! The command line.
 
 pub(crate) mod links;
+pub(crate) mod throughput;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -33,6 +34,8 @@ pub(crate) enum Mode {
     Memory(Memory),
     /// Measure all systems except tarpc, and compare them
     Compare(Compare),
+    /// Measure the tables of calls per second in docs/benchmarks.md
+    Throughput(throughput::Throughput),
     /// Measure calls on slow and distant links, with crashing replicas and under overload
     Links(links::Links),
     /// Measure calls between peers: local, nested, reverse, all-to-all, and during a snapshot
@@ -481,6 +484,25 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
+    /// Returns the defaults of the command line, which spawn local servers.
+    pub(crate) fn local(duration: u64, warmup: u64) -> Self {
+        Self {
+            remotes: Vec::new(),
+            tcp_remotes: Vec::new(),
+            tonic_remotes: Vec::new(),
+            pids: Vec::new(),
+            one_process: false,
+            duration,
+            warmup,
+            threads: 2,
+            metrics: false,
+            timeout: TIMEOUT_MS,
+            tls: None,
+            jobs: false,
+            tarpc: None,
+        }
+    }
+
     pub(crate) fn timeout(&self) -> Option<Duration> {
         (self.timeout > 0).then(|| Duration::from_millis(self.timeout))
     }
