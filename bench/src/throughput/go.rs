@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use super::{REPLICAS, Workload};
+use super::workload::{REPLICAS, Workload};
 use crate::args::majority;
 use crate::args::throughput::Throughput;
 use crate::error::Error;

@@ -1,6 +1,7 @@
 //! Formats measured rows as a Markdown table.
 
-use super::{Baseline, Row, Series};
+use super::row::{Baseline, Row};
+use super::series::Series;
 use crate::stats::Spread;
 
 /// Formats `rows`, which have the same baselines. `labels` is the heading of the first column.
@@ -49,7 +50,7 @@ mod tests {
 
     use super::*;
     use crate::args::{Call, System};
-    use crate::throughput::Workload;
+    use crate::throughput::workload::Workload;
 
     fn series(rounds: [f64; 3]) -> Series {
         let workload = Workload {
@@ -57,10 +58,9 @@ mod tests {
             payload: 16,
             callers: 1,
         };
-        Series {
-            rounds: rounds.into(),
-            ..Series::of(Path::new("unused"), System::Streams, workload)
-        }
+        let mut series = Series::of(Path::new("unused"), System::Streams, workload);
+        series.rounds = rounds.into();
+        series
     }
 
     #[test]
