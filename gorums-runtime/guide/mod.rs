@@ -32,5 +32,6 @@ chapters! {
     interceptors: "interceptors.md"
     atomic_register: "atomic_register.md"
     guarantees: "guarantees.md"
+    streaming_multicasts: "streaming_multicasts.md"
     glossary: "glossary.md"
 }

@@ -24,55 +24,9 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 /// [`Node::lost_messages`] counts the messages that fail later, such as those of a broken
 /// connection.
 ///
-/// # Client-streaming methods
-///
-/// Over plain gRPC, all multicasts of a client-streaming method to one
-/// [group](crate::CallOptions::group) share one ordered stream per node. The first multicast opens
-/// the stream, which stays open while it is among the node's 64 most recently used. As a result,
-/// the replica sees the metadata of that first multicast until a new stream takes over, and no
-/// deadline. The deadline and the limit apply only until the transport accepts a request.
-///
-/// The stream ends when the connection fails or the replica responds. Requests that were sent but
-/// not yet handled are then lost, and queued requests fail. They are sent again only if the
-/// server's `admit` has stopped the stream for its [credentials](Self#metadata-of-a-stream). The
-/// next multicast opens a new stream. The node's [`last_error`](Node::last_error) reports why the
-/// stream ended.
-///
-/// An oversized message fails the messages behind it, and an open stream makes the server's
-/// shutdown last its whole grace period, as an exception to the
-/// [guarantee](crate::guide::guarantees) of delivery. The stream also waits for its failure
-/// reports, so unread reply streams on the connection can stall it.
-///
-/// ## Metadata of a stream
-///
-/// The calls on such a stream share the metadata of the first one, whereas each has its own on a
-/// node stream. With a gorums-rs server, newer metadata, such as a fresh token, takes over in these
-/// cases:
-///
-/// | Case | Messages |
-/// |---|---|
-/// | The server has confirmed all earlier messages. | None is lost. |
-/// | The server has reported on all earlier messages, but the last one's handler has exceeded its timeout. | The client keeps the later ones until that handler ends, so a shutdown of the server loses them. They share the metadata of the first of them, and are lost if a proxy or `intercept` refuses that. Beyond a limit, they wait in the send queue, where their deadlines apply. |
-/// | `admit` starts to refuse the stream with `Unauthenticated` or `PermissionDenied`. | The client sends the unhandled ones again, with the metadata of the first of them. If that is refused too, it skips to the next change of metadata. It skips twice as many changes at each further refusal, so it can lose valid messages too. All are lost if they exceed a limit. |
-/// | `intercept` starts to refuse every message with one of those codes. | Those that were already sent are lost, and count in `lost_messages()`. |
-///
-/// So check tokens that expire in [`admit`](crate::interceptors::ServerInterceptor::admit). The
-/// repository's `docs/limits.md` has the two limits.
-///
-/// A call that lacks one of the stream's headers, such as a trace id, can still renew the token. It
-/// updates the headers that it shares with the stream, and adds none. A missing header keeps its
-/// latest value. While only the very first call has had all the headers, one of them may be a token
-/// that is sent once, so the stream changes only after a refusal.
-///
-/// The client sends messages again only if the server says in a trailer where it has stopped. If a
-/// proxy ends the stream or drops that trailer, the unconfirmed messages count as lost. An older
-/// gorums-rs server sends no such trailer. If its stream ends with either code after a receipt, the
-/// client assumes that `admit` has refused it. A proxy that ends such a server's stream with one of
-/// them can therefore cause duplicates. So can one that also removes the header
-/// `gorums-announces-stop` of a current server. The repository's `docs/wire.md` has the protocol.
-///
-/// Use node streams for anything more: single-use tokens, the tokens of several users on one
-/// manager, or any other metadata that must belong to its own call.
+/// <a id="client-streaming-methods"></a><a id="metadata-of-a-stream"></a>Over plain gRPC, the calls
+/// of a client-streaming method share one stream and its metadata, which has
+/// [rules of its own](crate::guide::streaming_multicasts).
 ///
 /// # Cancel safety
 ///

@@ -101,7 +101,7 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     /// The status fails the call, and the handler does not run. Over plain gRPC, `Unauthenticated`
     /// and `PermissionDenied` end the whole stream of a streaming `multicast`, whose messages share
     /// the metadata of the first. The client then offers the refused message again with its own
-    /// metadata; see [`Multicast`](crate::Multicast#metadata-of-a-stream).
+    /// metadata; see [the guide](crate::guide::streaming_multicasts#metadata-of-a-stream).
     fn admit(&self, _method: &MethodDescriptor, _context: &Context) -> Result<(), Status> {
         Ok(())
     }

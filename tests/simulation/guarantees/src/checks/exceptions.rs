@@ -62,7 +62,7 @@ exceptions! {
     StragglerLimits: "gorums-runtime/guide/wide_area.md" "may miss a cancelled write**",
     ReverseCall: "gorums-runtime/src/server/peer/clients.rs" "its calls end with their connection",
     PlainGrpc: "gorums-runtime/guide/nodes.md" "does not notice a vanished host",
-    MessageStream: "gorums-runtime/src/client/call/one_way.rs" "last its whole grace period",
+    MessageStream: "gorums-runtime/guide/streaming_multicasts.md" "last its whole grace period",
     AgedConnection: "gorums-runtime/src/server/builder.rs" "its client does not move in time",
     Legacy: "docs/porting-from-go.md" "reply streams do not end",
     FullBacklog: "gorums-runtime/src/server/limits/mod.rs" "its cancellations and replies wait too",
