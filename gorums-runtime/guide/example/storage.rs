@@ -55,7 +55,7 @@ impl StorageReplica for Replica {
     }
 }
 
-/// Quorum functions that wait for a majority.
+/// Quorum functions that wait for a majority, or with shards, for all nodes.
 #[derive(Clone, Debug)]
 pub struct Majority {
     /// The majorities.

@@ -19,8 +19,14 @@ use std::{env, fs};
 
 const GUIDE: &str = "../../../gorums-runtime/guide";
 
+/// The names that an example for the reader's first service has in scope.
+const REGISTER_SETUP: &str =
+    "use crate::tour::{ReadRequest, State}; let register = crate::tour::handle(&manager);";
+
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={GUIDE}");
+    gorums_build::compile_protos("../tour/proto/register.proto")?;
+
     let mut tests = String::new();
     for entry in fs::read_dir(GUIDE)? {
         let entry = entry?;
@@ -52,9 +58,13 @@ fn chapter_tests(chapter: &str, markdown: &str) -> String {
             listing.clear();
         }
         listing += &code.replace("// ...", &omitted);
-        let mut code = format!("{before}\n{listing}{after}");
+        let setup = match listing.contains("register.") {
+            true => REGISTER_SETUP,
+            false => "",
+        };
+        let mut code = format!("{setup}{before}\n{listing}{after}");
         let has = |words: &[&str]| words.iter().any(|word| code.contains(word));
-        if has(&["storage.", "manager."])
+        if has(&["storage.", "manager.", "register."])
             && !has(&["bind(", "Servers::", "builder()", "\"storage.", "fn main("])
         {
             let may_fail = parts[index - 1].contains("<!-- may-fail -->");

@@ -16,6 +16,7 @@ pub struct Entry {
     pub key: ::gorums_runtime::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub value: ::gorums_runtime::prost::alloc::string::String,
+    /// A writer must never use a version for two values of a key.
     #[prost(uint64, tag = "3")]
     pub version: u64,
 }
@@ -35,7 +36,8 @@ pub struct Subscription {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Ack {
-    /// Whether the entry was newer than the stored one.
+    /// Whether the entry was newer than the stored one, at every replica that replied. If not, some
+    /// replicas may still have stored it.
     #[prost(bool, tag = "1")]
     pub new: bool,
 }
@@ -46,7 +48,7 @@ pub struct Ack {
 pub struct Agreed {
     #[prost(message, optional, tag = "1")]
     pub entry: ::core::option::Option<Entry>,
-    /// How many replicas have it.
+    /// How many of the replies had it.
     #[prost(uint32, tag = "2")]
     pub replicas: u32,
 }

@@ -2,8 +2,10 @@
 
 #![allow(unused, reason = "examples define items and values only to show them")]
 
+mod example_spec;
 mod recipes;
 mod setup;
+mod tour;
 
 use setup::*;
 

@@ -42,7 +42,9 @@ impl ServerInterceptor for Hang {
 }
 
 fn server() -> Server {
-    Server::new(StorageReplicaServer::new(Replica::default()))
+    let storage = StorageReplicaServer::new(Replica::default());
+    let router = Router::new().add_replica(storage);
+    Server::new(router.add_replica(crate::tour::service()))
 }
 
 /// Runs `example` on a healthy cluster, and with each node down or hung.

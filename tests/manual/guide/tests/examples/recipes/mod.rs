@@ -1,6 +1,9 @@
 //! Checks a quorum function under every order of responses, against a plain model of its rule.
 //!
-//! Each other file in this folder is included after the recipe that it checks.
+//! Except for `models.rs`, each other file in this folder is included after the listing that it
+//! checks.
+
+mod models;
 
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex};
@@ -10,6 +13,8 @@ use gorums_runtime::guide::example::storage::*;
 use gorums_runtime::prost::Message;
 use gorums_runtime::testing::{Link, Servers};
 use tokio::time::{Instant, sleep};
+
+pub(crate) use models::*;
 
 pub(crate) const MS: Duration = Duration::from_millis(1);
 pub(crate) const MAX_RESPONSES: usize = 5;

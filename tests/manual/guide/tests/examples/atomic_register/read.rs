@@ -1,4 +1,4 @@
-// The test of the chapter on the atomic register, which includes this file.
+// The test of the atomic register's `read`. The chapter includes this file.
 
 /// A replica whose entries the test can reach without a call.
 #[derive(Default)]
@@ -15,6 +15,13 @@ impl StorageReplica for Replica {
 
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn test() -> crate::Result {
+    let write = async |nodes: Configuration| {
+        let quorums = Quorums::at_least(4, nodes.node_ids()).expect("five nodes");
+        let storage = StorageConfiguration::new(nodes).with_spec(WriteSpec { quorums });
+        storage.write(entry("two", 2)).await
+    };
+    crate::recipes::check_write(5, 4, write).await;
+
     assert_reads_never_go_back(2, 4).await?;
     assert_reads_never_go_back(3, 3).await
 }
