@@ -10,15 +10,20 @@ use crate::rpc::NodeSpec;
 use crate::rpc::status::root_cause;
 use crate::util::debug_is_text;
 
+/// The forms of an address on this platform.
+const ADDRESS_FORMS: &str = if cfg!(unix) {
+    "host:port, or unix:PATH"
+} else {
+    "host:port"
+};
+
 /// An error from creating a manager or changing its nodes.
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum ManagerError {
     /// An address is not of the form `host:port`, or an id cannot be derived from it because its
     /// name cannot be resolved.
-    #[error(
-        "the address {address:?} of a node cannot be used: {source}; give host:port, or unix:PATH"
-    )]
+    #[error("the address {address:?} of a node cannot be used: {source}; give {ADDRESS_FORMS}")]
     InvalidAddress {
         /// The address as it was given.
         address: String,
