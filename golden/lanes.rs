@@ -130,7 +130,7 @@ pub mod blobs_gorums {
         ///
         /// The call starts immediately, without being awaited.
         ///
-        /// Each node receives all calls of this method in order on one stream.
+        /// The calls of this method share one ordered stream per node. A broken stream can lose calls.
         pub fn feed(&self, request: super::Blob) -> gorums_runtime::Multicast {
             gorums_runtime::codegen::MulticastCall::<
                 methods::Feed,

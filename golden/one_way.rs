@@ -85,7 +85,7 @@ pub mod one_way_gorums {
         ///
         /// The call starts immediately, without being awaited.
         ///
-        /// Each node receives all calls of this method in order on one stream.
+        /// The calls of this method share one ordered stream per node. A broken stream can lose calls.
         pub fn append_in_order(
             &self,
             request: super::Entry,
@@ -100,7 +100,7 @@ pub mod one_way_gorums {
         ///
         /// The call starts immediately, without being awaited.
         ///
-        /// Each node receives all calls of this method in order on one stream.
+        /// The calls of this method share one ordered stream per node. A broken stream can lose calls.
         ///
         /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn append_in_order_per_node(

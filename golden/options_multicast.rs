@@ -60,7 +60,7 @@ pub mod multicasts_gorums {
         ///
         /// The call starts immediately, without being awaited.
         ///
-        /// Each node receives all calls of this method in order on one stream.
+        /// The calls of this method share one ordered stream per node. A broken stream can lose calls.
         pub fn multicast_stream(
             &self,
             request: super::Request,
@@ -75,7 +75,7 @@ pub mod multicasts_gorums {
         ///
         /// The call starts immediately, without being awaited.
         ///
-        /// Each node receives all calls of this method in order on one stream.
+        /// The calls of this method share one ordered stream per node. A broken stream can lose calls.
         ///
         /// `per_node` returns the request for each node, or `None` to skip the node.
         pub fn multicast_stream_per_node(
@@ -138,7 +138,7 @@ pub mod multicasts_gorums {
         ///
         /// The call starts immediately, without being awaited.
         ///
-        /// Each node receives all calls of this method in order on one stream.
+        /// The calls of this method share one ordered stream per node. A broken stream can lose calls.
         pub fn multicast_stream_ordered(
             &self,
             request: super::Request,

@@ -290,7 +290,7 @@ pub mod register_gorums {
         ///
         /// The call starts immediately, without being awaited.
         ///
-        /// Each node receives all calls of this method in order on one stream.
+        /// The calls of this method share one ordered stream per node. A broken stream can lose calls.
         pub fn write_async(&self, request: super::State) -> gorums_runtime::Multicast {
             gorums_runtime::codegen::MulticastCall::<
                 methods::WriteAsync,

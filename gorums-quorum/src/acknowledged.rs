@@ -9,6 +9,10 @@ use crate::{NodeSet, QuorumSystem};
 /// median of the acknowledged indices (Ongaro 2014, section 3.5). This type generalizes that rule
 /// to any quorum system, including joint and weighted ones.
 ///
+/// **The tracker knows no terms.** Create a new one for each term, and record only durable entries
+/// that match the leader's log. In Raft, commit the returned index only if its entry is from the
+/// current term (section 3.6.2).
+///
 /// ```
 /// use gorums_quorum::{Acknowledged, Quorums};
 ///

@@ -7,7 +7,9 @@ use crate::{NodeSet, QuorumSystem, Verdict};
 ///
 /// With `f` Byzantine nodes, `f + 1` matching replies include one from a correct node, and `2f + 1`
 /// include a majority from correct nodes. PBFT, HotStuff and Basil are built on such certificates.
-/// Only the latest reply of each node counts.
+/// If two certificates must never conflict, use a
+/// [dissemination system](crate::Quorums::dissemination). Only the latest reply of each node
+/// counts.
 ///
 /// ```
 /// use gorums_quorum::{Matching, Quorums};

@@ -167,8 +167,8 @@ impl<N: Ord + Clone> Quorums<N> {
 
     /// Returns the dual system, whose quorums are the sets that intersect every quorum of this one.
     ///
-    /// If this system defines the read quorums, its dual contains every safe write quorum. The dual
-    /// of the dual is the original system.
+    /// If this system defines the read quorums, its dual contains every write quorum that a
+    /// [`ReadWrite`](crate::ReadWrite) accepts. The dual of the dual is the original system.
     pub fn dual(&self) -> Self {
         Self::new(self.universe.clone(), self.rule.dual())
     }

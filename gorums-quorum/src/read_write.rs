@@ -5,7 +5,10 @@ use std::fmt;
 use crate::{QuorumError, Quorums, check_common};
 
 /// A pair of quorum systems in which every read quorum intersects every write quorum, so that a
-/// read sees the latest write.
+/// read meets a node of every completed write.
+///
+/// Two write quorums need not intersect. For a lock, an election or a conditional write, ensure
+/// that too, with `check_common(&[writes, writes], 1)`.
 ///
 /// The same requirement applies to the phase 1 and phase 2 quorums of Flexible Paxos (Howard,
 /// Malkhi and Spiegelman 2016).

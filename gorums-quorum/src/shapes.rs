@@ -12,6 +12,9 @@ impl<N: Ord + Clone> Quorums<N> {
     /// These are the read quorums of a grid. Its write quorums, the [dual](Self::dual), contain one
     /// node from each row (Cheung, Ammar and Ahamad 1992). Rows may differ in length.
     ///
+    /// Two such write quorums need not intersect. If they must, let each contain a row as well:
+    /// `reads.dual().and(reads)`.
+    ///
     /// ```
     /// use gorums_quorum::Quorums;
     ///
@@ -92,6 +95,9 @@ impl<N: Ord + Clone> Quorums<N> {
     /// Creates a system that requires `f + 1` of `nodes`. With up to `f` Byzantine nodes, every
     /// quorum contains a correct node.
     ///
+    /// That node may be stale, so equal replies prove that a value is genuine, but not that it is
+    /// the newest.
+    ///
     /// # Errors
     ///
     /// Returns an error if there are fewer than `f + 1` nodes.
@@ -101,6 +107,9 @@ impl<N: Ord + Clone> Quorums<N> {
 
     /// Creates a system that requires `2f + 1` of `nodes`. With up to `f` Byzantine nodes, the
     /// majority of every quorum is correct.
+    ///
+    /// Two quorums are sure to share a correct node only if there are at most `3f + 1` nodes. For
+    /// certificates that must never conflict, use [`dissemination`](Self::dissemination).
     ///
     /// # Errors
     ///
@@ -135,7 +144,8 @@ impl<N: Ord + Clone> Quorums<N> {
 
     /// Creates a Byzantine masking system (Malkhi and Reiter 1998).
     ///
-    /// Any two quorums share `2f + 1` nodes, so the correct nodes among them outvote forged values.
+    /// Any two quorums share `2f + 1` nodes, of which `f + 1` are correct. So a read takes the
+    /// newest of the values that `f + 1` nodes report.
     ///
     /// # Errors
     ///
@@ -205,6 +215,9 @@ impl<N: Ord + Clone> Quorums<N> {
     ///
     /// With `2f + 1` nodes, of which `f` may fail, a fast quorum has `f + (f + 1) / 2` nodes,
     /// including the command leader.
+    ///
+    /// They are safe only with the recovery of the optimised protocol. The basic one needs all nodes
+    /// but one.
     ///
     /// ```
     /// use gorums_quorum::Quorums;

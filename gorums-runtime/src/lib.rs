@@ -39,7 +39,9 @@
 //! # }
 //! ```
 //!
-//! [Your first service](guide::services) has the complete program.
+//! [Your first service](guide::services) has the complete program. This register is for one writer,
+//! whose timestamps rise. [An atomic register](guide::atomic_register) allows several writers, and
+//! its reads never return to an older value.
 //!
 //! # Clients and servers
 //!
@@ -56,9 +58,25 @@
 //!
 //! # Where to look
 //!
+//! The [`guide`] has a chapter on each subject. Every user meets these types:
+//!
 //! | | |
 //! |---|---|
-//! | [`guide`] | how to write a replicated system: a chapter on each subject, with examples |
+//! | [`Manager`] | the connections to the replicas |
+//! | [`Configuration`] | the nodes that a call goes to |
+//! | [`NodeId`] | the id of a node |
+//! | [`AggregateCall`] | a `quorumcall`, with its endings, such as `majority()` |
+//! | [`QuorumCall`] | a `qc`, or a `quorumcall` that has its ending |
+//! | [`Replies`] | the replies so far, which a quorum function receives |
+//! | [`Quorums`](quorum::Quorums) | a rule that says which sets of nodes are quorums |
+//! | [`QuorumCallError`](errors::QuorumCallError) | the failure of a call, with each node's error |
+//! | [`Server`] | the listener of a replica |
+//! | [`Context`] | the call that a handler serves |
+//!
+//! For more, see:
+//!
+//! | | |
+//! |---|---|
 //! | [`System`] | replicas that know and call each other |
 //! | [`Connectivity`] | which nodes are connected |
 //! | [`ManagerBuilder`] | options of a manager and its connections, including TLS |

@@ -1,4 +1,4 @@
-//! Connections: byte streams, TLS, dialing and HTTP/2 channels.
+//! Connections: byte streams, TLS, dialling and HTTP/2 channels.
 
 pub(crate) mod channel;
 pub(crate) mod dial;

@@ -178,9 +178,10 @@ impl WeakNotifier {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Transport {
-    /// One long-lived stream per node. Calls arrive in the order in which they were started, and
-    /// cost a fraction of a gRPC call. The nodes must be served by this crate, or by Gorums for Go.
-    /// Its versions v0.7 to v0.11 need [`legacy_protocol`](crate::ManagerBuilder::legacy_protocol).
+    /// One long-lived stream per node. Calls arrive in the order in which they were started, with
+    /// [some exceptions](crate::guide::guarantees#exceptions), and cost a fraction of a gRPC call.
+    /// The nodes must be served by this crate, or by Gorums for Go. Its versions v0.7 to v0.11 need
+    /// [`legacy_protocol`](crate::ManagerBuilder::legacy_protocol).
     #[default]
     NodeStream,
     /// A separate gRPC call per request, so a node can be any gRPC server. Calls may arrive in any

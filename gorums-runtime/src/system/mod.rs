@@ -149,7 +149,8 @@ impl System {
         self.0.manager.membership()
     }
 
-    /// Returns a snapshot of all members except this process.
+    /// Returns a snapshot of all members except this process. A majority of them need not be a
+    /// majority of the cluster.
     ///
     /// # Errors
     ///
@@ -206,7 +207,8 @@ impl System {
     }
 
     /// Changes a member's `address` (`host:port`). The member keeps its id and its streams to this
-    /// process, and stays in existing configurations. The change is local to this process.
+    /// process, and stays in existing configurations, so the server at the new address must have
+    /// the member's state. The change is local to this process.
     ///
     /// # Errors
     ///

@@ -12,7 +12,8 @@ use crate::model::{Form, Start};
 pub(super) const SENT: &str = "The call starts immediately, without being awaited.";
 
 /// The documentation of a multicast that takes a stream.
-const ON_ONE_STREAM: &str = "Each node receives all calls of this method in order on one stream.";
+const ON_ONE_STREAM: &str =
+    "The calls of this method share one ordered stream per node. A broken stream can lose calls.";
 
 /// Emits the configuration type. It is generic over the quorum spec if the service has quorum
 /// functions.

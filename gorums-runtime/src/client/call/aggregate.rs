@@ -31,7 +31,7 @@ use crate::util::debug_fields;
 /// use futures::StreamExt;
 ///
 /// let mut replies = call().majority().await?;
-/// let newest = replies.take_max_by_key(|reply| reply.encoded_len());
+/// let largest = replies.take_max_by_key(|reply| reply.encoded_len());
 ///
 /// let decided = call().quorum(|replies| replies.is_majority().then(|| replies.len())).await?;
 ///
@@ -81,6 +81,9 @@ impl<M: Method> AggregateCall<M> {
     }
 
     /// Waits for replies from all nodes that are not skipped.
+    ///
+    /// To fail the call if a node is skipped, use [`quorum_of`](Self::quorum_of) with
+    /// `Quorums::all`.
     pub fn all(self) -> QuorumCall<Aggregated<M>, AllReplies> {
         self.decided_by(AllReplies)
     }
@@ -119,7 +122,9 @@ impl<M: Method> AggregateCall<M> {
     /// replies.
     ///
     /// `key` runs once per reply. The key, such as a digest, must cover everything that you use of
-    /// the replies. Otherwise a lying node could match the key and send a different value.
+    /// the replies. Otherwise a lying node could match the key and send a different value. Build it
+    /// from the message or its fields, and not from its encoding: equal messages with a `map` encode
+    /// differently.
     ///
     /// The call fails with [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete) as soon
     /// as no key can reach a quorum. The error then
@@ -130,9 +135,8 @@ impl<M: Method> AggregateCall<M> {
     /// # use gorums_runtime::errors::QuorumCallError;
     /// # use gorums_runtime::quorum::Quorums;
     /// # use gorums_runtime::{AggregateCall, Method, NodeId};
-    /// # use prost::Message;
-    /// # async fn example<M: Method>(call: AggregateCall<M>, two_thirds: Quorums<NodeId>) -> Result<(), QuorumCallError> {
-    /// let equal = call.matching(&two_thirds, |reply| reply.encode_to_vec()).await?;
+    /// # async fn example<M: Method<Reply: Clone + Eq + Sync>>(call: AggregateCall<M>, two_thirds: Quorums<NodeId>) -> Result<(), QuorumCallError> {
+    /// let equal = call.matching(&two_thirds, |reply| reply.clone()).await?;
     /// # Ok(())
     /// # }
     /// ```
@@ -185,12 +189,15 @@ impl<M: Method> AggregateCall<M> {
         self.decided_by(Decision(decide))
     }
 
-    /// Starts the call and publishes each reply, with the number of nodes that have replied as its
-    /// level.
+    /// Starts the call and publishes each node's first reply, with the number of nodes that have
+    /// replied as its level. Unlike Gorums for Go, it publishes no later replies of a stream.
     ///
-    /// The call finishes when `nodes` nodes have replied (0 is treated as 1). A streaming node
-    /// counts once. The call waits while any node may still reply, even if the level `nodes` is out
-    /// of reach.
+    /// The call finishes when `nodes` nodes have replied (0 is treated as 1). **Its final value is
+    /// the reply that arrived last, which may be stale.** To choose the newest, write the
+    /// [quorum function](crate::guide::call_types#correctable-results-that-improve) of a
+    /// `correctable` method.
+    ///
+    /// The call waits while any node may still reply, even if the level `nodes` is out of reach.
     pub fn correctable(self, nodes: usize) -> Correctable<M::Reply> {
         let threshold = Arc::new(Threshold::of(nodes));
         CorrectableCall::<Aggregated<M>, Threshold>::of(self.0, threshold).start()

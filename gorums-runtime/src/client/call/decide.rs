@@ -116,6 +116,7 @@ impl<'a> Outstanding<'a> {
 pub struct Decided<T> {
     /// The value that the quorum function returned.
     pub value: T,
-    /// The nodes whose replies the quorum function saw, in order of arrival.
+    /// The nodes whose replies the quorum function saw, in order of arrival. They need not agree
+    /// with `value`.
     pub node_ids: Vec<NodeId>,
 }

@@ -96,14 +96,19 @@ pub trait Each {
 /// # async fn example(
 /// #     register: register::register_gorums::RegisterConfiguration,
 /// # ) -> Result<(), gorums_runtime::errors::QuorumCallError> {
+/// use std::time::Duration;
+///
 /// use gorums_runtime::Each;
 /// use gorums_runtime::tonic::Code;
 ///
-/// let states = register.each(async |node| match node.read(ReadRequest {}).await {
-///     Err(error) if error.code() == Code::NotFound => Ok(None),
-///     reply => reply.map(Some),
+/// let states = register.each(async |node| {
+///     let attempt = node.read(ReadRequest {}).with_timeout(Duration::from_millis(50));
+///     match attempt.await {
+///         Err(error) if error.code() == Code::DeadlineExceeded => node.read(ReadRequest {}).await,
+///         reply => reply,
+///     }
 /// });
-/// let newest = states.majority().await?.take_max_by_key(|state| Some(state.as_ref()?.timestamp));
+/// let newest = states.majority().await?.take_max_by_key(|state| state.timestamp);
 /// # Ok(())
 /// # }
 /// ```

@@ -249,7 +249,7 @@ impl QuorumCallError {
     /// To wait for more, give a built-in ending a [grace period](crate::QuorumCall::grace), and let
     /// a quorum function [wait](Replies::done_waiting) before it gives up. If an error such as
     /// `NotFound` is an answer in your protocol, turn it into a reply with
-    /// [`each`](crate::Each::each) instead.
+    /// [`each`](crate::guide::call_types#each-several-steps-per-node) instead.
     ///
     /// ```
     /// use gorums_runtime::errors::{NodeError, QuorumCallError};

@@ -41,7 +41,7 @@ use crate::util::debug_fields;
 /// # async fn example(register: RegisterConfiguration<impl RegisterQuorumSpec>) {
 /// let call = register.read(ReadRequest {}).with_timeout(Duration::from_millis(50));
 /// match call.with_node_ids().await {
-///     Ok(decided) => println!("{:?} from the nodes {:?}", decided.value, decided.node_ids),
+///     Ok(decided) => println!("{:?}, after replies from {:?}", decided.value, decided.node_ids),
 ///     Err(error) if error.kind() == QuorumCallErrorKind::DeadlineExceeded => println!("late: {error}"),
 ///     Err(error) => println!("{} replies, and {:?}", error.replies(), error.errors()),
 /// }
@@ -103,8 +103,13 @@ impl<M: Decide<Q>, Q> QuorumCall<M, Q> {
 
     /// Runs the call, and returns its result together with a stream of the remaining responses.
     ///
-    /// Use the [`Rest`] for read repair or hinted handoff. The call starts only when it is polled,
-    /// so spawned calls lose their order; use [`start_with_rest`](Self::start_with_rest) for those.
+    /// Use the [`Rest`] for hinted handoff, or for read repair, which must also cover the stale
+    /// nodes of the quorum. The call starts only when it is polled, so spawned calls lose their
+    /// order; use [`start_with_rest`](Self::start_with_rest) for those.
+    ///
+    /// To cancel the other requests only for some results, such as a typed failure, add
+    /// [`cancel_rest`](Self::cancel_rest) too. Then drop the `Rest` to cancel them, or drain it to
+    /// let them finish.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -152,6 +157,9 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
     /// Use it to pipeline calls whose stragglers matter, such as a leader's appends. Only node
     /// streams keep their [order](crate::guide::guarantees). Dropping the handle of a decided call
     /// drops its [`Rest`].
+    ///
+    /// A request can fail while a later one arrives, so the followers below must check each entry's
+    /// index. They must refuse with an error, because `majority()` counts every reply.
     ///
     /// ```no_run
     /// # use gorums_runtime::errors::QuorumCallError;

@@ -40,6 +40,7 @@ use crate::util::{catch_panic, debug_fields};
 ///
 /// let mut responses = call.responses();
 /// let keep = |node: NodeId, reply: &M::Reply| node != suspected && reply.encoded_len() > 0;
+/// // If nodes fail, there may be fewer than two. A streaming node may send both.
 /// let two: Vec<_> = responses
 ///     .by_ref()
 ///     .filter(|(node, outcome)| ready(outcome.as_ref().is_ok_and(|reply| keep(*node, reply))))

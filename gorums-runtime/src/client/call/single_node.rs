@@ -78,8 +78,9 @@ impl<M: Method> NodeCall<M> {
 
     /// Starts the call in a background task and returns a handle to its reply.
     ///
-    /// Over node streams, the node receives calls in the order in which they were started. For
-    /// example, a leader can pipeline log entries to a follower:
+    /// Over node streams, the node receives calls in the order in which they were started. One
+    /// can fail while a later one arrives, so a follower must check the index of each pipelined log
+    /// entry. These writes need no such check, because each replaces the last:
     ///
     /// ```no_run
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }

@@ -36,7 +36,8 @@ use crate::util::MAX_TIMER;
 /// ```
 ///
 /// Majorities of successive node sets do not necessarily intersect. Your reconfiguration protocol
-/// must ensure that each change is safe.
+/// must ensure that each change is safe, and copy the data; see "Change the members" in the
+/// repository's `docs/quorums.md`.
 #[derive(Clone)]
 pub struct Membership(Source);
 
@@ -50,16 +51,17 @@ impl Membership {
     /// Creates a membership that runs `nodes` for each call. The function should be fast, and must
     /// not make calls.
     ///
-    /// ```
-    /// # fn example(system: gorums_runtime::System) -> gorums_runtime::Membership {
-    /// use gorums_runtime::Membership;
+    /// `majority()` counts only the returned nodes, so return all members, and never just the
+    /// fastest or the connected ones. To contact fewer nodes, use [`Thrifty`](crate::Thrifty).
     ///
-    /// // The three nodes that have been fastest so far.
-    /// Membership::following(move || {
-    ///     let all = system.configuration();
-    ///     all.sorted_by_latency().first(3).unwrap_or(all)
-    /// })
-    /// # }
+    /// ```
+    /// use gorums_runtime::{Configuration, Membership};
+    /// use tokio::sync::watch;
+    ///
+    /// /// Follows the members that your reconfiguration protocol has agreed on.
+    /// fn follow(agreed: watch::Receiver<Configuration>) -> Membership {
+    ///     Membership::following(move || agreed.borrow().clone())
+    /// }
     /// ```
     pub fn following(nodes: impl Fn() -> Configuration + Send + Sync + 'static) -> Self {
         Self(Source::Following(Arc::new(nodes)))

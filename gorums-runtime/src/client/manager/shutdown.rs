@@ -22,9 +22,12 @@ impl Manager {
     /// It waits until each call with one reply has ended its last attempt, including retries, the
     /// replacements of a thrifty call and calls that wait for admission, and until the nodes have
     /// confirmed that the handlers of all one-way messages have started. It does not wait for
-    /// streamed replies, or for calls that start later. New one-way calls fail, except in the steps
-    /// of an earlier [`each`](crate::Each::each). A call with such steps or with `verify` ends only
-    /// if it is polled.
+    /// calls that start later. New one-way calls fail, except in the steps of an earlier
+    /// [`each`](crate::Each::each). A call with such steps or with `verify` ends only if it is
+    /// polled.
+    ///
+    /// Nor does it wait for a call with streamed replies, or for its stragglers, so a slow replica
+    /// can miss such a request.
     ///
     /// A failed call is not an error here, because its caller or [`node_errors`](Self::node_errors)
     /// reports it.

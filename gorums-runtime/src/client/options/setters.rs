@@ -74,6 +74,9 @@ macro_rules! option_methods {
         /// [`each`](crate::Each::each), where they see only the steps. Several checks run in the
         /// order in which they were added.
         ///
+        /// A call that omits this method accepts forged replies. So let a quorum spec check the
+        /// replies itself, instead of relying on each caller of a `qc`.
+        ///
         /// This method does not compile if the nodes stream their replies. The
         /// [guide](crate::guide::certificates) has an example.
         pub fn verify(

@@ -55,7 +55,7 @@ pub(crate) struct NodeStream(Arc<Driver>);
 
 impl NodeStream {
     /// Creates an unopened stream. If the node is a client of this process, requests travel on its
-    /// reverse stream instead of a dialed connection.
+    /// reverse stream instead of a dialled connection.
     pub(crate) fn new(
         info: Arc<NodeInfo>,
         channels: Channels,

@@ -20,8 +20,8 @@ const MAX_UNSENT_BYTES: usize = 8 * 1024 * 1024;
 const STREAM_BYTES: usize = 2 * 1024;
 
 /// The streams that may wait for a window on a congested connection. Further requests wait outside
-/// h2. This is a server's default stream limit, so a draining server misses no call that it could
-/// have accepted.
+/// h2, where a draining server misses them. This is the default stream limit of our server, which
+/// would not have accepted those either. tonic's server has no limit, and so misses more.
 const MAX_WAITING_STREAMS: usize = 4096;
 
 /// The requests that h2 holds for one connection.

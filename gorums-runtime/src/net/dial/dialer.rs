@@ -30,7 +30,7 @@ use crate::util::{Flag, Mutex};
 /// The delay before the next IP address is tried in parallel, as RFC 8305 recommends.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
-/// The settings and address preference for dialing one node.
+/// The settings and address preference for dialling one node.
 #[derive(Debug)]
 pub(super) struct Dial {
     node: NodeAddress,

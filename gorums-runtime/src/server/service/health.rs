@@ -29,12 +29,12 @@ const MAX_REQUEST_BYTES: usize = 2 * 1024;
 /// the state.
 ///
 /// All services are ready until [`set_ready`](Self::set_ready) changes that, or the server shuts
-/// down. Readiness only informs health checkers, such as load balancers and Kubernetes. A server
-/// that is not ready still handles calls.
+/// down. Readiness only informs health checkers, such as load balancers and Kubernetes. **A server
+/// that is not ready still handles calls**, so a replica must load its state before it starts.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
-/// # async fn load() {}
+/// # async fn warm_caches() {}
 /// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), gorums_runtime::errors::ServerError> {
 /// use gorums_runtime::Server;
 /// use gorums_runtime::server::Health;
@@ -44,7 +44,7 @@ const MAX_REQUEST_BYTES: usize = 2 * 1024;
 /// health.set_ready(false).await;
 /// let server = Server::new(RegisterReplicaServer::new(replica)).health(&health);
 /// let running = server.bind("10.0.0.1:4000").await?.start();
-/// load().await;
+/// warm_caches().await;
 /// health.set_ready(true).await;
 /// # Ok(())
 /// # }

@@ -15,6 +15,9 @@ impl<T> Replies<T> {
     /// Returns the errors of the failed nodes, in order of failure. A node that will be retried has
     /// not failed yet.
     ///
+    /// The result borrows the collection mutably. To use the replies beside it, take a copy with
+    /// `errors().to_vec()`.
+    ///
     /// If nodes may lie, believe an error only once it has come from more nodes than may be faulty.
     ///
     /// Once a quorum function has called this method, it also runs after each later failure. To run
@@ -23,7 +26,7 @@ impl<T> Replies<T> {
     /// is no failure, and has no error.
     ///
     /// A single error may come from a stale or misconfigured node, so let errors decide only once
-    /// the quorum is out of reach:
+    /// the quorum is out of reach. Even after `BackOff`, some nodes may have handled the request:
     ///
     /// ```no_run
     /// # use gorums_runtime::errors::QuorumCallError;
@@ -148,6 +151,9 @@ impl<T> Replies<T> {
     /// If the function still returns a result from the same run, that result decides the call. A
     /// correctable publishes a preliminary value, and then fails.
     ///
+    /// Within a call, giving up on any collection fails the whole call, even on a part of the
+    /// replies that a helper has built. A unit test of that helper does not show this.
+    ///
     /// ```no_run
     /// # use gorums_runtime::errors::QuorumCallError;
     /// # use gorums_runtime::quorum::Quorums;
@@ -183,6 +189,7 @@ impl<T> Replies<T> {
     /// silent, let the function [observe the call's progress](crate::CallOptions::observe_progress).
     ///
     /// Keep `limit` well below the timeout. In a handler, the deadline is also that of its caller.
+    /// To give the function a last run at the deadline instead, pass `Duration::MAX`.
     ///
     /// A [thrifty](crate::Thrifty) call that waits contacts its other nodes only after its first
     /// quorum has replied, so build its policy from the fast system.

@@ -19,7 +19,7 @@ const MAX_ATTEMPTS: u32 = 3;
 
 /// The response of a node to each attempt of a call.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Behavior {
+enum Behaviour {
     Reply,
     /// Fails this many times with a retryable error, and then replies.
     Flaky(u32),
@@ -32,7 +32,7 @@ enum Behavior {
 struct Call<'a> {
     state: CallState,
     nodes: &'a [Node],
-    behaviors: Vec<Behavior>,
+    behaviours: Vec<Behaviour>,
     attempts: Vec<u32>,
     /// The time of each node's next response.
     responses: Vec<Option<Instant>>,
@@ -41,14 +41,14 @@ struct Call<'a> {
 impl Call<'_> {
     fn send(&mut self, index: usize, rng: &mut Rng) {
         let now = Instant::now();
-        if self.behaviors[index] == Behavior::Skip {
+        if self.behaviours[index] == Behaviour::Skip {
             self.state.skip(index);
             return;
         }
 
         self.state.send(index, self.nodes, now);
         self.attempts[index] += 1;
-        let hangs = self.behaviors[index] == Behavior::Hang;
+        let hangs = self.behaviours[index] == Behaviour::Hang;
         self.responses[index] = (!hangs).then(|| now + rng.u32(..40) * MS);
     }
 
@@ -62,9 +62,9 @@ impl Call<'_> {
         };
         assert!(self.state.nodes()[index].is_in_flight());
 
-        let code = match self.behaviors[index] {
-            Behavior::Flaky(failures) if self.attempts[index] <= failures => Code::Unavailable,
-            Behavior::Refuse => Code::Aborted,
+        let code = match self.behaviours[index] {
+            Behaviour::Flaky(failures) if self.attempts[index] <= failures => Code::Unavailable,
+            Behaviour::Refuse => Code::Aborted,
             _ => {
                 node.info().record_reply(attempt, None, Scrutiny::Accepted);
                 self.state.reply(index, self.nodes, false);
@@ -178,18 +178,18 @@ async fn run_calls(rng: &mut Rng) {
         let deadline = Deadline::after(rng.bool().then_some(9000 * MS));
         let selection = is_thrifty.then(|| Selection::new(thrifty.clone(), &READ, deadline, now));
 
-        let behavior = |_| match rng.u8(..12) {
-            0 | 1 => Behavior::Flaky(rng.u32(1..=MAX_ATTEMPTS)),
-            2 => Behavior::Refuse,
-            3 => Behavior::Skip,
+        let behaviour = |_| match rng.u8(..12) {
+            0 | 1 => Behaviour::Flaky(rng.u32(1..=MAX_ATTEMPTS)),
+            2 => Behaviour::Refuse,
+            3 => Behaviour::Skip,
             // Only hedging promises to get past a node that hangs.
-            4 if is_hedged || !is_thrifty => Behavior::Hang,
-            _ => Behavior::Reply,
+            4 if is_hedged || !is_thrifty => Behaviour::Hang,
+            _ => Behaviour::Reply,
         };
         let mut call = Call {
             state: CallState::new(NODES, now, deadline, retry, selection),
             nodes,
-            behaviors: (0..NODES).map(behavior).collect(),
+            behaviours: (0..NODES).map(behaviour).collect(),
             attempts: vec![0; NODES],
             responses: vec![None; NODES],
         };
@@ -205,11 +205,11 @@ async fn run_calls(rng: &mut Rng) {
         };
         call.run(rng, is_decided).await;
 
-        let can_reply = call.ids(|index| match call.behaviors[index] {
-            Behavior::Flaky(failures) => failures < max_attempts,
-            behavior => behavior == Behavior::Reply,
+        let can_reply = call.ids(|index| match call.behaviours[index] {
+            Behaviour::Flaky(failures) => failures < max_attempts,
+            behaviour => behaviour == Behaviour::Reply,
         });
-        let case = format!("{system}, {:?}: {:?}", call.behaviors, call.state);
+        let case = format!("{system}, {:?}: {:?}", call.behaviours, call.state);
         assert_eq!(is_decided(&call), decides(can_reply), "{case}");
         assert!(!is_decided(&call) || now.elapsed() < 1000 * MS, "{case}");
 
@@ -220,7 +220,7 @@ async fn run_calls(rng: &mut Rng) {
         call.run(rng, |_| false).await;
         assert_eq!(call.ids(|index| call.attempts[index] == 0), uncontacted);
         for (index, state) in call.state.nodes().iter().enumerate() {
-            assert!(!state.is_pending() || call.behaviors[index] == Behavior::Hang);
+            assert!(!state.is_pending() || call.behaviours[index] == Behaviour::Hang);
             assert!(call.attempts[index] <= max_attempts);
         }
     }
