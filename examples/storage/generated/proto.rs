@@ -198,7 +198,7 @@ pub mod storage_gorums {
             self.0.nodes().map(StorageNode)
         }
 
-        /// Reads the newest value of a key that a majority of the replicas have.
+        /// Reads the newest value of a key among the replies of a majority.
         pub fn read_qc(
             &self,
             request: super::ReadRequest,
@@ -442,7 +442,7 @@ pub mod storage_gorums {
             Output = Result<super::WriteResponse, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// Reads the newest value of a key that a majority of the replicas have.
+        /// Reads the newest value of a key among the replies of a majority.
         fn read_qc(
             &self,
             ctx: &gorums_runtime::Context,
@@ -821,7 +821,7 @@ pub mod storage_client {
             self.inner.unary(req, path, codec).await
         }
 
-        /// Reads the newest value of a key that a majority of the replicas have.
+        /// Reads the newest value of a key among the replies of a majority.
         pub async fn read_qc(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadRequest>,
@@ -1080,7 +1080,7 @@ pub mod bulk_gorums {
             self.0.nodes().map(BulkNode)
         }
 
-        /// Starts to read the newest value of a key that a majority of the replicas have.
+        /// Starts to read the newest value of a key among the replies of a majority.
         ///
         /// The call starts immediately, without being awaited.
         pub fn read_future(
@@ -1215,7 +1215,7 @@ pub mod bulk_gorums {
     ///
     /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait BulkReplica: Send + Sync + 'static {
-        /// Starts to read the newest value of a key that a majority of the replicas have.
+        /// Starts to read the newest value of a key among the replies of a majority.
         fn read_future(
             &self,
             ctx: &gorums_runtime::Context,
@@ -1394,7 +1394,7 @@ pub mod bulk_client {
             self
         }
 
-        /// Starts to read the newest value of a key that a majority of the replicas have.
+        /// Starts to read the newest value of a key among the replies of a majority.
         pub async fn read_future(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadRequest>,

@@ -1,4 +1,5 @@
-//! The quorum functions. Any two majorities overlap, so a read sees every completed write.
+//! The quorum functions. Any two majorities overlap, so a read meets a replica of every completed
+//! quorum write.
 
 use gorums_runtime::prost_types::Timestamp;
 use gorums_runtime::quorum::Quorums;

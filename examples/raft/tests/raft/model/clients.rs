@@ -185,7 +185,7 @@ fn request(operation: &Operation, client_id: u64, sequence: u64) -> ClientReques
     }
 }
 
-/// Returns a placeholder address that is never dialed.
+/// Returns a placeholder address that is never dialled.
 pub(crate) fn address(id: u32) -> String {
     format!("server-{id}:1")
 }
