@@ -1,8 +1,11 @@
 use gorums_runtime::{Manager, Replies};
-use register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
+use register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
+use register::{ReadRequest, State};
 use std::{error::Error, time::Duration};
 
-gorums_runtime::include_proto!("register");
+pub mod register {
+    gorums_runtime::include_proto!("register");
+}
 
 type BoxError = Box<dyn Error + Send + Sync>;
 

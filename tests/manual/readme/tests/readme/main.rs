@@ -6,8 +6,9 @@ mod table;
 
 use std::sync::Mutex;
 
-use example::register_gorums::{RegisterReplica, RegisterReplicaServer};
-use example::{ReadRequest, State, WriteResponse, write_and_read};
+use example::register::register_gorums::{RegisterReplica, RegisterReplicaServer};
+use example::register::{ReadRequest, State, WriteResponse};
+use example::write_and_read;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, Server};
 use tokio::net::TcpSocket;
@@ -98,5 +99,8 @@ fn table_of_options_shows_the_compiled_calls() {
             assert!(function.contains(&call.replace("\\|", "|")), "{call}");
         }
     }
-    assert_eq!(names, ["qc", "per_node_arg", "qc_future", "correctable", "multicast"]);
+    assert_eq!(
+        names,
+        ["quorumcall", "qc", "per_node_arg", "qc_future", "correctable", "multicast"]
+    );
 }

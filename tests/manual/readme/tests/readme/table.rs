@@ -6,15 +6,20 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use correctable_gorums::{CorrectableConfiguration, CorrectableQuorumSpec};
-use gorums_runtime::NodeId;
+use gorums_runtime::{NodeId, Replies};
 use multicast_gorums::MulticastConfiguration;
 use per_node_arg_gorums::{PerNodeArgConfiguration, PerNodeArgQuorumSpec};
 use qc_future_gorums::{QcFutureConfiguration, QcFutureQuorumSpec};
 use qc_gorums::{QcConfiguration, QcQuorumSpec};
+use quorumcall_gorums::QuorumcallConfiguration;
 
 use crate::Result;
 
 gorums_runtime::include_proto!("table");
+
+async fn quorumcall(register: QuorumcallConfiguration, state: State) -> Result<Replies<State>> {
+    Ok(register.write(state).majority().await?)
+}
 
 async fn qc(register: QcConfiguration<impl QcQuorumSpec>, request: State) -> Result<State> {
     Ok(register.read(request).await?)
@@ -23,9 +28,9 @@ async fn qc(register: QcConfiguration<impl QcQuorumSpec>, request: State) -> Res
 async fn per_node_arg(
     register: PerNodeArgConfiguration<impl PerNodeArgQuorumSpec>,
     state: State,
-    shares: HashMap<NodeId, State>,
+    mut states: HashMap<NodeId, State>,
 ) -> Result<State> {
-    Ok(register.write(state, move |_, node| shares.get(&node).cloned()).await?)
+    Ok(register.write(state, move |_, node| states.remove(&node)).await?)
 }
 
 async fn qc_future(
