@@ -424,6 +424,9 @@ pub(crate) enum TarpcHandlers {
 /// The default timeout of a call. It is long, so that no call fails in a measurement.
 pub(crate) const TIMEOUT_MS: u64 = 30_000;
 
+/// The default number of a client's threads.
+const CLIENT_THREADS: u16 = 2;
+
 /// Arguments shared by `run`, `memory` and `compare`.
 #[derive(Clone, Debug, PartialEq, Eq, ClapArgs)]
 pub(crate) struct Setup {
@@ -457,7 +460,7 @@ pub(crate) struct Setup {
     pub(crate) warmup: u64,
 
     /// Client threads; 0 selects tokio's current-thread runtime
-    #[arg(long, value_name = "N", default_value_t = 2)]
+    #[arg(long, value_name = "N", default_value_t = CLIENT_THREADS)]
     pub(crate) threads: u16,
 
     /// Record metrics in the client and in spawned servers; requires --features metrics
@@ -494,7 +497,7 @@ impl Setup {
             one_process: false,
             duration,
             warmup,
-            threads: 2,
+            threads: CLIENT_THREADS,
             metrics: false,
             timeout: TIMEOUT_MS,
             tls: None,

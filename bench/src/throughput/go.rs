@@ -62,7 +62,10 @@ fn try_measure(
         .output()?;
 
     let per_second = parse_throughput(&String::from_utf8_lossy(&output.stdout));
-    per_second.ok_or_else(|| io::Error::other("the client did not print a throughput"))
+    per_second.ok_or_else(|| {
+        let status = output.status;
+        io::Error::other(format!("the client printed no throughput ({status})"))
+    })
 }
 
 /// Returns the number before `ops/sec`.

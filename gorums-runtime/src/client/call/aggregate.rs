@@ -123,7 +123,7 @@ impl<M: Method> AggregateCall<M> {
     ///
     /// `key` runs once per reply. The key, such as a digest, must cover everything that you use of
     /// the replies. Otherwise a lying node could match the key and send a different value. Build it
-    /// from the message or its fields, and not from its encoding: equal messages with a `map` encode
+    /// from the reply's fields, and not from its encoding: equal messages with a `map` encode
     /// differently.
     ///
     /// The call fails with [`Incomplete`](crate::errors::QuorumCallErrorKind::Incomplete) as soon
@@ -135,8 +135,9 @@ impl<M: Method> AggregateCall<M> {
     /// # use gorums_runtime::errors::QuorumCallError;
     /// # use gorums_runtime::quorum::Quorums;
     /// # use gorums_runtime::{AggregateCall, Method, NodeId};
-    /// # async fn example<M: Method<Reply: Clone + Eq + Sync>>(call: AggregateCall<M>, two_thirds: Quorums<NodeId>) -> Result<(), QuorumCallError> {
-    /// let equal = call.matching(&two_thirds, |reply| reply.clone()).await?;
+    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+    /// # async fn example<M: Method<Reply = register::State>>(call: AggregateCall<M>, two_thirds: Quorums<NodeId>) -> Result<(), QuorumCallError> {
+    /// let equal = call.matching(&two_thirds, |state| (state.timestamp, state.value.clone())).await?;
     /// # Ok(())
     /// # }
     /// ```

@@ -88,25 +88,21 @@ pub trait Each {
 /// Choose how to aggregate the results, then await the call.
 ///
 /// Created by [`Each::each`] on a generated configuration. Use it when a node needs several steps,
-/// such as a repair before a second attempt, or a timeout per attempt:
+/// such as a repair before a second attempt. This call writes a state to each node, and then reads
+/// the state that the node has kept:
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
-/// # use register::ReadRequest;
+/// # use register::{ReadRequest, State};
 /// # async fn example(
 /// #     register: register::register_gorums::RegisterConfiguration,
+/// #     written: State,
 /// # ) -> Result<(), gorums_runtime::errors::QuorumCallError> {
-/// use std::time::Duration;
-///
 /// use gorums_runtime::Each;
-/// use gorums_runtime::tonic::Code;
 ///
-/// let states = register.each(async |node| {
-///     let attempt = node.read(ReadRequest {}).with_timeout(Duration::from_millis(50));
-///     match attempt.await {
-///         Err(error) if error.code() == Code::DeadlineExceeded => node.read(ReadRequest {}).await,
-///         reply => reply,
-///     }
+/// let states = register.each(async move |node| {
+///     node.write(written).await?;
+///     node.read(ReadRequest {}).await
 /// });
 /// let newest = states.majority().await?.take_max_by_key(|state| state.timestamp);
 /// # Ok(())

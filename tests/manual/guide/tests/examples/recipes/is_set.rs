@@ -10,9 +10,8 @@ fn model(seen: &Seen<Entry>) -> Verdict<bool> {
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn test() -> crate::Result {
     let responses = [Ok(entry("one", 1)), Ok(Entry::default()), Err(Code::Unavailable)];
-    let call = async |nodes| is_set(&StorageConfiguration::new(nodes)).await;
     for nodes in 3..=5 {
-        check_all_orders(nodes, storage_server, &responses, call, model).await;
+        check_all_orders(nodes, storage_server, &responses, is_set, model).await;
     }
     Ok(())
 }
