@@ -292,7 +292,7 @@ impl DurabilityChecks<'_> {
         fs::write(file("3.redb"), &fs::read(file("latest"))?[1..])?;
         contains_all(
             &members.refusal(MEMBER_3)?,
-            &["3.redb is damaged", "move it away"],
+            &["3.redb is damaged", "keep this member stopped"],
         )?;
 
         self.client(dir.path(), &members, self.write, "")?;

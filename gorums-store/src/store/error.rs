@@ -29,7 +29,7 @@ pub enum StoreError {
     /// redb panics on some damage inside a file. `Store::open` then returns this error, but the
     /// panic's message is printed too.
     #[error(
-        "{} is damaged: {reason}; move it away and restart, and the other members will check whether this one may start empty",
+        "{} is damaged: {reason}; its state is lost, so keep this member stopped, and replace it with one that has a new id",
         path.display()
     )]
     Damaged {

@@ -137,7 +137,8 @@ impl<M: Method> AggregateCall<M> {
     /// # use gorums_runtime::{AggregateCall, Method, NodeId};
     /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
     /// # async fn example<M: Method<Reply = register::State>>(call: AggregateCall<M>, two_thirds: Quorums<NodeId>) -> Result<(), QuorumCallError> {
-    /// let equal = call.matching(&two_thirds, |state| (state.timestamp, state.value.clone())).await?;
+    /// let call = call.matching(&two_thirds, |state| (state.timestamp, state.value.clone()));
+    /// let equal = call.await?;
     /// # Ok(())
     /// # }
     /// ```

@@ -88,8 +88,8 @@ pub trait Each {
 /// Choose how to aggregate the results, then await the call.
 ///
 /// Created by [`Each::each`] on a generated configuration. Use it when a node needs several steps,
-/// such as a repair before a second attempt. This call writes a state to each node, and then reads
-/// the state that the node has kept:
+/// such as a repair before a second attempt, or a timeout per step. This call writes a state to
+/// each node, and then reads the state that the node has kept:
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
