@@ -44,10 +44,8 @@ fn failing_command_fails_the_script() {
         "gett k\nget\nmembers 9\nmembers 1=\nmembers 1, 2,4=a\n",
     )
     .expect("it runs");
-    let errors = text(&output.stderr).lines();
-    let errors: Vec<&str> = errors
-        .map(|line| line.trim_end_matches(", or unix:PATH"))
-        .collect();
+    let errors: Vec<&str> = text(&output.stderr).lines().collect();
+    let unix_form = if cfg!(unix) { ", or unix:PATH" } else { "" };
     assert_eq!(
         errors,
         [
@@ -55,7 +53,10 @@ fn failing_command_fails_the_script() {
             "usage: get KEY",
             "\"9\" is neither ID=HOST:PORT nor the id of a known server",
             "\"1=\" is neither ID=HOST:PORT nor the id of a known server",
-            "invalid membership: the address \"a\" of a node cannot be used: it has no port; give host:port",
+            &format!(
+                "invalid membership: the address \"a\" of a node cannot be used: it has no port; \
+                 give host:port{unix_form}"
+            ),
         ]
     );
     assert_eq!(output.status.code(), Some(1));
