@@ -75,6 +75,9 @@ fn newest_model(seen: &Seen<State>) -> Verdict<i64> {
 
 fn agreed_model(seen: &Seen<State>) -> Verdict<i64> {
     let count = |state: &State| seen.replies.iter().filter(|other| *other == state).count();
-    let agreed = seen.replies.iter().find(|it| count(it) >= seen.majority());
+    let agreed = seen
+        .replies
+        .iter()
+        .find(|state| count(state) >= seen.majority());
     agreed.map_or(Verdict::Wait, |state| Verdict::Decide(state.timestamp))
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use gorums_faults::models::registers::{Operation, Outcome, Registers};
 use gorums_faults::{Client, Clients, Rng, Simulation, seeds};
+use gorums_runtime::interceptors::Faults;
 
 /// The seeds that the chapter's rule must pass. They must also suffice to catch each broken rule.
 const SEEDS: Range<u64> = 0..15;
@@ -53,18 +54,6 @@ impl Process {
     }
 }
 
-/// An interceptor that refuses requests at random, so that many writes reach only a few replicas.
-struct Lossy;
-
-impl ServerInterceptor for Lossy {
-    async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
-        if fastrand::u8(..3) == 0 {
-            return Err(Status::unavailable("lost"));
-        }
-        next.run(call).await
-    }
-}
-
 struct User {
     nodes: Configuration,
     quorums: ReadWrite<NodeId>,
@@ -107,7 +96,11 @@ fn simulation(seed: u64, rule: Rule) -> Simulation<User> {
     let replica = move |system: &System, _| {
         let index = system.id().get() as usize - 1;
         let service = StorageReplicaServer::shared(Arc::clone(&replicas[index]));
-        Server::new(service).intercept(Lossy)
+
+        // With these refusals, many writes reach only a few replicas.
+        let faults = Faults::with_seed(fastrand::u64(..));
+        faults.fail(1.0 / 3.0, Status::unavailable("refused"));
+        Server::new(service).intercept(faults)
     };
 
     let process = |id| Process { writer: RefCell::new(Rc::new(Writer::new(id))), rule };

@@ -1,4 +1,4 @@
-use crate::recipes::{Seen, Verdict, check_all_orders, newest, storage_server};
+use crate::recipes::{Seen, Verdict, check_all_orders, entries, newest, storage_server};
 
 fn model(seen: &Seen<Entry>) -> Verdict<Entry> {
     if seen.replies.len() >= seen.majority() {
@@ -12,9 +12,8 @@ fn model(seen: &Seen<Entry>) -> Verdict<Entry> {
 
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn test() -> crate::Result {
-    let responses = [Ok(entry("new", 2)), Ok(entry("stale", 1)), Err(Code::Unavailable)];
     for nodes in 3..=5 {
-        check_all_orders(nodes, storage_server, &responses, read, model).await;
+        check_all_orders(nodes, storage_server, &entries(), read, model).await;
     }
     Ok(())
 }
