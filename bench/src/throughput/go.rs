@@ -47,7 +47,10 @@ fn try_measure(
 
     let servers = (0..REPLICAS).map(|_| Server::start(command()));
     let servers: Vec<Server> = servers.collect::<io::Result<_>>()?;
-    let addresses: Vec<&str> = servers.iter().map(|it| it.address.as_str()).collect();
+    let addresses: Vec<&str> = servers
+        .iter()
+        .map(|server| server.address.as_str())
+        .collect();
 
     let output = command()
         .arg("-benchmarks=^QuorumCall$")

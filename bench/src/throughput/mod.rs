@@ -33,8 +33,9 @@ pub(crate) fn run(args: &Throughput) -> Result<(), Error> {
     let mut rows: Vec<&mut Row> = plain_rows.iter_mut().chain(&mut job_rows).collect();
     let series_count: usize = rows.iter_mut().map(|row| row.series_mut().count()).sum();
     let measurements = series_count * usize::from(args.rounds);
-    let each = Duration::from_millis(args.duration.saturating_add(args.warmup));
-    let progress = Progress::begin(measurements, each.saturating_mul(measurements as u32));
+    let run_time = Duration::from_millis(args.duration.saturating_add(args.warmup));
+    let total_time = run_time.saturating_mul(measurements as u32);
+    let progress = Progress::begin(measurements, total_time);
 
     for row in rows {
         for _ in 0..args.rounds {

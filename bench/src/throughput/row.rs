@@ -70,8 +70,8 @@ pub(super) fn job_row(args: &Throughput, this_program: &Path, call: Call, caller
     };
 
     let tonic = Baseline::of("tonic", this_program, &[System::Tonic], workload);
-    let at_once = "our handlers that return at once";
-    let at_once = Baseline::of(at_once, this_program, &[System::Streams], without_job);
+    let heading = "our handlers that return at once";
+    let at_once = Baseline::of(heading, this_program, &[System::Streams], without_job);
 
     let mut baselines = vec![tonic];
     baselines.extend(Baseline::tarpc(args, workload));
@@ -86,7 +86,8 @@ pub(super) fn job_row(args: &Throughput, this_program: &Path, call: Call, caller
 
 impl Row {
     pub(super) fn series_mut(&mut self) -> impl Iterator<Item = &mut Series> {
-        let variants = self.baselines.iter_mut().flat_map(|it| &mut it.variants);
+        let baselines = self.baselines.iter_mut();
+        let variants = baselines.flat_map(|baseline| &mut baseline.variants);
         [&mut self.streams].into_iter().chain(variants)
     }
 

@@ -15,7 +15,9 @@ pub(super) fn format(labels: &str, rows: &[Row]) -> String {
 
     for row in rows {
         let mut cells = vec![row.label.clone(), format!("{:.0}", median(&row.streams))];
-        cells.extend(row.baselines.iter().map(|it| ratio(&row.streams, it)));
+        for baseline in &row.baselines {
+            cells.push(ratio(&row.streams, baseline));
+        }
         text += &format!("| {} |\n", cells.join(" | "));
     }
     text
