@@ -10,15 +10,17 @@ use gorums_faults::{Client, Clients, Rng, Simulation, seeds};
 use gorums_runtime::interceptors::Faults;
 
 /// The seeds that the chapter's rule must pass. They must also suffice to catch each broken rule.
-const SEEDS: Range<u64> = 0..15;
+const SEEDS: Range<u64> = 0..30;
 
 const CLIENTS: u32 = 4;
 
 /// The writers of a run. Each is shared by two clients, whose writes are concurrent.
 const WRITERS: u32 = 2;
 
-/// The sizes of the cluster, and of its read and write quorums.
-const SHAPES: [(u32, usize, usize); 3] = [(3, 2, 2), (5, 2, 4), (5, 4, 2)];
+/// The sizes of the cluster, and of its read and write quorums. Three replicas reveal a reused
+/// version most often.
+const SHAPES: [(u32, usize, usize); 6] =
+    [(3, 2, 2), (3, 2, 2), (3, 2, 2), (3, 2, 2), (5, 2, 4), (5, 4, 2)];
 
 /// The way in which the writers follow the chapter's rule for versions.
 #[derive(Clone, Copy, PartialEq)]
@@ -58,6 +60,7 @@ struct User {
     nodes: Configuration,
     quorums: ReadWrite<NodeId>,
     process: Rc<Process>,
+    has_failed_write: bool,
 }
 
 impl Client for User {
@@ -65,9 +68,12 @@ impl Client for User {
     type Outcome = Outcome<String>;
 
     fn next(&mut self, number: u64, rng: &mut Rng) -> Self::Operation {
-        match rng.u8(..3) {
-            0 => Operation::Write((), number.to_string()),
-            _ => Operation::Read(()),
+        // A write is most likely to reuse a version right after a failed one, before a read has
+        // completed that.
+        if self.has_failed_write || rng.u8(..4) == 0 {
+            Operation::Write((), number.to_string())
+        } else {
+            Operation::Read(())
         }
     }
 
@@ -81,7 +87,8 @@ impl Client for User {
         let written = write(&self.nodes, &self.quorums, &writer, key(), value.clone()).await;
 
         // The writer of a failed write may have crashed.
-        if written.is_err() && fastrand::bool() {
+        self.has_failed_write = written.is_err();
+        if self.has_failed_write && fastrand::bool() {
             self.process.restart();
         }
         written.ok().map(|()| Outcome::Written)
@@ -113,7 +120,8 @@ fn simulation(seed: u64, rule: Rule) -> Simulation<User> {
 
         let index = created.replace(created.get() + 1) % processes.len();
         let process = Rc::clone(&processes[index]);
-        User { nodes, quorums: quorums.expect("the quorums intersect"), process }
+        let quorums = quorums.expect("the quorums intersect");
+        User { nodes, quorums, process, has_failed_write: false }
     };
 
     let clients = Clients::new(CLIENTS, user).model(Registers::new(String::new()));
