@@ -1,5 +1,6 @@
 //! Execution of committed commands (the paper's execution algorithm).
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
 use gorums_runtime::{NodeId, facts};
@@ -56,8 +57,39 @@ impl Execution {
         frontier.is_some_and(|frontier| frontier.contains(instance.number))
     }
 
+    /// Returns the number of instances that are committed here, but not yet executed.
+    pub(crate) fn backlog(&self) -> usize {
+        self.pending.len()
+    }
+
+    /// Executes the instances that were `committed` before a restart, and returns their
+    /// [blockers](Progress::blockers).
+    pub(crate) fn replay(&mut self, mut committed: Vec<(InstanceId, Value)>) -> Vec<InstanceId> {
+        // The first instances come last, so that a cycle is searched only once it is complete.
+        committed.sort_unstable_by_key(|(instance, _)| (Reverse(instance.number), *instance));
+
+        let mut blockers = Vec::new();
+        for (instance, value) in committed {
+            let progress = self.commit_with(instance, value, &|_| false);
+            blockers.extend(progress.blockers);
+        }
+        blockers.retain(|blocker| !self.is_committed(*blocker));
+        blockers
+    }
+
     /// Records a durable commit and executes every instance that it unblocks.
     pub fn commit(&mut self, instance: InstanceId, value: Value) -> Progress {
+        self.commit_with(instance, value, &|_| true)
+    }
+
+    /// Like [`commit`](Self::commit), but lists an executed instance only if it `has_clients`. One
+    /// commit can unblock a long history, and the outcome of each read is a copy of a value.
+    pub(crate) fn commit_with(
+        &mut self,
+        instance: InstanceId,
+        value: Value,
+        has_clients: &dyn Fn(InstanceId) -> bool,
+    ) -> Progress {
         facts::agree("committed", format_args!("{instance}"), &value);
         let mut progress = Progress::default();
         if self.is_committed(instance) {
@@ -71,7 +103,7 @@ impl Execution {
         // Most dependencies have a lower `seq`, so this order leaves few of them to search.
         self.sort(&mut roots);
         for root in roots {
-            if let Err(latest) = self.execute(root, &mut progress) {
+            if let Err(latest) = self.execute(root, has_clients, &mut progress) {
                 self.frontier(latest.replica).wait_for(latest.number, root);
                 self.blocked_at.insert(root, latest);
             }
@@ -91,11 +123,22 @@ impl Execution {
 
     /// Executes the transitive dependencies of `root` and then `root` itself, or fails with an
     /// [incomplete](Self::is_incomplete) dependency.
-    fn execute(&mut self, root: InstanceId, progress: &mut Progress) -> Result<(), InstanceId> {
+    fn execute(
+        &mut self,
+        root: InstanceId,
+        has_clients: &dyn Fn(InstanceId) -> bool,
+        progress: &mut Progress,
+    ) -> Result<(), InstanceId> {
         let mut components = Components::new();
         components.begin(root, self.dependencies(root)?);
-        while let Some(component) = components.next(|node| self.dependencies(node))? {
-            self.execute_component(component, progress);
+        while let Some(mut component) = components.next(|node| self.dependencies(node))? {
+            self.sort(&mut component);
+            for instance in component {
+                let outcomes = self.execute_commands(instance, has_clients(instance));
+                progress
+                    .executed
+                    .extend(outcomes.map(|outcomes| (instance, outcomes)));
+            }
         }
         Ok(())
     }
@@ -130,22 +173,26 @@ impl Execution {
         }
     }
 
-    fn execute_component(&mut self, mut component: Vec<InstanceId>, progress: &mut Progress) {
-        self.sort(&mut component);
+    /// Executes an instance if it is pending. Returns its outcomes if it `has_clients`.
+    fn execute_commands(
+        &mut self,
+        instance: InstanceId,
+        has_clients: bool,
+    ) -> Option<Vec<Outcome>> {
+        self.blocked_at.remove(&instance);
+        let value = self.pending.remove(instance)?;
 
-        for instance in component {
-            self.blocked_at.remove(&instance);
-            if let Some(value) = self.pending.remove(instance) {
-                let outcomes = (0..).zip(&*value.commands).map(|(place, command)| {
-                    // This holds only if all replicas execute interfering commands in the same
-                    // order.
-                    let before = self.map.get(&command.key);
-                    facts::agree("before", format_args!("{instance} #{place}"), before);
-                    self.map.execute(command)
-                });
-                progress.executed.push((instance, outcomes.collect()));
+        let mut outcomes = Vec::new();
+        for (place, command) in value.commands.iter().enumerate() {
+            // This holds only if all replicas execute interfering commands in the same order.
+            let before = self.map.get(&command.key);
+            facts::agree("before", format_args!("{instance} #{place}"), before);
+
+            if has_clients || command.writes() {
+                outcomes.push(self.map.execute(command));
             }
         }
+        has_clients.then_some(outcomes)
     }
 
     /// Puts instances in the order in which they execute within a component.

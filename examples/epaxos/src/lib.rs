@@ -99,8 +99,9 @@
 //! and the `seq` of `J` is higher: its majority also has a replica in common with the one that has
 //! voted for `I` with its final attributes.
 //!
-//! That is why the client of a `put` gets its reply after the commit. Other commands are answered
-//! after their execution.
+//! That is why the client of a `put` can get its reply after the commit. Other commands are
+//! answered after their execution. So is a `put` at a replica with many unexecuted instances, which
+//! keeps writers from extending a cycle without end.
 //!
 //! # Reading the code
 //!

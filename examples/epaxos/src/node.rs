@@ -25,6 +25,11 @@ use crate::wire::{Malformed, from_disk, to_disk};
 /// The maximum number of commands waiting for an instance.
 const WAITING: usize = 1024;
 
+/// The number of unexecuted instances above which a put is answered only after its execution.
+/// Without this backpressure, writers can extend a dependency cycle for as long as they write, and
+/// none of its commands is executed.
+const MAX_BACKLOG_INSTANCES: usize = 32;
+
 /// A member of the system, which provides the services of one replica.
 ///
 /// Clones refer to the same member. It stops when the last clone is dropped.
@@ -103,18 +108,11 @@ impl Member {
         let records = pairs.iter().map(|(key, value)| from_disk(key, value));
         let records = records.collect::<Result<Vec<_>, _>>()?;
         let replica = Replica::new(system.id(), records, flaw);
-        let mut execution = Execution::new(flaw);
+
         let instances = replica.instances().map(|(instance, _)| instance);
         let committed = instances.filter_map(|id| Some((id, replica.committed(id)?.clone())));
-        let mut committed: Vec<(InstanceId, Value)> = committed.collect();
-        // Most dependencies have a lower `seq`, so that few have to wait.
-        committed.sort_unstable_by_key(|(instance, value)| (value.attributes.seq, *instance));
-
-        let mut blockers = Vec::new();
-        for (instance, value) in committed {
-            blockers.extend(execution.commit(instance, value).blockers);
-        }
-        blockers.retain(|blocker| !execution.is_committed(*blocker));
+        let mut execution = Execution::new(flaw);
+        let blockers = execution.replay(committed.collect());
 
         let (proposals, waiting) = mpsc::channel(WAITING);
         let node = Arc::new(Node {
@@ -171,14 +169,19 @@ impl Node {
 
     /// Handles a durable commit: executes the unblocked instances and answers their clients.
     pub(crate) fn learn(self: &Arc<Self>, commit: Commit) {
-        let mut state = self.state();
+        let state = &mut *self.state();
         let Commit { instance, value } = commit;
+
         let requests = state.clients.remove(&instance).unwrap_or_default();
-        let waiting = self.committed(&value, requests);
+        let is_behind = state.execution.backlog() > MAX_BACKLOG_INSTANCES;
+        let waiting = self.committed(&value, requests, is_behind);
         if !waiting.is_empty() {
             state.clients.insert(instance, waiting);
         }
-        let Progress { executed, blockers } = state.execution.commit(instance, value);
+
+        let has_clients = |instance| state.clients.contains_key(&instance);
+        let progress = state.execution.commit_with(instance, value, &has_clients);
+        let Progress { executed, blockers } = progress;
         for (instance, outcomes) in executed {
             let requests = state.clients.remove(&instance).into_iter().flatten();
             for (place, request) in requests {
@@ -188,6 +191,7 @@ impl Node {
                 }
             }
         }
+
         for blocker in blockers {
             if state.recovering.insert(blocker) {
                 tokio::spawn(Self::recover_late(Arc::downgrade(self), blocker));
@@ -195,17 +199,23 @@ impl Node {
         }
     }
 
-    /// Answers the requests whose results do not depend on execution, and returns the rest.
+    /// Answers the puts, unless the execution `is_behind`. Returns the requests that must wait for
+    /// their execution.
     ///
     /// Commands missing from the committed value are proposed again. The instance may have become a
     /// no-op or, if this replica lost its state, may have been used before.
-    fn committed(&self, value: &Value, requests: Vec<(usize, Request)>) -> Vec<(usize, Request)> {
+    fn committed(
+        &self,
+        value: &Value,
+        requests: Vec<(usize, Request)>,
+        is_behind: bool,
+    ) -> Vec<(usize, Request)> {
         let mut waiting = Vec::new();
         for (place, request) in requests {
             if value.commands.get(place) != Some(&request.command) {
                 // If the queue is full, the client must retry.
                 let _ = self.proposals.try_send(request);
-            } else if let Operation::Put(_) = request.command.operation {
+            } else if !is_behind && let Operation::Put(_) = request.command.operation {
                 // The client may have cancelled.
                 let _ = request.reply.send(Outcome::Written);
             } else {

@@ -14,6 +14,10 @@ pub(crate) struct Pending {
 }
 
 impl Pending {
+    pub(crate) fn len(&self) -> usize {
+        self.values.len()
+    }
+
     pub(crate) fn get(&self, instance: InstanceId) -> Option<&Value> {
         self.values.get(&instance)
     }

@@ -1,5 +1,6 @@
 //! Fault-injection and command-line tests.
 
+mod backlog;
 mod command_line;
 #[cfg(unix)]
 mod durability;
