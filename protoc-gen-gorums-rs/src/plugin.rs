@@ -87,7 +87,8 @@ fn add_buf_guards(files: &mut Vec<GeneratedFile>, protos: &[String]) {
     let mut insertions = Vec::new();
     for file in files.iter_mut() {
         if file.insertion_point.is_none() && file.name.ends_with(".rs") {
-            file.content += &format!("\n// @@protoc_insertion_point({point})\n");
+            // buf drops the file's last newline when it inserts.
+            file.content += &format!("\n// @@protoc_insertion_point({point})\n\n");
             insertions.push(GeneratedFile {
                 insertion_point: Some(point.clone()),
                 ..GeneratedFile::new(file.name.clone(), String::new())
@@ -166,7 +167,7 @@ mod tests {
         assert_eq!((&*one[1].name, &*one[1].content), ("a.rs", ""));
 
         let line = format!("// @@protoc_insertion_point({point})\n");
-        assert_eq!(one[0].content, format!("code\n\n{line}"));
+        assert_eq!(one[0].content, format!("code\n\n{line}\n"));
         assert!(!other[0].content.contains(&line));
     }
 

@@ -86,7 +86,13 @@ fn pin(variant: &str, files: &[&str], insertions: &[(&str, &str)]) {
     assert_eq!(names, files);
     let directory = example().join(variant).join("gen");
     for file in &own {
-        expect_file![directory.join(file.name())].assert_eq(file.content());
+        // Each file gets an empty insertion, and buf then drops its last newline.
+        let written = file.content().strip_suffix('\n').expect("a newline");
+        assert!(
+            written.ends_with(")\n"),
+            "rustfmt requires one last newline"
+        );
+        expect_file![directory.join(file.name())].assert_eq(written);
     }
     let found: BTreeMap<_, _> = inserted
         .iter()
