@@ -196,6 +196,10 @@ fn include_file_requires_all_imported_packages() {
         error.contains("imports.proto:9: package `imports.types` is imported but not generated"),
         "{error}"
     );
+    for remedy_for_buf in ["`strategy: all`", "`include_imports: true`"] {
+        assert!(error.contains(remedy_for_buf), "{error}");
+    }
+
     let elsewhere = "include_file=mod.rs,extern_path=.imports.types=::types_crate";
     generate(&golden(), &["imports.proto"], elsewhere).expect("the package is elsewhere");
     generate(&golden(), &["kitchen_sink.proto"], "include_file=mod.rs").expect("prost-types");
