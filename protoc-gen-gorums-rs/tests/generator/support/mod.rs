@@ -39,6 +39,8 @@ pub(crate) fn generate_with_warnings(
     arguments.extend(protos.iter().map(|proto| (*proto).to_owned()));
     let output = protoc(directory, arguments);
     let printed = String::from_utf8(output.stderr).expect("UTF-8");
+    // On Windows, protoc ends its lines with CRLF.
+    let printed = printed.replace("\r\n", "\n");
     if !output.status.success() {
         return Err(printed);
     }
