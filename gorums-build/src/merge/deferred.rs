@@ -32,7 +32,10 @@ impl Drop for Deferred {
 
 /// Prints the warnings about `call`, later if possible.
 pub(crate) fn warn(call: &Arc<Call>) {
-    if defer(|it| it.calls.push(Arc::clone(call))).is_none() {
+    // musl runs no destructors of the main thread.
+    let is_deferred = !cfg!(target_env = "musl")
+        && defer(|deferred| deferred.calls.push(Arc::clone(call))).is_some();
+    if !is_deferred {
         Unit::warnings(&[&call.unit], Coverage::Part)
             .iter()
             .for_each(output::warn);

@@ -43,7 +43,8 @@
 //! * a kept item is spared, or the conflicting call does not write its file;
 //! * the file has a `cfg`, or the script has moved, copied or edited it;
 //! * a field reaches the type under a new name in another package;
-//! * the calls do not run on the main thread, or its thread-local destructors do not run.
+//! * the calls do not run on the main thread, or its thread-local destructors do not run, as with
+//!   musl.
 //!
 //! A conflict can go unnoticed if a proto imports the type's user, or if the type is extern, is
 //! left to `messages=false`, is in `google.protobuf` or moves to another package. So can a new

@@ -3,6 +3,7 @@
 use crate::edits::outdate_an_edited_file;
 use crate::project::{A, B, NUMBER_ID, Project, TEXT_ID, USES_ID, compile_all, copy, in_child};
 
+#[cfg_attr(target_env = "musl", expect(dead_code))]
 fn build_script() {
     let later = "package q; message Later { bytes data = 1; }";
     let project = Project::new(&[
@@ -102,6 +103,21 @@ fn conflict_without_a_guard_gets_one_warning() {
     }
 }
 
+#[test]
+fn mistyped_field_gets_one_warning_with_any_c_library() {
+    let script = || {
+        let project = Project::new(&[("a.proto", "package p; message M { bytes data = 1; }")]);
+        project.compile("bytes=.p.M.dta", "a.proto").unwrap();
+    };
+    let test = "warnings::mistyped_field_gets_one_warning_with_any_c_library";
+    if let Some(stdout) = in_child(test, script, None) {
+        let warning = "`.p.M.dta` matches no bytes field";
+        assert_eq!(stdout.matches(warning).count(), 1, "{stdout}");
+    }
+}
+
+/// With musl, each call prints its own warnings at once.
+#[cfg(not(target_env = "musl"))]
 #[test]
 fn warnings_reach_cargo_and_cover_all_calls() {
     let test = "warnings::warnings_reach_cargo_and_cover_all_calls";

@@ -30,10 +30,10 @@ macro_rules! parameters {
         /// oneof: `.package.Message.oneof.field`. For [`bytes`](Self::bytes), the path of a map's
         /// values is `.package.Message.value`, with the word `value` in place of the map's name.
         ///
-        /// The generator warns about a path that matches nothing. Under buf, or outside a build
-        /// script's main thread, a run may see only some of your protos. It then checks only paths
-        /// inside a type or service that it sees: it reports the typo in `.storage.State.valeu`,
-        /// but not that in `.storage.Staet`.
+        /// The generator warns about a path that matches nothing. Under buf, outside a build
+        /// script's main thread, or in a build script on a musl host, it cannot tell whether it has
+        /// seen all of your protos. It then checks only paths inside a type or service that it
+        /// sees: it reports the typo in `.storage.State.valeu`, but not that in `.storage.Staet`.
         ///
         /// # Examples
         ///
