@@ -9,8 +9,8 @@ use crate::proto_file::{ProtoFile, declares_edition};
 pub(crate) const INTERNAL_ERROR: &str = "internal error";
 
 /// The remedy for a protoc that was installed without the well-known types.
-const NO_INCLUDE_FILES: &str = "protoc cannot find its include files; install them (libprotobuf-dev on Debian), or \
-                                remove protoc from the PATH to use the built-in compiler";
+const NO_INCLUDE_FILES: &str =
+    "protoc cannot find its include files; install them (libprotobuf-dev on Debian)";
 
 /// Returns a compiler's `message` about `files`, followed by a line for each known remedy.
 pub(crate) fn with_hints(mut message: String, files: &[ProtoFile]) -> String {

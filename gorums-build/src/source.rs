@@ -182,9 +182,17 @@ fn run(
         }
         #[cfg(feature = "protox")]
         Some(Compiler::Protox) => ("protox".to_string(), pure_rust(protos, includes, built_in)?),
-        None => match protoc::compile(Path::new("protoc"), protos, includes, built_in)? {
-            Ok(set) => ("protoc".to_string(), set),
-            Err(_) => ("protox".to_string(), pure_rust(protos, includes, built_in)?),
+        None => match protoc::compile(Path::new("protoc"), protos, includes, built_in) {
+            Ok(Ok(set)) => ("protoc".to_string(), set),
+            Ok(Err(_)) => ("protox".to_string(), pure_rust(protos, includes, built_in)?),
+            // protox has those files built in.
+            Err(error) if protoc::lacks_include_file(&error) => {
+                match pure_rust(protos, includes, built_in) {
+                    Err(Error::NoCompiler | Error::EditionNeedsProtoc { .. }) => return Err(error),
+                    set => ("protox".to_string(), set?),
+                }
+            }
+            Err(error) => return Err(error),
         },
     };
 

@@ -88,7 +88,7 @@ fn explain(error: &protox::Error, name: &str, source: &[u8]) -> Error {
     let mut message = format!("{error:?}");
     if let Some(line) = preprocess::find_option_value(source, b"nan") {
         message += &format!(
-            "\n{name}:{line}: protox does not support `nan` as an option value; install protoc"
+            "\n{name}:{line}: protox does not support `nan` as an option value; install protoc and its include files"
         );
     }
     failure(message)

@@ -1,5 +1,6 @@
 //! Tests for unusual input files.
 
+mod bare_protoc;
 mod hints;
 mod option_numbers;
 mod reruns;

@@ -1,0 +1,78 @@
+//! Tests for a protoc on the `PATH` that lacks its include files.
+
+use std::process::Command;
+use std::{env, fs};
+
+use gorums_build::{Error, configure};
+
+use crate::{Project, protox};
+
+/// Runs `script` in a child process that repeats `test`, with only such a protoc on the `PATH`.
+fn with_bare_protoc(test: &str, script: fn()) {
+    const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
+    if env::var_os(CHILD).is_some() {
+        return script();
+    }
+
+    // protoc looks for its include files beside its real path, so a link would not do.
+    let directory = tempfile::tempdir().unwrap();
+    let protoc = protoc_bin_vendored::protoc_bin_path().unwrap();
+    fs::copy(&protoc, directory.path().join(protoc.file_name().unwrap())).unwrap();
+
+    let output = Command::new(env::current_exe().unwrap())
+        .args(["--exact", &format!("bare_protoc::{test}")])
+        .env(CHILD, "1")
+        .env("PATH", directory.path())
+        .env_remove("PROTOC")
+        .env_remove("PROTOC_INCLUDE")
+        .output()
+        .unwrap();
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(stdout.contains("1 passed"), "{stdout}");
+}
+
+#[test]
+fn protox_compiles_the_protos_that_need_include_files() {
+    with_bare_protoc("protox_compiles_the_protos_that_need_include_files", || {
+        for import in ["gorums.proto", "google/protobuf/timestamp.proto"] {
+            let body = format!("import '{import}'; message M {{}}");
+            let project = Project::new().proto("a.proto", body);
+            let expected = project.compile(protox(), "a.proto").unwrap();
+            assert_eq!(project.compile(configure(), "a.proto").unwrap(), expected);
+        }
+
+        let project = Project::new().proto("a.proto", "message M {}");
+        let builder = configure().out_dir(project.0.path());
+        let protos = ["a.proto", "google/protobuf/empty.proto"];
+        builder
+            .compile_protos(&protos, &[project.0.path()])
+            .unwrap();
+    });
+}
+
+#[test]
+fn protoc_still_compiles_the_other_protos() {
+    with_bare_protoc("protoc_still_compiles_the_other_protos", || {
+        let project = Project::new().raw("a.proto", b"edition = '2023'; package p; message M {}");
+        project.compile(configure(), "a.proto").unwrap();
+
+        let project = Project::new().proto("a.proto", "import 'missing.proto';");
+        let error = project.compile(configure(), "a.proto").unwrap_err();
+        assert!(
+            matches!(&error, Error::Compile { compiler, .. } if compiler == "protoc"),
+            "{error}"
+        );
+    });
+}
+
+#[test]
+fn errors_name_the_real_cause() {
+    with_bare_protoc("errors_name_the_real_cause", || {
+        let body = "import 'gorums.proto'; message M { optional Unknown field = 1; }";
+        let project = Project::new().proto("a.proto", body);
+        project.assert_error(configure(), "'Unknown' is not defined");
+
+        let project = Project::new().raw("a.proto", b"edition = '2023'; import 'gorums.proto';");
+        project.assert_error(configure(), "libprotobuf-dev");
+    });
+}
