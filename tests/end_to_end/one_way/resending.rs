@@ -12,7 +12,7 @@ use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{CallOptions, Context, Manager, Transport};
+use gorums_runtime::{CallOptions, Context, Manager, NodeId, Transport};
 use http_body::Frame;
 use http_body_util::{BodyExt, BodyStream, StreamBody};
 use tests::golden::one_way::Entry;
@@ -247,6 +247,11 @@ impl Client {
 
     fn lost(&self) -> u64 {
         self.0.nodes().next().unwrap().lost_messages()
+    }
+
+    fn delivery_failure(&self) -> Option<Code> {
+        let node = self.0.status().nodes.remove(0);
+        node.delivery_failure.map(|failure| failure.status.code())
     }
 
     async fn confirm_all(&self) {
@@ -513,6 +518,65 @@ async fn messages_with_expired_tokens_do_not_take_the_whole_backlog_with_them() 
         let lost = client.lost() - lost_before;
         assert!((expired..2 * expired).contains(&lost), "{lost} are lost");
         assert_eq!(replica.numbers()[1..], Vec::from_iter(1 + lost..100));
+    }
+}
+
+/// Each trace id gives the client new metadata to try, so the stream never fails as a whole.
+#[tokio::test(start_paused = true)]
+async fn refusal_of_traced_messages_is_a_delivery_failure_that_no_success_clears() {
+    for code in [Code::Unauthenticated, Code::PermissionDenied] {
+        let mut replica = Replica::new();
+        replica.refusal = Status::new(code, "the token has expired");
+        let client = replica.client(unchanged).await;
+        let send_with_token = async |token| {
+            for number in 0..100 {
+                let service = client.with(&[("token", token), ("trace", number)]);
+                service.multicast_stream(request(number)).detach();
+                sleep(MS).await;
+            }
+        };
+        send_with_token(1).await;
+        assert_eq!(client.delivery_failure(), None);
+
+        replica.expire_tokens_below(2);
+        send_with_token(1).await;
+        assert_eq!(client.delivery_failure(), Some(code));
+
+        sleep(SECOND).await;
+        send_with_token(2).await;
+        sleep(SECOND).await;
+        assert_eq!(replica.handled().pop(), Some((99, 2)));
+        assert_eq!(client.delivery_failure(), Some(code));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn renewal_that_loses_no_message_is_no_delivery_failure() {
+    let replica = Replica::new();
+    let client = replica.client(unchanged).await;
+    replica.expire_ahead_of_backlog(&client, 10).await;
+
+    sleep(SECOND).await;
+    assert_eq!(replica.numbers(), Vec::from_iter(0..10));
+    assert_eq!(client.delivery_failure(), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn multicasts_fail_if_the_node_has_died_after_a_late_handler() {
+    let replica = Replica::new();
+    let servers = Servers::start([(replica.router(), Link::new())]);
+    let builder = servers.client().transport(Transport::Grpc);
+    let client = Client(builder.connect().await.unwrap());
+    client.send(1, wish(0, Wish::Wait));
+    sleep(2 * HANDLER_TIMEOUT).await;
+
+    servers.kill(NodeId::new(1));
+    sleep(SECOND).await;
+
+    let service = client.with(&[("token", 1)]);
+    for number in 1..=10 {
+        let sent = service.multicast_stream(request(number)).await;
+        sent.expect_err("the node is dead");
     }
 }
 

@@ -146,7 +146,7 @@ impl MessageStreams {
             // That stream is closed, so a new one must follow it.
             previous = (!stream.is_idle()).then(|| Predecessor {
                 ended: stream.ended.clone(),
-                has_late_handler: stream.is_settled(),
+                has_late_handler: stream.is_settled() && !stream.ended.is_cancelled(),
             });
         }
 
@@ -290,6 +290,7 @@ impl StreamTask {
                 };
                 self.info.record_loss(next - settled);
                 self.info.report_loss(next - settled, refusal);
+                self.info.record_refusal(refusal.clone());
                 settled = next;
                 heads_to_skip = heads_to_skip.saturating_mul(2);
             }
