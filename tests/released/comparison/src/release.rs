@@ -23,10 +23,6 @@ pub(crate) const RELEASES: [Release; 7] = [
     Release("55703958"),
 ];
 
-/// The index of 497b0b53 in [`RELEASES`]. From this release on, a file omits the records that equal
-/// those of the previous release.
-const FIRST_SHARING: usize = 4;
-
 /// The seeds that [`Release::record`] checks in.
 const RECORDED_SEEDS: Range<u64> = 0..1000;
 
@@ -78,10 +74,10 @@ impl Release {
         root().join(format!("tests/released/{self}/{suite}.txt"))
     }
 
-    /// Returns the release whose records this one shares.
+    /// Returns the previous release, whose records this one shares.
     fn base(self) -> Option<Self> {
         let position = RELEASES.iter().position(|release| *release == self)?;
-        (position >= FIRST_SHARING).then(|| RELEASES[position - 1])
+        RELEASES[..position].last().copied()
     }
 
     /// Returns the records that this release's files need not repeat.
@@ -272,7 +268,7 @@ mod tests {
     use super::*;
 
     const SUITE: Suite = Suite::StreamWorkloads;
-    const RELEASE: Release = RELEASES[FIRST_SHARING];
+    const RELEASE: Release = RELEASES[1];
 
     const BASE: &str = "0 0/10/10/0\n1 0/20/20/0\n2 0/30/30/0";
 
