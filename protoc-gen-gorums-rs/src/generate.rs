@@ -6,13 +6,13 @@ use prost_types::{FileDescriptorProto, MethodDescriptorProto};
 
 use crate::cargo_crate::{self, Features, feature_name};
 use crate::check::{Coverage, check};
-use crate::descriptor::Sources;
+use crate::descriptor::{Source, Sources};
 use crate::docs::{self, Deprecated, Docs};
+use crate::input::Input;
 use crate::lower::{Aliases, lower};
-use crate::merge::{Cache, Unit};
 use crate::messages;
 use crate::model::{self, Package, Service};
-use crate::output::{self, GeneratedFile, Included};
+use crate::output::{self, Cache, GeneratedFile, Included};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
@@ -56,15 +56,27 @@ pub(crate) fn generate_part<B: AsRef<[u8]>>(
     coverage: Coverage,
     mut warn: impl FnMut(Problem),
 ) -> Result<Vec<GeneratedFile>, Problems> {
-    let unit = Unit::new(files, files_to_generate, parameters)?;
-    for warning in Unit::warnings(&[&unit], coverage) {
+    let input = Input::new(files, files_to_generate, parameters)?;
+    for warning in Input::warnings(&[&input], coverage) {
         warn(warning);
     }
-    unit.generate()
+    generate_input(&input, &BTreeSet::new(), &Cache::default())
 }
 
-/// Generates the code for `sources`, except for the `omitted` messages, enums and services.
-pub(crate) fn generate_sources(
+/// Generates the code for `input`, except for the `omitted` messages, enums and services.
+pub(crate) fn generate_input(
+    input: &Input,
+    omitted: &BTreeSet<String>,
+    cache: &Cache,
+) -> Result<Vec<GeneratedFile>, Problems> {
+    let files = run_stages(&input.sources, &input.parameters, omitted, cache);
+    files.map_err(|mut problems| {
+        problems.sort(input.sources.iter().map(Source::name));
+        problems
+    })
+}
+
+fn run_stages(
     sources: &Sources,
     parameters: &Parameters,
     omitted: &BTreeSet<String>,

@@ -24,6 +24,7 @@ mod docs;
 mod emit;
 mod generate;
 mod graph;
+mod input;
 mod lower;
 mod merge;
 mod messages;

@@ -1,24 +1,23 @@
 //! Units of generation, which `gorums-build` merges when several of its calls write to one file.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use super::cache::Cache;
 use super::dependencies::{Dependencies, Dependency};
 use super::redeclared::{Declarations, Item, Redeclared};
-use crate::check::{Coverage, check_paths, empty_input, missing_packages, skipped_files};
-use crate::descriptor::{Source, Sources};
-use crate::generate::generate_sources;
-use crate::output::{GeneratedFile, HEADER, source_file_name};
+use crate::check::Coverage;
+use crate::descriptor::Source;
+use crate::generate::generate_input;
+use crate::input::Input;
+use crate::output::{Cache, GeneratedFile, HEADER, source_file_name};
 use crate::parameters::Parameters;
 use crate::problem::Problem;
 use crate::problems::Problems;
 
-/// Decoded descriptors and valid parameters.
+/// The input of one call, with the results that later merges reuse.
 #[derive(Debug)]
 pub struct Unit {
-    sources: Sources,
-    parameters: Parameters,
+    input: Input,
     cache: Cache,
     declarations: OnceLock<Declarations>,
     dependencies: OnceLock<Dependencies>,
@@ -35,12 +34,8 @@ impl Unit {
         files_to_generate: &[String],
         parameters: &Parameters,
     ) -> Result<Self, Problems> {
-        let errors = parameters.check();
-        let problems = errors.iter().map(|error| Problem::new(error.to_string()));
-        problems.collect::<Problems>().into_result()?;
         Ok(Self {
-            sources: Sources::decode(files, files_to_generate)?,
-            parameters: parameters.clone(),
+            input: Input::new(files, files_to_generate, parameters)?,
             cache: Cache::default(),
             declarations: OnceLock::new(),
             dependencies: OnceLock::new(),
@@ -49,7 +44,7 @@ impl Unit {
 
     /// Returns the parameters.
     pub fn parameters(&self) -> &Parameters {
-        &self.parameters
+        &self.input.parameters
     }
 
     /// Speeds up [`generate`](Self::generate) with the code that `others` have generated. Their
@@ -66,12 +61,16 @@ impl Unit {
         writer: impl Fn(&str) -> Option<&'a Self>,
     ) -> Vec<Redeclared> {
         let is_unchanged = |ours: &Source| {
-            let writer = writer(&source_file_name(ours, &self.parameters)).unwrap_or(output);
-            let namesake = writer.sources.iter().find(|it| it.name() == ours.name());
-            self.parameters == writer.parameters
+            let writer = writer(&source_file_name(ours, &self.input.parameters)).unwrap_or(output);
+            let namesake = writer
+                .input
+                .sources
+                .iter()
+                .find(|it| it.name() == ours.name());
+            self.input.parameters == writer.input.parameters
                 && namesake.is_some_and(|it| it.proto == ours.proto && it.mirror == ours.mirror)
         };
-        if self.sources.iter().all(is_unchanged) {
+        if self.input.sources.iter().all(is_unchanged) {
             return Vec::new();
         }
         let writer = |file: &str| writer(file).map(Self::declarations);
@@ -86,18 +85,19 @@ impl Unit {
 
     /// Returns the name of the unit's include file, if it has one.
     pub fn include_file(&self) -> Option<&str> {
-        self.parameters.included_by()
+        self.input.parameters.included_by()
     }
 
     /// Returns the file names of the unit's packages, including those without code.
     pub fn package_files(&self) -> BTreeSet<String> {
         let sources = self
+            .input
             .sources
-            .packages(&self.parameters)
+            .packages(&self.input.parameters)
             .into_values()
             .flatten();
         sources
-            .map(|it| source_file_name(it, &self.parameters))
+            .map(|it| source_file_name(it, &self.input.parameters))
             .collect()
     }
 
@@ -113,12 +113,19 @@ impl Unit {
     }
 
     fn graph(&self) -> &Dependencies {
-        let new = || Dependencies::new(&self.sources, &self.parameters, self.declarations());
+        let new = || {
+            Dependencies::new(
+                &self.input.sources,
+                &self.input.parameters,
+                self.declarations(),
+            )
+        };
         self.dependencies.get_or_init(new)
     }
 
     fn declarations(&self) -> &Declarations {
-        (self.declarations).get_or_init(|| Declarations::new(&self.sources, &self.parameters))
+        (self.declarations)
+            .get_or_init(|| Declarations::new(&self.input.sources, &self.input.parameters))
     }
 
     /// Generates the unit's files, sorted by name.
@@ -170,42 +177,12 @@ impl Unit {
     }
 
     fn generate_files(&self, omitted: &BTreeSet<String>) -> Result<Vec<GeneratedFile>, Problems> {
-        let files = generate_sources(&self.sources, &self.parameters, omitted, &self.cache);
-        files.map_err(|mut problems| {
-            problems.sort(self.sources.iter().map(Source::name));
-            problems
-        })
+        generate_input(&self.input, omitted, &self.cache)
     }
 
-    /// Returns the likely mistakes in `units`. A path is one only if it matches in none of the
-    /// units that have it.
+    /// Returns the likely mistakes in `units`.
     pub fn warnings(units: &[&Self], coverage: Coverage) -> Vec<Problem> {
-        let paths = units
-            .iter()
-            .flat_map(|it| check_paths(&it.sources, &it.parameters, coverage));
-        let (unmatched, matched): (Vec<_>, Vec<_>) = paths.partition(|(_, it)| it.is_some());
-        let mut settled: HashSet<_> = matched.into_iter().map(|(path, _)| path).collect();
-        let unmatched = unmatched.into_iter();
-        let warnings = unmatched.filter_map(|(path, it)| it.filter(|_| settled.insert(path)));
-        let empty = units
-            .iter()
-            .filter_map(|it| empty_input(&it.sources, &it.parameters));
-        let mut seen = HashSet::new();
-        let overridden = units
-            .iter()
-            .flat_map(|it| it.parameters.overridden_traits());
-        let overridden = overridden.filter(|it| seen.insert(it.to_string()));
-        let missing = units
-            .iter()
-            .flat_map(|it| missing_packages(&it.sources, &it.parameters).warnings);
-        let skipped = units
-            .iter()
-            .flat_map(|unit| skipped_files(&unit.sources, &unit.parameters));
-        warnings
-            .chain(empty)
-            .chain(skipped)
-            .chain(overridden)
-            .chain(missing)
-            .collect()
+        let inputs: Vec<_> = units.iter().map(|unit| &unit.input).collect();
+        Input::warnings(&inputs, coverage)
     }
 }

@@ -1,5 +1,6 @@
 //! Names, assembles and formats the output files.
 
+mod cache;
 mod conditional;
 mod deprecated;
 mod derives;
@@ -12,6 +13,7 @@ mod missing_docs;
 mod package_file;
 mod spacing;
 
+pub(crate) use cache::Cache;
 pub use file::GeneratedFile;
 pub(crate) use include::{Included, include_file};
 pub(crate) use insertion::insertion;

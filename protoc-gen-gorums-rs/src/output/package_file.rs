@@ -9,11 +9,10 @@ use syn::{File, Item, ItemMod};
 
 use super::deprecated::{is_allowed, wrap as wrap_deprecated};
 use super::{
-    GeneratedFile, HEADER, conditional, file_name, message_attributes, missing_docs, spacing,
+    Cache, GeneratedFile, HEADER, conditional, file_name, message_attributes, missing_docs, spacing,
 };
 use crate::docs::Deprecated;
 use crate::emit::{self, ServiceCode};
-use crate::merge::Cache;
 use crate::messages::Generated;
 use crate::model::{Package, Service};
 use crate::parameters::Parameters;

@@ -1,5 +1,5 @@
 //! Import rules for `gorums-runtime` and `gorums-bench`: layering, no cycles between folders, and
-//! no cycle of more than two files.
+//! no cycle of more than two files. The generator has one rule of its own.
 
 pub(crate) mod crate_modules;
 mod cycles;
@@ -135,6 +135,18 @@ fn bench_has_no_import_cycles() {
     assert!(edges.len() > 100, "{} edges", edges.len());
     assert_no_file_cycles(&edges);
     assert_no_folder_cycles(&edges);
+}
+
+#[test]
+fn pipeline_of_the_generator_does_not_import_the_merge() {
+    let edges = imports("protoc-gen-gorums-rs/src", "lib.rs");
+    let importers: BTreeSet<&str> = edges
+        .keys()
+        .filter(|(_, to)| folder(to) == "merge")
+        .map(|(from, _)| folder(from))
+        .filter(|importer| *importer != "lib.rs")
+        .collect();
+    assert_eq!(importers, BTreeSet::from(["merge"]));
 }
 
 /// Returns the position of a runtime file in [`LAYERS`]. A layer's own files come after its
