@@ -59,8 +59,8 @@ pub(crate) fn missing_packages(sources: &Sources, parameters: &Parameters) -> Mi
 
         let text = format!(
             "package `{}` is imported but not generated, so `{name}` would be missing from the include file; \
-             pass its files to the same protoc run (for buf, set `strategy: all`, and with a `types` filter \
-             also `include_imports: true`), or set `extern_path`",
+             pass its files to the same protoc run (for buf, set `strategy: all`, and \
+             `include_imports: true` if you filter by type or path), or set `extern_path`",
             import.package()
         );
         let line = import_index(file, import).and_then(|index| file.line(&[DEPENDENCY, index]));
