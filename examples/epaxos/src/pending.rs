@@ -1,7 +1,8 @@
 //! The instances that are committed but not yet executed.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
+use crate::command::Command;
 use crate::instance::InstanceId;
 use crate::record::Value;
 
@@ -9,8 +10,15 @@ use crate::record::Value;
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
     values: HashMap<InstanceId, Value>,
-    /// The instances that access each key, and whether they write it.
-    accesses: HashMap<String, BTreeMap<InstanceId, bool>>,
+    keys: HashMap<String, Accesses>,
+}
+
+/// The pending instances that access one key.
+#[derive(Debug, Default)]
+struct Accesses {
+    all: BTreeSet<InstanceId>,
+    /// Spares a read the search through all other reads. In a restart, nearly all are pending.
+    writes: BTreeSet<InstanceId>,
 }
 
 impl Pending {
@@ -24,8 +32,11 @@ impl Pending {
 
     pub(crate) fn insert(&mut self, instance: InstanceId, value: Value) {
         for command in value.commands.iter() {
-            let accesses = self.accesses.entry(command.key.clone()).or_default();
-            *accesses.entry(instance).or_default() |= command.writes();
+            let accesses = self.keys.entry(command.key.clone()).or_default();
+            accesses.all.insert(instance);
+            if command.writes() {
+                accesses.writes.insert(instance);
+            }
         }
         self.values.insert(instance, value);
     }
@@ -33,10 +44,11 @@ impl Pending {
     pub(crate) fn remove(&mut self, instance: InstanceId) -> Option<Value> {
         let value = self.values.remove(&instance)?;
         for command in value.commands.iter() {
-            if let Some(accesses) = self.accesses.get_mut(&command.key) {
-                accesses.remove(&instance);
-                if accesses.is_empty() {
-                    self.accesses.remove(&command.key);
+            if let Some(accesses) = self.keys.get_mut(&command.key) {
+                accesses.all.remove(&instance);
+                accesses.writes.remove(&instance);
+                if accesses.all.is_empty() {
+                    self.keys.remove(&command.key);
                 }
             }
         }
@@ -48,24 +60,28 @@ impl Pending {
     pub(crate) fn dependencies(&self, value: &Value) -> impl Iterator<Item = InstanceId> {
         value.commands.iter().flat_map(|command| {
             let latest = value.attributes.latest_dependencies();
-            latest
-                .flat_map(|latest| self.accesses_up_to(&command.key, latest))
-                .filter(|(_, writes)| *writes || command.writes())
-                .map(|(instance, _)| instance)
+            latest.flat_map(|latest| self.interfering_up_to(command, latest))
         })
     }
 
-    /// Returns the accesses to `key` by `latest` and by its replica's earlier instances.
-    fn accesses_up_to(
+    /// Returns those of `latest` and its replica's earlier instances that interfere with `command`.
+    fn interfering_up_to(
         &self,
-        key: &str,
+        command: &Command,
         latest: InstanceId,
-    ) -> impl Iterator<Item = (InstanceId, bool)> {
-        let accesses = self.accesses.get(key).into_iter();
-        accesses
-            .flat_map(move |accesses| accesses.range(..=latest).rev())
-            .take_while(move |(instance, _)| instance.replica == latest.replica)
-            .map(|(instance, writes)| (*instance, *writes))
+    ) -> impl Iterator<Item = InstanceId> {
+        let interfering = self.keys.get(&command.key).map(|accesses| {
+            if command.writes() {
+                &accesses.all
+            } else {
+                &accesses.writes
+            }
+        });
+
+        interfering
+            .into_iter()
+            .flat_map(move |instances| instances.range(..=latest).rev().copied())
+            .take_while(move |instance| instance.replica == latest.replica)
     }
 
     /// Sorts `instances` by `seq`, and those with the same `seq` by id.
