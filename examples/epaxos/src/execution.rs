@@ -73,6 +73,11 @@ impl Execution {
             let progress = self.commit_with(instance, value, &|_| false);
             blockers.extend(progress.blockers);
         }
+
+        // Nearly all instances were pending at once.
+        self.pending.shrink_to_fit();
+        self.blocked_at.shrink_to_fit();
+
         blockers.retain(|blocker| !self.is_committed(*blocker));
         blockers
     }
@@ -291,6 +296,23 @@ mod tests {
         }
         assert_eq!(blockers, []);
         assert_eq!(execution.map.get("k"), Some("1"));
+    }
+
+    #[test]
+    fn replay_executes_up_to_a_gap_and_frees_its_tables() {
+        let gap = 1_999;
+        let numbers = (1..=2_000).filter(|number| *number != gap);
+        let committed = numbers.map(|number| {
+            let value = put("k", number, &[instance(1, number - 1)]);
+            (instance(1, number), value)
+        });
+
+        let mut execution = Execution::new(None);
+        let blockers = execution.replay(committed.collect());
+        assert_eq!(blockers, [instance(1, gap)]);
+        assert_eq!(execution.map.get("k"), Some("1998"));
+        assert_eq!(execution.backlog(), 1);
+        assert!(execution.blocked_at.capacity() < 10);
     }
 
     #[test]

@@ -100,8 +100,8 @@
 //! voted for `I` with its final attributes.
 //!
 //! That is why the client of a `put` can get its reply after the commit. Other commands are
-//! answered after their execution. So is a `put` at a replica with many unexecuted instances, which
-//! keeps writers from extending a cycle without end.
+//! answered after their execution. A replica with many unexecuted instances also answers a `put`
+//! only then, so that writers cannot extend a cycle without end.
 //!
 //! # Reading the code
 //!

@@ -26,6 +26,11 @@ impl Pending {
         self.values.len()
     }
 
+    pub(crate) fn shrink_to_fit(&mut self) {
+        self.values.shrink_to_fit();
+        self.keys.shrink_to_fit();
+    }
+
     pub(crate) fn get(&self, instance: InstanceId) -> Option<&Value> {
         self.values.get(&instance)
     }
