@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::{self, Command};
+use std::process::Command;
 use std::{env, fs, thread};
 
 use gorums_build::{Builder, Compiler, Error, Parameters};
@@ -109,14 +109,8 @@ pub(crate) fn run_script(script: impl FnOnce() + Send) {
 /// `None` in the child.
 pub(crate) fn in_child(test: &str, script: fn(), protoc_include: Option<&Path>) -> Option<String> {
     const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
-    const DONE: &str = "the script has ended";
     if env::var_os(CHILD).is_some() {
-        run_script(|| {
-            script();
-            println!("{DONE}");
-            // As at the end of `main`, the C library decides whether thread-local destructors run.
-            process::exit(0);
-        });
+        run_script(script);
         return None;
     }
 
@@ -128,7 +122,7 @@ pub(crate) fn in_child(test: &str, script: fn(), protoc_include: Option<&Path>) 
         .unwrap();
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(output.status.success(), "{output:?}");
-    assert!(stdout.contains(DONE), "{output:?}");
+    assert!(stdout.contains("running 1 test"), "{output:?}");
     Some(stdout)
 }
 

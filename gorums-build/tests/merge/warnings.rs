@@ -103,11 +103,16 @@ fn conflict_without_a_guard_gets_one_warning() {
     }
 }
 
+#[cfg(unix)]
 #[test]
 fn mistyped_field_gets_one_warning_with_any_c_library() {
     let script = || {
         let project = Project::new(&[("a.proto", "package p; message M { bytes data = 1; }")]);
         project.compile("bytes=.p.M.dta", "a.proto").unwrap();
+        drop(project);
+
+        // As at the end of `main`, the C library decides whether thread-local destructors run.
+        std::process::exit(0);
     };
     let test = "warnings::mistyped_field_gets_one_warning_with_any_c_library";
     if let Some(stdout) = in_child(test, script, None) {
