@@ -9,8 +9,8 @@ use crate::proto_file::{ProtoFile, declares_edition};
 pub(crate) const INTERNAL_ERROR: &str = "internal error";
 
 /// The remedy for a protoc that was installed without the well-known types.
-const NO_INCLUDE_FILES: &str =
-    "protoc cannot find its include files; install them (libprotobuf-dev on Debian)";
+const NO_INCLUDE_FILES: &str = "protoc cannot find a file in google/protobuf; check its name, and install \
+                                protoc's include files (libprotobuf-dev on Debian)";
 
 /// Returns a compiler's `message` about `files`, followed by a line for each known remedy.
 pub(crate) fn with_hints(mut message: String, files: &[ProtoFile]) -> String {
@@ -26,6 +26,15 @@ pub(crate) fn with_hints(mut message: String, files: &[ProtoFile]) -> String {
     message
 }
 
+/// Returns whether protoc's `message` reports a missing file in `google/protobuf`.
+pub(crate) fn lacks_include_file(message: &str) -> bool {
+    // The first text is for an import, and the second for a listed file.
+    let symptoms = [": File not found", ": No such file"];
+    message
+        .lines()
+        .any(|line| line.contains("google/protobuf/") && contains_any(line, &symptoms))
+}
+
 fn hints(line: &str, files: &[ProtoFile]) -> Vec<String> {
     if contains_any(line, &["already set", "already been set", INTERNAL_ERROR]) {
         return collision_hints(files);
@@ -33,7 +42,7 @@ fn hints(line: &str, files: &[ProtoFile]) -> Vec<String> {
 
     let hint = if contains_any(line, &["\" unknown", "not defined", "not an extension"]) {
         undefined_option_hint(line, files)
-    } else if line.contains(r#"Import "google/protobuf/descriptor.proto" was not found"#) {
+    } else if lacks_include_file(line) {
         Some(NO_INCLUDE_FILES.to_owned())
     } else {
         edition_hint(line, files)

@@ -57,19 +57,6 @@ pub(crate) fn compile(
     fs::read(&set).map(Ok).map_err(Error::io(&set))
 }
 
-/// Returns whether protoc's `error` is about a missing file in `google/protobuf`.
-pub(crate) fn lacks_include_file(error: &Error) -> bool {
-    let Error::Compile { message, .. } = error else {
-        return false;
-    };
-
-    // The first text is for an import, and the second for a listed file.
-    message.lines().any(|line| {
-        line.contains("google/protobuf/")
-            && (line.ends_with(": File not found.") || line.contains(": No such file"))
-    })
-}
-
 /// Runs `command`, and repeats it with [`ALLOW_OPTIONAL`] if protoc asks for that flag.
 fn run(mut command: Command) -> io::Result<Output> {
     let output = command.output()?;

@@ -8,7 +8,7 @@ use prost::{DecodeError, Message};
 use protoc_gen_gorums_rs::have_same_options;
 
 use crate::error::Error;
-use crate::hints::with_hints;
+use crate::hints::{lacks_include_file, with_hints};
 use crate::option_numbers::renumbered_built_in;
 use crate::proto_file::{ProtoFile, below, located};
 #[cfg(feature = "protox")]
@@ -185,10 +185,12 @@ fn run(
         None => match protoc::compile(Path::new("protoc"), protos, includes, built_in) {
             Ok(Ok(set)) => ("protoc".to_string(), set),
             Ok(Err(_)) => ("protox".to_string(), pure_rust(protos, includes, built_in)?),
-            // protox has those files built in.
-            Err(error) if protoc::lacks_include_file(&error) => {
+            // protox has the include files built in.
+            Err(Error::Compile { compiler, message }) if lacks_include_file(&message) => {
                 match pure_rust(protos, includes, built_in) {
-                    Err(Error::NoCompiler | Error::EditionNeedsProtoc { .. }) => return Err(error),
+                    Err(Error::NoCompiler | Error::EditionNeedsProtoc { .. }) => {
+                        return Err(Error::Compile { compiler, message });
+                    }
                     set => ("protox".to_string(), set?),
                 }
             }

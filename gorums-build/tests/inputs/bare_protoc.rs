@@ -7,6 +7,9 @@ use gorums_build::{Error, configure};
 
 use crate::{Project, protox};
 
+/// An import that needs the include files indirectly, and one that needs them directly.
+const IMPORTS: [&str; 2] = ["gorums.proto", "google/protobuf/timestamp.proto"];
+
 /// Runs `script` in a child process that repeats `test`, with only such a protoc on the `PATH`.
 fn with_bare_protoc(test: &str, script: fn()) {
     const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
@@ -34,7 +37,7 @@ fn with_bare_protoc(test: &str, script: fn()) {
 #[test]
 fn protox_compiles_the_protos_that_need_include_files() {
     with_bare_protoc("protox_compiles_the_protos_that_need_include_files", || {
-        for import in ["gorums.proto", "google/protobuf/timestamp.proto"] {
+        for import in IMPORTS {
             let body = format!("import '{import}'; message M {{}}");
             let project = Project::new().proto("a.proto", body);
             let expected = project.compile(protox(), "a.proto").unwrap();
@@ -72,7 +75,10 @@ fn errors_name_the_real_cause() {
         let project = Project::new().proto("a.proto", body);
         project.assert_error(configure(), "'Unknown' is not defined");
 
-        let project = Project::new().raw("a.proto", b"edition = '2023'; import 'gorums.proto';");
-        project.assert_error(configure(), "libprotobuf-dev");
+        for import in IMPORTS {
+            let source = format!("edition = '2023'; import '{import}';");
+            let project = Project::new().raw("a.proto", source.as_bytes());
+            project.assert_error(configure(), "libprotobuf-dev");
+        }
     });
 }
