@@ -37,9 +37,9 @@ const DEFAULT_MAX_TOKENS: u32 = 10;
 /// its next reply. They also avoid a node whose recent replies took longer than their timeout, or
 /// than a hedge would.
 ///
-/// A handler's error, even `Internal` or `ResourceExhausted`, counts as a reply, so later calls
-/// still pick its node. A replica that cannot serve any call should return `Unavailable`, which
-/// demotes the node for that method.
+/// Most errors of a handler, including `Internal` and `ResourceExhausted`, count as replies, so
+/// later calls still pick its node. A replica that cannot serve any call should return
+/// `Unavailable`, which demotes the node for that method.
 ///
 /// A call sends a *probe* to an avoided node that it would otherwise have picked: the same request,
 /// in addition to a full quorum. Demoted spare nodes get probes too, if the hedging budget is full
