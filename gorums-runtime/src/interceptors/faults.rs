@@ -21,7 +21,7 @@ use crate::util::Mutex;
 /// sent and are never delayed.
 ///
 /// ```
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # async fn example(replica: fn() -> register::register_gorums::RegisterReplicaServer) -> Result<(), Box<dyn std::error::Error>> {
 /// use std::time::Duration;
 ///

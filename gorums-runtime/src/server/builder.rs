@@ -26,7 +26,7 @@ use crate::util::timer_or;
 /// A server for replicas, over node streams and plain gRPC, and for other gRPC services.
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), gorums_runtime::errors::ServerError> {
 /// use gorums_runtime::Server;
 /// use register::register_gorums::RegisterReplicaServer;

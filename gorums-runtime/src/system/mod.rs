@@ -62,20 +62,21 @@ use crate::util::{Mutex, debug_fields};
 ///   calls.
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
-/// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), Box<dyn std::error::Error>> {
+/// # mod storage { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/storage.rs")); }
+/// # async fn example(replica: impl storage::storage_gorums::StorageReplica) -> Result<(), Box<dyn std::error::Error>> {
 /// use gorums_runtime::System;
-/// use register::ReadRequest;
-/// use register::register_gorums::{RegisterConfiguration, RegisterReplicaServer};
+/// use storage::Key;
+/// use storage::storage_gorums::{StorageConfiguration, StorageReplicaServer};
 ///
 /// let members = [(1, "10.0.0.1:4000"), (2, "10.0.0.2:4000"), (3, "10.0.0.3:4000")];
 /// let system = System::builder(1, members).bind().await?;
-/// let register = RegisterConfiguration::new(system.configuration());
-/// let running = system.serve(RegisterReplicaServer::new(replica))?;
+/// let storage = StorageConfiguration::new(system.configuration());
+/// let running = system.serve(StorageReplicaServer::new(replica))?;
 ///
 /// system.connectivity().wait_for(2).await?;
-/// for node in register.nodes() {
-///     println!("{}: {:?}", node.id(), node.read_no_qc(ReadRequest {}).await);
+/// for node in storage.nodes() {
+///     let key = Key { name: "greeting".into() };
+///     println!("{}: {:?}", node.id(), node.get(key).await);
 /// }
 /// running.stop().await?;
 /// # Ok(())

@@ -26,7 +26,7 @@ impl ManagerBuilder {
     /// [`shutdown`](crate::Manager::shutdown), which free the replica once its handlers have ended.
     ///
     /// ```no_run
-    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
     /// # async fn example(subscriber: impl register::register_gorums::RegisterReplica) -> Result<(), gorums_runtime::errors::ManagerError> {
     /// use gorums_runtime::Manager;
     /// use register::register_gorums::RegisterReplicaServer;

@@ -30,7 +30,7 @@ pub fn node_error(node: NodeId, status: Status) -> NodeError {
 /// Creates a quorum call error for method `M` from a reply count and node errors.
 ///
 /// ```
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// use gorums_runtime::tonic::Status;
 /// use gorums_runtime::errors::QuorumCallErrorKind;
 /// use gorums_runtime::{NodeId, testing};
@@ -53,7 +53,7 @@ pub fn quorum_call_error<M: Method>(
 /// did not answer.
 ///
 /// ```
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// use gorums_runtime::errors::QuorumCallErrorKind;
 /// use gorums_runtime::{NodeId, testing};
 /// use register::register_gorums::methods::Read;

@@ -15,7 +15,7 @@ use crate::server::service::{Router, Servable};
 /// For slow links or other options, use [`Servers`].
 ///
 /// ```
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # use gorums_runtime::CallOptions;
 /// use gorums_runtime::{NodeId, testing};
 /// use register::register_gorums::{RegisterConfiguration, RegisterReplica, RegisterReplicaServer};

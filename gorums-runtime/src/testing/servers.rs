@@ -25,7 +25,7 @@ use crate::util::Mutex;
 /// per address do not apply.
 ///
 /// ```
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # use register::register_gorums::{RegisterReplica, RegisterReplicaServer};
 /// use std::time::Duration;
 ///

@@ -26,7 +26,7 @@ use crate::util::Mutex;
 /// time.
 ///
 /// ```
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// use gorums_runtime::{NodeId, testing};
 /// use register::register_gorums::{RegisterConfiguration, RegisterReplica, RegisterReplicaServer};
 ///

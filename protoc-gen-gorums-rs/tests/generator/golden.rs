@@ -56,14 +56,13 @@ fn packages_that_import_each_other() {
 
 /// The runtime's doctests need a copy of the code inside their own package.
 #[test]
-fn services_of_doctests() {
-    let folder = golden().join("../gorums-runtime/doctests");
-    let tour = golden().join("../tests/manual/tour/proto");
-    for (protos, file) in [(golden(), "register.rs"), (tour, "first_service.rs")] {
-        let parameter = parameters(&protos.join("register.proto"));
-        let files = generate(&protos, &["register.proto"], &parameter).expect("a good proto");
-        expect_file![folder.join(file)].assert_eq(&files["register.rs"]);
-    }
+fn service_of_doctests() {
+    let protos = golden().join("../tests/manual/tour/proto");
+    let parameter = parameters(&protos.join("register.proto"));
+    let files = generate(&protos, &["register.proto"], &parameter).expect("a good proto");
+
+    let copy = golden().join("../gorums-runtime/doctests/first_service.rs");
+    expect_file![copy].assert_eq(&files["register.rs"]);
 }
 
 #[test]

@@ -135,7 +135,7 @@ impl<M: Method> AggregateCall<M> {
     /// # use gorums_runtime::errors::QuorumCallError;
     /// # use gorums_runtime::quorum::Quorums;
     /// # use gorums_runtime::{AggregateCall, Method, NodeId};
-    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
     /// # async fn example<M: Method<Reply = register::State>>(call: AggregateCall<M>, two_thirds: Quorums<NodeId>) -> Result<(), QuorumCallError> {
     /// let call = call.matching(&two_thirds, |state| (state.timestamp, state.value.clone()));
     /// let equal = call.await?;

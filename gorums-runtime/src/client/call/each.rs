@@ -92,7 +92,7 @@ pub trait Each {
 /// each node, and then reads the state that the node has kept:
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # use register::{ReadRequest, State};
 /// # async fn example(
 /// #     register: register::register_gorums::RegisterConfiguration,

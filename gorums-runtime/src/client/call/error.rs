@@ -211,7 +211,7 @@ impl QuorumCallError {
     /// type.
     ///
     /// ```no_run
-    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
     /// # use register::{ReadRequest, State};
     /// # use register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
     /// # async fn example(register: RegisterConfiguration<impl RegisterQuorumSpec>) {

@@ -32,7 +32,7 @@ use crate::util::debug_fields;
 /// Use [`cancel_rest`](Self::cancel_rest) to cancel them instead.
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # use std::time::Duration;
 /// # use register::ReadRequest;
 /// # use register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};

@@ -80,20 +80,20 @@ impl<M: Method> NodeCall<M> {
     ///
     /// Over node streams, the node receives calls in the order in which they were started. One
     /// can fail while a later one arrives, so a follower must check the index of each pipelined log
-    /// entry. These writes need no such check, because each replaces the last:
+    /// entry. These commands need no such check, because none depends on another:
     ///
     /// ```no_run
-    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
-    /// # async fn example(replica: register::register_gorums::RegisterNode) -> Result<(), gorums_runtime::errors::NodeError> {
-    /// use register::State;
+    /// # mod log { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/log.rs")); }
+    /// # async fn example(leader: log::log_gorums::LogNode) -> Result<(), gorums_runtime::errors::NodeError> {
+    /// use log::Command;
     ///
-    /// let mut written = Vec::new();
-    /// for timestamp in 1..=3 {
-    ///     let state = State { value: "hello".into(), timestamp };
-    ///     written.push(replica.write_no_qc(state).start());
+    /// let mut proposed = Vec::new();
+    /// for key in ["a", "b", "c"] {
+    ///     let command = Command { text: format!("delete {key}") };
+    ///     proposed.push(leader.propose(command).start());
     /// }
-    /// for reply in written {
-    ///     println!("{}", reply.await?.new);
+    /// for position in proposed {
+    ///     println!("{}", position.await?.index);
     /// }
     /// # Ok(())
     /// # }
@@ -117,15 +117,15 @@ impl<M: Method> NodeCall<M> {
     /// to sending the request.
     ///
     /// ```no_run
-    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+    /// # mod log { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/guide/example/generated/log.rs")); }
     /// # async fn example(
-    /// #     replica: register::register_gorums::RegisterNode,
-    /// #     states: Vec<register::State>,
+    /// #     leader: log::log_gorums::LogNode,
+    /// #     commands: Vec<log::Command>,
     /// # ) -> Result<(), gorums_runtime::errors::NodeError> {
     /// use futures::stream::{FuturesOrdered, TryStreamExt};
     ///
-    /// let written = states.into_iter().map(|state| replica.write_no_qc(state).send());
-    /// let written: Vec<_> = written.collect::<FuturesOrdered<_>>().try_collect().await?;
+    /// let proposed = commands.into_iter().map(|command| leader.propose(command).send());
+    /// let positions: Vec<_> = proposed.collect::<FuturesOrdered<_>>().try_collect().await?;
     /// # Ok(())
     /// # }
     /// ```

@@ -23,7 +23,7 @@ use crate::util::MAX_TIMER;
 /// current as nodes come and go. A call keeps the nodes that it was created with.
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # async fn example(system: gorums_runtime::System) -> Result<(), gorums_runtime::errors::ManagerError> {
 /// use register::register_gorums::RegisterConfiguration;
 ///

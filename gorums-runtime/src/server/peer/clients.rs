@@ -23,7 +23,7 @@ use crate::wire::StreamMessage;
 /// a firewall. For example, a multicast to all clients notifies subscribers:
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), Box<dyn std::error::Error>> {
 /// use gorums_runtime::Server;
 /// use gorums_runtime::server::Clients;

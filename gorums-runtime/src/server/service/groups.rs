@@ -22,7 +22,7 @@ use crate::util::{RwLock, debug_fields};
 /// should call [`release`](Context::release).
 ///
 /// ```
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// use gorums_runtime::server::Groups;
 /// use gorums_runtime::{CallOptions, System};
 /// use register::register_gorums::{RegisterConfiguration, RegisterReplica, RegisterReplicaServer};

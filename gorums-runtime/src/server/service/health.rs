@@ -33,7 +33,7 @@ const MAX_REQUEST_BYTES: usize = 2 * 1024;
 /// that is not ready still handles calls**, so a replica must load its state before it starts.
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # async fn warm_caches() {}
 /// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), gorums_runtime::errors::ServerError> {
 /// use gorums_runtime::Server;

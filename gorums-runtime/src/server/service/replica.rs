@@ -45,7 +45,7 @@ pub trait Serve<T>: ServiceName {
 /// Generated code defines an alias of it for each service, such as `RegisterReplicaServer`.
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), Box<dyn std::error::Error>> {
 /// use register::register_gorums::RegisterReplicaServer;
 ///
@@ -138,7 +138,7 @@ impl<S> ReplicaServer<S> {
     /// has [released](crate::Context::release) it or the method is `concurrent`.
     ///
     /// ```
-    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+    /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
     /// # fn example(replica: impl register::register_gorums::RegisterReplica) {
     /// use std::time::Duration;
     ///

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 /// [`Server`](crate::Server) does this automatically.
 ///
 /// ```no_run
-/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/register.rs")); }
+/// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # async fn example(replica: impl register::register_gorums::RegisterReplica) -> Result<(), Box<dyn std::error::Error>> {
 /// use gorums_runtime::server::{Router, recommended_server};
 /// use register::register_gorums::RegisterReplicaServer;
