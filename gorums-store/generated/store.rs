@@ -58,6 +58,10 @@ pub struct Label {
     /// earlier incarnations.
     #[prost(uint64, tag = "8")]
     pub incarnation: u64,
+    /// The member that rejected this file in its first run, before any commit had completed, or 0. Earlier versions ignore this
+    /// field, and drop it when they start.
+    #[prost(uint32, tag = "9")]
+    pub rejected_by: u32,
 }
 
 #[allow(missing_docs)]

@@ -37,7 +37,7 @@ const LOST: &str = "3.redb is not the latest state of member 3";
 pub struct DurabilityChecks<'a> {
     /// The path of the executable.
     pub binary: &'a str,
-    /// A command that writes a value other than "hello again".
+    /// A command that writes its last word, as a value other than "hello again".
     pub write: &'a str,
     /// A command that prints that value.
     pub read: &'a str,
@@ -205,6 +205,45 @@ impl DurabilityChecks<'_> {
         Ok(members.restart(MEMBER_3)?)
     }
 
+    /// Checks that no quorum serves an empty state while one member after another loses its
+    /// volume, and a supervisor restarts those that exit.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn survives_a_rollout_without_volumes(&self) -> Outcome {
+        let dir = tempfile::tempdir()?;
+        let file = |id: u32| dir.path().join(format!("{id}.redb"));
+        let volume = |id: u32| dir.path().join(format!("volume-{id}"));
+        let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+        members.restart_all()?;
+        self.client(dir.path(), &members, self.write, "")?;
+
+        let rejected = [(1, MEMBER_1), (2, MEMBER_2)];
+        for (id, member) in rejected {
+            members.kill(member)?;
+            fs::rename(file(id), volume(id))?;
+            contains_all(&members.refusal(member)?, &["is not the latest state"])?;
+        }
+
+        // The last member has no witness, so it serves, but it must stay alone.
+        members.kill(MEMBER_3)?;
+        fs::rename(file(3), volume(3))?;
+        members.restart(MEMBER_3)?;
+        for (_, member) in rejected.repeat(2) {
+            let parts = ["file_rejected_before", "is not the latest state"];
+            contains_all(&members.refusal(member)?, &parts)?;
+        }
+
+        members.kill(MEMBER_3)?;
+        for id in 1..=3 {
+            fs::rename(volume(id), file(id))?;
+        }
+        members.restart_all()?;
+        let value = self.write.split_whitespace().last().ok_or("no value")?;
+        self.client(dir.path(), &members, self.read, value)
+    }
+
     /// Checks that a member that cannot write its file reports the I/O error, and starts once the
     /// cause is gone.
     ///
@@ -262,7 +301,7 @@ impl DurabilityChecks<'_> {
     }
 
     /// Checks that a member with a missing, outdated or damaged file is rejected while the others
-    /// keep serving. The message for lost state must contain `remedy`.
+    /// keep serving. Each message must contain `remedy`.
     ///
     /// # Errors
     ///
@@ -292,7 +331,7 @@ impl DurabilityChecks<'_> {
         fs::write(file("3.redb"), &fs::read(file("latest"))?[1..])?;
         contains_all(
             &members.refusal(MEMBER_3)?,
-            &["3.redb is damaged", "keep this member stopped"],
+            &["3.redb is damaged", "keep this member stopped", remedy],
         )?;
 
         self.client(dir.path(), &members, self.write, "")?;

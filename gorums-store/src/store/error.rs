@@ -28,14 +28,11 @@ pub enum StoreError {
     ///
     /// redb panics on some damage inside a file. `Store::open` then returns this error, but the
     /// panic's message is printed too.
-    #[error(
-        "{} is damaged: {reason}; its state is lost, so keep this member stopped, and replace it with one that has a new id",
-        path.display()
-    )]
+    #[error("{} is damaged: {reason}", path.display())]
     Damaged {
         /// The file's path.
         path: PathBuf,
-        /// A description of the damage.
+        /// A description of the damage, followed by the remedy with [`Owner::replacement`].
         reason: String,
     },
     /// The file has a later format than this version supports.
@@ -112,6 +109,16 @@ impl StoreError {
             path: path.to_owned(),
             reason,
         }
+    }
+
+    /// Adds the remedy to [`Damaged`](Self::Damaged). A field for the owner would break the
+    /// programs that match on that variant.
+    pub(super) fn with_remedy(mut self, owner: &Owner) -> Self {
+        if let Self::Damaged { reason, .. } = &mut self {
+            reason.push_str("; its state is lost, so keep this member stopped. Then ");
+            reason.push_str(owner.replacement);
+        }
+        self
     }
 }
 

@@ -35,6 +35,11 @@ fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> 
 }
 
 #[test]
+fn rollout_without_volumes_loses_no_write() -> Result<(), Box<dyn Error>> {
+    CHECKS.survives_a_rollout_without_volumes()
+}
+
+#[test]
 fn member_declared_new_is_accepted() -> Result<(), Box<dyn Error>> {
     CHECKS.accepts_a_member_declared_new()
 }

@@ -73,6 +73,9 @@ pub enum RestoreError {
     /// copy also has no record of member 2, it may come from a rejected start in an empty
     /// directory. `restore` therefore refuses it even with `--accept-outdated`. Copies made while
     /// all members are stopped are not outdated.
+    ///
+    /// A file that [remembers such a rejection](crate#lost-state) is refused even if the witness's
+    /// file is not among the copies.
     #[error(
         "{} is not a backup of member {member}: it has never met member {witness}, which has seen a later state; use \
          another copy, or leave this file out and pass --without {member}",

@@ -157,6 +157,14 @@ impl Backup {
         })
     }
 
+    fn not_a_backup(&self, witness: u32) -> RestoreError {
+        RestoreError::NotABackup {
+            path: self.path.clone(),
+            member: self.label.member,
+            witness,
+        }
+    }
+
     /// Rewrites the records that reject any of `others`.
     fn accept(self, others: &[Label]) -> Result<(), StoreError> {
         let mut label = self.label.clone();
@@ -191,6 +199,12 @@ fn validate(system: &str, copies: &[Backup]) -> Result<(), RestoreError> {
             path: copy.path.clone(),
             system: copy.label.system.clone(),
         });
+    }
+
+    for copy in copies {
+        if let Some(witness) = copy.label.mark() {
+            return Err(copy.not_a_backup(witness.0.get()));
+        }
     }
 
     for (index, first) in copies.iter().enumerate() {
@@ -260,11 +274,7 @@ fn conflict(first: &Label, second: &Label) -> Option<String> {
 /// a member that rejects it.
 fn require_history(copy: &Backup, witness: &Backup) -> Result<(), RestoreError> {
     if witness.label.rejects(&copy.label) && !copy.label.has_met(&witness.label) {
-        return Err(RestoreError::NotABackup {
-            path: copy.path.clone(),
-            member: copy.label.member,
-            witness: witness.label.member,
-        });
+        return Err(copy.not_a_backup(witness.label.member));
     }
     Ok(())
 }
