@@ -9,7 +9,7 @@ use clap::Subcommand;
 use futures::FutureExt;
 use gorums_runtime::errors::{ManagerError, ServerError, SystemError};
 use gorums_runtime::server::Router;
-use gorums_runtime::{Manager, NodeId, Server, System};
+use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, System};
 use gorums_store::{Disk, RestoreOptions, StoreError};
 use tokio::runtime::Runtime;
 
@@ -34,6 +34,9 @@ pub struct Program {
 
     #[command(subcommand)]
     mode: Option<Mode>,
+
+    #[arg(skip = ManagerBuilder::DEFAULT_MAX_MESSAGE_SIZE)]
+    max_message_size: usize,
 }
 
 #[derive(Debug, Subcommand)]
@@ -104,6 +107,12 @@ impl Program {
         Some(serve.peers.iter().map(|peer| peer.id.into()).collect())
     }
 
+    /// Sets the client's limit on the size of messages. The replicas' routers have their own.
+    pub fn max_message_size(mut self, bytes: usize) -> Self {
+        self.max_message_size = bytes;
+        self
+    }
+
     /// Runs the program, and returns its exit code.
     ///
     /// `replica` builds the services of each replica. `client` runs the prompt, given a manager of
@@ -147,7 +156,9 @@ impl Program {
         let runtime = Runtime::new().map_err(ProgramError::Runtime)?;
         let timeout = Duration::from_millis(self.timeout);
         let run_client = |peers: &[Peer], cluster: Option<String>| {
-            let mut manager = attentive(peer::manager(peers)).keep_connected();
+            let mut manager = attentive(peer::manager(peers))
+                .max_message_size(self.max_message_size)
+                .keep_connected();
             if let Some(name) = cluster {
                 manager = manager.cluster(name);
             }

@@ -14,12 +14,13 @@ use crate::sp_sn_store::SpSnStore;
 /// ```no_run
 /// use gorums_runtime::{CallOptions, Manager, NodeId};
 /// use reconfigurable::proto::{Algorithm, Blueprint};
-/// use reconfigurable::{Client, Network, Reconfigurable, Session};
+/// use reconfigurable::{Client, MAX_MESSAGE_BYTES, Network, Reconfigurable, Session};
 ///
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 /// let manager = (1..=5).fold(Manager::builder(), |manager, id| {
 ///     manager.node(NodeId::new(id), format!("10.0.0.{id}:4000"))
 /// });
+/// let manager = manager.max_message_size(MAX_MESSAGE_BYTES);
 /// let network = Network::new(manager.connect_lazy().await?, CallOptions::new());
 /// let session = Session::new(7, network, Blueprint::of([1, 2, 3]));
 /// let register = Client::new(Algorithm::SmartMerge, session);

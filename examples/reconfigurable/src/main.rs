@@ -6,10 +6,11 @@ mod prompt;
 use std::process::ExitCode;
 
 use clap::Parser;
+use gorums_runtime::server::Router;
 use harness::program::Program;
 use harness::serve::Protocol;
-use reconfigurable::Replica;
 use reconfigurable::proto::register_gorums::RegisterReplicaServer;
+use reconfigurable::{MAX_MESSAGE_BYTES, Replica};
 
 use prompt::Choice;
 
@@ -42,9 +43,13 @@ struct Args {
 
 fn main() -> ExitCode {
     let args = Args::parse();
-    args.program.run(
+    let router = |replica| {
+        Router::from(RegisterReplicaServer::new(replica)).max_message_size(MAX_MESSAGE_BYTES)
+    };
+
+    args.program.max_message_size(MAX_MESSAGE_BYTES).run(
         PROTOCOL,
-        |_, disk, _| Replica::new(disk).map(RegisterReplicaServer::new),
+        |_, disk, _| Replica::new(disk).map(router),
         |runtime, manager, timeout| {
             prompt::run(runtime, manager, timeout, args.algorithm, args.initial)
         },

@@ -9,7 +9,9 @@ use gorums_runtime::{CallOptions, Manager};
 use harness::omitted::ListCheck;
 use harness::prompt::{self, Answering, Called, CommandError, PromptError};
 use reconfigurable::proto::{Algorithm, Blueprint};
-use reconfigurable::{Client, Network, NetworkError, OperationError, Reconfigurable, Session};
+use reconfigurable::{
+    Client, MAX_VALUE_BYTES, Network, NetworkError, OperationError, Reconfigurable, Session,
+};
 use tokio::runtime::Runtime;
 
 use crate::compare::{self, CompareError};
@@ -79,6 +81,8 @@ enum Failure {
     Change(String),
     #[error("{0:?} is not a number")]
     Number(String),
+    #[error("the value has {0} bytes, but the maximum is {MAX_VALUE_BYTES}; write a shorter one")]
+    TooLong(usize),
     #[error(transparent)]
     Compare(#[from] CompareError),
     #[error(transparent)]
@@ -140,6 +144,9 @@ async fn answer(
             None => writeln!(out, "the register was never written")?,
         },
         ["write", value] => {
+            if value.len() > MAX_VALUE_BYTES {
+                return Err(Failure::TooLong(value.len()));
+            }
             register.write(value).await?;
             writeln!(out, "written")?;
         }

@@ -132,3 +132,29 @@ fn client_warns_of_an_omitted_initial_node() {
     assert!(errors.contains("--peers leaves out 1, which"), "{errors}");
     assert!(partial.status.success());
 }
+
+/// The default limit of a whole message, so a client with that limit stores no longer value.
+const MAX_VALUE_BYTES: usize = 4 * 1024 * 1024;
+
+#[test]
+fn longest_value_survives_a_change_with_each_algorithm() {
+    let value = "x".repeat(MAX_VALUE_BYTES);
+    let script = format!("write {value}\nchange +4 +5 -1\nread\nwrite short\nread\n");
+    let expected = format!("written\n[2, 3, 4, 5] without [1]\n{value}\nwritten\nshort\n");
+    for algorithm in ["rambo", "dynastore", "spsnstore", "smartmerge"] {
+        let arguments = ["--replicas=5", "--timeout=60000", "--algorithm", algorithm];
+        let output = run(RECONFIGURABLE, &arguments, &script).expect("it runs");
+        assert_eq!(text(&output.stderr), "", "{algorithm}");
+        assert!(text(&output.stdout) == expected, "{algorithm}");
+    }
+}
+
+#[test]
+fn write_refuses_a_value_that_leaves_no_room_for_blueprints() {
+    let value = "x".repeat(MAX_VALUE_BYTES + 1);
+    let script = format!("write short\nwrite {value}\nread\n");
+    let output = run(RECONFIGURABLE, &[], &script).expect("it runs");
+    let errors = text(&output.stderr);
+    assert!(errors.contains("the maximum is 4194304"), "{errors}");
+    assert_eq!(text(&output.stdout), "written\nshort\n");
+}
