@@ -6,5 +6,6 @@ mod connectivity;
 mod manager;
 mod node_errors;
 mod pool;
+mod stale_addresses;
 mod stale_nodes;
 mod watch;

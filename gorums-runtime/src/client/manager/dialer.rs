@@ -11,7 +11,7 @@ use crate::client::configuration::Configuration;
 use crate::client::node::{Node, Shared};
 use crate::client::node_state::NodeError;
 use crate::net::channel::{Channels, Endpoint};
-use crate::net::dial::{ConnectionOptions, Connector};
+use crate::net::dial::{ConnectionOptions, Connector, Resolver};
 use crate::observe::telemetry;
 use crate::rpc::status::never_sent;
 use crate::rpc::{Address, NodeAddress, NodeId, NodeSpec};
@@ -89,11 +89,17 @@ impl Dialer {
     }
 
     pub(super) fn new(
-        connection: ConnectionOptions,
+        mut connection: ConnectionOptions,
         mut shared: Shared,
         itself: Option<(NodeId, Connector)>,
     ) -> Self {
         let tasks = Tasks::new();
+        if connection.uses_stale_addresses {
+            let timeout = connection.connect_timeout;
+            connection
+                .resolver
+                .keep_last_answers(tasks.clone(), timeout);
+        }
 
         // A system ends its member's service itself, because it waits for the handlers.
         let is_member = itself.is_some();
@@ -114,6 +120,10 @@ impl Dialer {
             runtime_watch,
             tasks,
         }
+    }
+
+    pub(super) fn resolver(&self) -> &Resolver {
+        &self.connection.resolver
     }
 
     /// Parses the `address` of a new node.
@@ -259,8 +269,8 @@ impl Dialer {
 
     /// Resolves `address` for deriving a node id, preferring the first IPv4 result.
     async fn look_up(&self, address: &Address) -> io::Result<SocketAddr> {
-        let resolving = self.connection.resolver.resolve(address);
-        let resolved = tokio::time::timeout(self.connection.connect_timeout, resolving).await??;
+        let timeout = self.connection.connect_timeout;
+        let resolved = self.resolver().resolve_within(address, timeout).await?;
 
         let first_ipv4 = resolved.iter().find(|socket| socket.is_ipv4());
         let preferred = first_ipv4.or(resolved.first()).copied();

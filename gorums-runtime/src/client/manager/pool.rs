@@ -9,6 +9,7 @@ use super::error::ManagerError;
 use crate::client::configuration::Configuration;
 use crate::client::node::{Node, OneWayBacklog};
 use crate::client::node_state::REMOVED;
+use crate::net::dial::Resolver;
 use crate::rpc::{NodeAddress, NodeId};
 use crate::util::{Mutex, RwLock};
 
@@ -19,6 +20,7 @@ pub(super) struct Pool {
     /// The backlogs of removed nodes that may not have counted all their lost messages yet. Each
     /// removal drops the empty ones.
     closing: Arc<Mutex<Vec<OneWayBacklog>>>,
+    resolver: Resolver,
 }
 
 /// The effect of replacing a pool's nodes.
@@ -55,11 +57,12 @@ fn check_addition<'a>(
 }
 
 impl Pool {
-    pub(super) fn new(nodes: Configuration) -> Self {
+    pub(super) fn new(nodes: Configuration, resolver: Resolver) -> Self {
         nodes.nodes().for_each(Node::join);
         Self {
             nodes: Arc::new(RwLock::new(nodes)),
             closing: Arc::default(),
+            resolver,
         }
     }
 
@@ -72,7 +75,9 @@ impl Pool {
     /// succeeds.
     pub(super) fn add(&self, node: &Node) -> Result<(), ManagerError> {
         let mut nodes = self.nodes.write();
-        check_addition(nodes.nodes(), &node.info().address())?;
+        // The node's name may have been resolved for its id.
+        check_addition(nodes.nodes(), &node.info().address())
+            .inspect_err(|_| self.forget_unused_names(&nodes))?;
 
         node.join();
         *nodes = nodes.with([node.clone()]);
@@ -86,6 +91,7 @@ impl Pool {
         check_addition(others, &to.address)?;
 
         to.move_node(node);
+        self.forget_unused_names(&nodes);
         Ok(())
     }
 
@@ -110,6 +116,7 @@ impl Pool {
             let (node, _) = destination.apply(dialer);
             // This is a no-op if the node was already in the pool.
             *nodes = nodes.with([node.clone()]);
+            self.forget_unused_names(&nodes);
             return Ok(node);
         }
     }
@@ -167,6 +174,7 @@ impl Pool {
                 removed.push(node.id());
             }
         }
+        self.forget_unused_names(&nodes);
         Ok(NodeChanges { removed, changed })
     }
 
@@ -178,7 +186,14 @@ impl Pool {
         *nodes = Configuration::of_manager(rest.cloned().collect(), nodes.tasks().clone());
 
         self.close(&node);
+        self.forget_unused_names(&nodes);
         Ok(())
+    }
+
+    /// Drops the resolver's last answers for the names that none of `nodes` has.
+    fn forget_unused_names(&self, nodes: &Configuration) {
+        let addresses = nodes.nodes().map(|node| node.info().address());
+        self.resolver.retain_names(addresses);
     }
 
     /// Closes a node that has left the pool.

@@ -16,7 +16,7 @@ use tokio_stream::wrappers::WatchStream;
 use super::connector::Connector;
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
-use super::resolver::Resolver;
+use super::resolver::{NO_ANSWER, Resolver};
 use crate::net::flow::{Filter, Http2Io};
 use crate::net::io::PingSettings;
 use crate::net::tls::TlsError;
@@ -67,8 +67,9 @@ struct LastAddress {
 struct Stage(AtomicU8);
 
 impl Stage {
-    const TLS: u8 = 1;
-    const HTTP2: u8 = 2;
+    const TCP: u8 = 1;
+    const TLS: u8 = 2;
+    const HTTP2: u8 = 3;
 
     fn reach(&self, stage: u8) {
         self.0.fetch_max(stage, Ordering::Relaxed);
@@ -83,7 +84,11 @@ impl Stage {
                 let why = format!("{} {timeout:?}", TlsError::NO_RESPONSE);
                 io::Error::new(timed_out, TlsError::Handshake { why })
             }
-            _ => io::Error::new(timed_out, format!("not connected within {timeout:?}")),
+            Self::TCP => io::Error::new(timed_out, format!("not connected within {timeout:?}")),
+            _ => {
+                let message = format!("not connected within {timeout:?}: {NO_ANSWER}");
+                io::Error::new(timed_out, message)
+            }
         }
     }
 }
@@ -143,8 +148,8 @@ impl Dial {
 
     /// Resolves the node's name, within the connect timeout.
     pub(super) async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
-        let resolving = self.resolver.resolve(&self.node.address);
-        let addresses = tokio::time::timeout(self.timeout, resolving).await??;
+        let address = &self.node.address;
+        let addresses = self.resolver.resolve_within(address, self.timeout).await?;
         self.resolved.send_replace(addresses.clone());
         Ok(addresses)
     }
@@ -152,6 +157,8 @@ impl Dial {
     /// Races the node's addresses, and starts over if a later lookup has none of them.
     async fn follow(&self, opening: &[u8], stage: &Stage) -> io::Result<Established> {
         let mut addresses = self.resolver.resolve(&self.node.address).await?;
+        stage.reach(Stage::TCP);
+
         loop {
             let mut moves = WatchStream::from_changes(self.resolved.subscribe())
                 .filter(|new| ready(!new.iter().any(|address| addresses.contains(address))));

@@ -3,6 +3,7 @@
 mod backoff;
 mod connector;
 mod dialer;
+mod last_answers;
 mod opening;
 mod options;
 mod preface;

@@ -1,29 +1,45 @@
 //! Name resolution.
 
+use std::collections::HashSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
 use tokio::net::lookup_host;
 
-use crate::rpc::Address;
-use crate::util::{Panicked, catch_panic_async, debug_fields};
+use super::last_answers::{LastAnswers, Lookup};
+use crate::rpc::{Address, NodeAddress};
+use crate::util::{Panicked, Tasks, catch_panic_async, debug_fields};
 
-type Resolve = dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> + Send + Sync;
+type LookUp = dyn Fn(String) -> Lookup + Send + Sync;
+
+/// The cause of a timeout during a lookup.
+pub(super) const NO_ANSWER: &str = "no answer from DNS";
 
 /// The address passed to connectors that do not use one.
 const PLACEHOLDER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// A function that resolves host names: the system's by default, or supplied by the user.
 #[derive(Clone)]
-pub(crate) struct Resolver(Arc<Resolve>);
+pub(crate) struct Resolver {
+    look_up: Arc<LookUp>,
+    /// Set if the manager uses stale addresses.
+    last_answers: Option<LastAnswers>,
+}
 
 impl Resolver {
+    fn from_fn(look_up: impl Fn(String) -> Lookup + Send + Sync + 'static) -> Self {
+        Self {
+            look_up: Arc::new(look_up),
+            last_answers: None,
+        }
+    }
+
     /// Returns the operating system's resolver.
     pub(crate) fn system() -> Self {
-        Self(Arc::new(|name| {
+        Self::from_fn(|name| {
             async move {
                 // `getaddrinfo` expects a scoped IPv6 address without brackets.
                 Ok(match split_bracketed(&name) {
@@ -32,14 +48,12 @@ impl Resolver {
                 })
             }
             .boxed()
-        }))
+        })
     }
 
     /// Returns a resolver for connectors that ignore the address.
     pub(crate) fn placeholder() -> Self {
-        Self(Arc::new(|_| {
-            std::future::ready(Ok(vec![PLACEHOLDER])).boxed()
-        }))
+        Self::from_fn(|_| std::future::ready(Ok(vec![PLACEHOLDER])).boxed())
     }
 
     /// Wraps the user's `resolve` function. A panic in it fails the attempt.
@@ -49,7 +63,7 @@ impl Resolver {
         Fut: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
     {
         let resolve = Arc::new(resolve);
-        Self(Arc::new(move |name: String| {
+        Self::from_fn(move |name: String| {
             let resolve = Arc::clone(&resolve);
             let resolving = catch_panic_async({
                 let name = name.clone();
@@ -62,11 +76,43 @@ impl Resolver {
                 })
             }
             .boxed()
-        }))
+        })
+    }
+
+    /// Falls back to each name's last answer from now on. Slow lookups continue in `tasks`.
+    pub(crate) fn keep_last_answers(&mut self, tasks: Tasks, connect_timeout: Duration) {
+        self.last_answers = Some(LastAnswers::new(tasks, connect_timeout));
+    }
+
+    /// Forgets the last answers for all names but those of `nodes`.
+    pub(crate) fn retain_names(&self, nodes: impl Iterator<Item = Arc<NodeAddress>>) {
+        let Some(last_answers) = &self.last_answers else {
+            return;
+        };
+
+        let names = nodes.filter_map(|node| match &node.address {
+            Address::Name { name, .. } => Some(name.clone()),
+            _ => None,
+        });
+        let names: HashSet<String> = names.collect();
+        last_answers.retain(|name| names.contains(name));
+    }
+
+    /// Like [`resolve`](Self::resolve), but fails after `timeout`.
+    pub(crate) async fn resolve_within(
+        &self,
+        address: &Address,
+        timeout: Duration,
+    ) -> io::Result<Vec<SocketAddr>> {
+        let resolved = tokio::time::timeout(timeout, self.resolve(address)).await;
+        resolved.unwrap_or_else(|_| {
+            let message = format!("{NO_ANSWER} within {timeout:?}");
+            Err(io::Error::new(io::ErrorKind::TimedOut, message))
+        })
     }
 
     /// Resolves `address` to at least one IP address, in order of preference.
-    pub(crate) async fn resolve(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
+    pub(super) async fn resolve(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
         let name = match address {
             Address::Socket(socket) => return Ok(vec![*socket]),
             Address::Name { name, .. } => name,
@@ -78,7 +124,13 @@ impl Resolver {
             Address::Unix(_) => return Ok(vec![PLACEHOLDER]),
         };
 
-        let resolved = (self.0)(name.clone()).await.map_err(|error| {
+        let lookup = (self.look_up)(name.clone());
+        let answer = match &self.last_answers {
+            Some(last_answers) => last_answers.resolve(name, lookup).await,
+            None => lookup.await,
+        };
+
+        let resolved = answer.map_err(|error| {
             io::Error::new(error.kind(), format!("cannot resolve {name}: {error}"))
         })?;
         if resolved.is_empty() {

@@ -298,6 +298,9 @@ impl Setup<'_> {
                     world.network().connect(host, address, mode, gate)
                 }
             });
+        if self.world.has(Feature::StaleAddresses) {
+            builder = builder.use_stale_addresses();
+        }
         if self.world.has(Feature::SmallWindows) {
             builder = builder.window_size(self.limit(16) << 16);
         }

@@ -143,6 +143,8 @@ features! {
     StartedRest: 50,
     /// With `Matching`, a quorum function looks for the agreement.
     FoundAgreement: 50,
+    /// Managers keep the last answers of DNS, so their lookups run in background tasks.
+    StaleAddresses: 30,
 }
 
 impl Feature {
