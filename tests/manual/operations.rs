@@ -46,7 +46,12 @@ fn words(query: &str) -> BTreeSet<&str> {
 }
 
 /// Built-in identifiers of PromQL and Grafana.
-const BUILT_INS: [&str; 2] = ["histogram_quantile", "$__rate_interval"];
+const BUILT_INS: [&str; 4] = [
+    "histogram_quantile",
+    "max_over_time",
+    "min_over_time",
+    "$__rate_interval",
+];
 
 /// Checks that each word of the queries is a series or a label, and returns the metrics that they
 /// name.

@@ -1,0 +1,137 @@
+//! Ordinary operation, in which no alert may fire.
+
+use futures::FutureExt;
+use futures::future::join_all;
+use gorums_runtime::{CallOptions, Transport};
+use tests::numbered::Request;
+use tests::{MS, SECOND};
+use tokio::time::sleep;
+use tonic::Code;
+
+use crate::site::{Behavior, ONE, Setup, Site, THREE, TWO};
+use crate::{MINUTE, ONSET, assert_alerts};
+
+/// Restarts each member after an outage of 20 s, which some scrapes see at either interval.
+async fn restart_all(site: &Site) {
+    sleep(ONSET - 10 * SECOND).await;
+    for id in site.systems.ids() {
+        site.systems.stop(id).await.expect("a clean stop");
+        site.kill(id);
+        sleep(20 * SECOND).await;
+
+        site.systems.start(id).await.expect("a start");
+        sleep(40 * SECOND).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn rolling_restart() {
+    let site = Site::new().await;
+    site.call_majority();
+    assert_alerts(&site, restart_all(&site), &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rolling_restart_over_plain_grpc() {
+    let setup = Setup {
+        client: |client| client.transport(Transport::Grpc),
+        ..Setup::default()
+    };
+    let site = Site::with(setup).await;
+    site.call_majority();
+    assert_alerts(&site, restart_all(&site), &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rolling_restart_beside_an_idle_client() {
+    let site = Site::new().await;
+    let call = site.replicas.aggregate(Request::default());
+    call.all().await.expect("all are up");
+    assert_alerts(&site, restart_all(&site), &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn election() {
+    let site = Site::new().await;
+    site.call_majority();
+    site.call_leader(ONE);
+
+    let script = async {
+        sleep(ONSET - 5 * SECOND).await;
+        for behavior in [Behavior::Fail(Code::Unavailable), Behavior::Answer] {
+            for id in [ONE, TWO, THREE] {
+                site.set(id, behavior);
+            }
+            sleep(10 * SECOND).await;
+        }
+    };
+    assert_alerts(&site, script, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pipeline() {
+    let site = Site::new().await;
+    site.set(ONE, Behavior::AnswerAfter(500 * MS));
+
+    // The number of waiting requests jumps, once it has been steady for longer than a rule's range.
+    let leader = site.node(ONE).with_options(CallOptions::new());
+    let callers = (0..128).map(async |caller| {
+        if caller >= 8 {
+            sleep(5 * MINUTE).await;
+        }
+        loop {
+            leader.call(Request::default()).await.expect("a reply");
+        }
+    });
+    let script = join_all(callers).map(drop);
+    assert_alerts(&site, script, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn far_replica() {
+    let site = Site::new().await;
+    site.link(THREE).set_delay(300 * MS);
+    site.call_majority();
+    assert_alerts(&site, async {}, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rare_errors() {
+    let site = Site::new().await;
+    site.call_majority();
+
+    // At any time, each replica fails with a probability of 2 %.
+    let script = async {
+        let mut rng = fastrand::Rng::with_seed(1);
+        loop {
+            for id in [ONE, TWO, THREE] {
+                let behavior = match rng.u8(..50) {
+                    0 => Behavior::Fail(Code::Internal),
+                    _ => Behavior::Answer,
+                };
+                site.set(id, behavior);
+            }
+            sleep(2 * SECOND).await;
+        }
+    };
+    assert_alerts(&site, script, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_connection_age() {
+    let setup = Setup {
+        server: |server| server.max_connection_age(MINUTE / 2),
+        ..Setup::default()
+    };
+    let site = Site::with(setup).await;
+    site.call_majority();
+    assert_alerts(&site, async {}, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn reads_of_missing_keys_at_one_node() {
+    let site = Site::new().await;
+    site.set(ONE, Behavior::Fail(Code::NotFound));
+    site.call_leader(ONE);
+    assert_alerts(&site, async {}, &[]).await;
+}
