@@ -17,7 +17,8 @@ use prompt::Choice;
 const PROTOCOL: Protocol = Protocol {
     name: "reconfigurable",
     has_founders: false,
-    replacement: "start a node with a new id, and replace this node with the command `change +NEW -OLD`",
+    replacement: "start a node with a new id, add it to every client's --peers list, and replace this node with the \
+                  command `change +NEW -OLD`",
 };
 
 /// An atomic register with online reconfiguration: RAMBO, DynaStore, SpSnStore and SmartMerge.

@@ -287,6 +287,8 @@ impl Server {
 
     /// Makes clients move to a new connection after `age`, so that names are resolved and
     /// certificates are verified again. By default, and with zero, connections do not age.
+    /// Clients with host names then depend on DNS, unless they
+    /// [`use_stale_addresses`](crate::ManagerBuilder::use_stale_addresses).
     ///
     /// A client has the [`grace`](Self::grace) period to move. Calls and reply streams that have
     /// started keep its old connection open until they end. Leave room for such connections in
