@@ -1,7 +1,7 @@
 //! Ordinary operation, in which no alert may fire.
 
 use futures::FutureExt;
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use gorums_runtime::{CallOptions, Transport};
 use tests::numbered::Request;
 use tests::{MS, SECOND};
@@ -134,4 +134,39 @@ async fn reads_of_missing_keys_at_one_node() {
     site.set(ONE, Behavior::Fail(Code::NotFound));
     site.call_leader(ONE);
     assert_alerts(&site, async {}, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rare_failures_of_whole_calls() {
+    let site = Site::new().await;
+    site.call_leader(ONE);
+
+    // One of 60 calls times out.
+    let script = async {
+        loop {
+            sleep(2 * MINUTE - 3 * SECOND).await;
+            site.set(ONE, Behavior::MissTimeout);
+            sleep(2 * SECOND).await;
+            site.set(ONE, Behavior::Answer);
+            sleep(SECOND).await;
+        }
+    };
+    assert_alerts(&site, script, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rolling_restart_beside_a_batch_client() {
+    let site = Site::new().await;
+
+    // The batch meets the first member's outage, and the client then stays disconnected.
+    let batch = async {
+        sleep(ONSET - 9 * SECOND).await;
+        for _ in 0..18 {
+            let call = site.replicas.aggregate(Request::default());
+            call.majority().await.expect("two are up");
+            sleep(SECOND).await;
+        }
+    };
+    let script = join(restart_all(&site), batch).map(drop);
+    assert_alerts(&site, script, &[]).await;
 }
