@@ -30,8 +30,8 @@ fn main() -> ExitCode {
     let protocol = Protocol {
         name: "raft",
         has_founders: !join,
-        replacement: "start a server with a new id and --join, add it to every client's --peers list, and use the \
-                      `members` command to replace this server with it",
+        replacement: "start a server with a new id and --join, add it to every client's --peers list, use the \
+                      `members` command to replace this server with it, and restart the other servers with the new list",
     };
 
     let listed = program.listed_ids();

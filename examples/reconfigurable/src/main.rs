@@ -17,8 +17,8 @@ use prompt::Choice;
 const PROTOCOL: Protocol = Protocol {
     name: "reconfigurable",
     has_founders: false,
-    replacement: "start a node with a new id, add it to every client's --peers list, and replace this node with the \
-                  command `change +NEW -OLD`",
+    replacement: "start a node with a new id, add it to every client's --peers list, replace this node with the \
+                  command `change +NEW -OLD`, and restart the other nodes with the new list",
 };
 
 /// An atomic register with online reconfiguration: RAMBO, DynaStore, SpSnStore and SmartMerge.

@@ -56,8 +56,8 @@ impl Store {
             emit!(
                 warn,
                 name: "rejection_not_recorded",
-                "the disk has failed or is slow, so {path} may not remember that it was rejected; keep this member \
-                 stopped, because a restart could serve an empty state"
+                "rejection_not_recorded: the disk has failed or is slow, so {path} may not remember that it was \
+                 rejected; keep this member stopped, because a restart could serve an empty state"
             );
         }
     }
@@ -72,5 +72,57 @@ impl Store {
         self.0.is_new.store(false, Ordering::Relaxed);
         self.0.file.writer().release();
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use gorums_runtime::NodeId;
+    use redb::Database;
+    use tracing_subscriber::filter::filter_fn;
+    use tracing_subscriber::layer::SubscriberExt;
+
+    use super::*;
+    use crate::Owner;
+    use crate::store::test_disk::TestDisk;
+    use crate::store::{File, Label, Witness};
+
+    #[tokio::test(start_paused = true)]
+    async fn stalled_disk_causes_a_warning_and_is_marked_later() {
+        let (log, log_path) = tempfile::NamedTempFile::new().unwrap().into_parts();
+        let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(log));
+        // Log queries rely on this name.
+        let name = filter_fn(|event| event.name() == "rejection_not_recorded");
+        let _logging = tracing::subscriber::set_default(subscriber.finish().with(name));
+
+        let disk = TestDisk::default();
+        let database = Database::builder().create_with_backend(disk.clone());
+        drop(database.unwrap());
+        let path = Path::new("1.redb");
+        let (file, _) = File::verify(path, disk.clone()).unwrap();
+        let owner = Owner {
+            system: "map",
+            member: 1,
+            founders: Vec::new(),
+            replacement: "replace it",
+        };
+        let store = Store::new(path.into(), owner.clone(), file, Label::new(&owner));
+        store.start().unwrap();
+
+        let stall = disk.stall().await;
+        let witness = Witness(NodeId::new(2));
+        store.mark_if_new(&store.lost(witness)).await;
+        drop(stall);
+        let logged = fs::read_to_string(&log_path).unwrap();
+        assert!(logged.contains("keep this member stopped"), "{logged}");
+
+        drop(store);
+        let (_, encoded) = File::verify(path, disk).unwrap();
+        let label = Label::parse(&encoded.unwrap(), path).unwrap();
+        assert_eq!(label.mark(), Some(witness));
     }
 }
