@@ -170,3 +170,24 @@ async fn rolling_restart_beside_a_batch_client() {
     let script = join(restart_all(&site), batch).map(drop);
     assert_alerts(&site, script, &[]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn rolling_restart_beside_a_client_that_follows_the_leader() {
+    let site = Site::new().await;
+
+    // The client retries at each stopped leader, and then never calls that member again.
+    let follow = async {
+        for leader in [ONE, TWO] {
+            let leader = site.node(leader);
+            while leader.call(Request::default()).await.is_ok() {
+                sleep(SECOND).await;
+            }
+            for _ in 0..50 {
+                _ = leader.call(Request::default()).await;
+                sleep(100 * MS).await;
+            }
+        }
+    };
+    let script = join(restart_all(&site), follow).map(drop);
+    assert_alerts(&site, script, &[]).await;
+}
