@@ -20,7 +20,8 @@ struct Args {
     #[command(flatten)]
     program: Program,
 
-    /// With serve: wait to be added to an existing cluster by the `members` command
+    /// With serve: if the directory is empty, wait to be added to an existing cluster by the
+    /// `members` command; give it to all servers once the members have changed
     #[arg(long, global = true)]
     join: bool,
 }
@@ -31,7 +32,8 @@ fn main() -> ExitCode {
         name: "raft",
         has_founders: !join,
         replacement: "start a server with a new id and --join, add it to every client's --peers list, use the \
-                      `members` command to replace this server with it, and restart the other servers with the new list",
+                      `members` command to replace this server with it, and restart the other servers with the new \
+                      list and --join",
     };
 
     let listed = program.listed_ids();

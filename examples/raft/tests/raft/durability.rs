@@ -2,11 +2,13 @@
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
+use gorums_faults::processes::Process;
 use harness::durability::{self, DurabilityChecks};
 use harness::peer;
 use harness::processes::Processes;
-use harness::run::run;
+use harness::run::{run, run_in};
 
 const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     binary: env!("CARGO_BIN_EXE_raft"),
@@ -109,6 +111,53 @@ fn initial_members_are_unaffected_by_later_peer_lists() -> Result<(), Box<dyn Er
     let read = client(&three, "get k\n")?;
     let expected = if is_acknowledged { "b\n" } else { "a\n" };
     assert_eq!(std::str::from_utf8(&read.stdout)?, expected);
+    Ok(())
+}
+
+/// Replaces server 3 as the README says, and then gives one server after another a wrong directory.
+#[test]
+fn rollout_after_a_replacement_loses_no_write() -> Result<(), Box<dyn Error>> {
+    const OLD: &str = "1=unix:1.sock,2=unix:2.sock,3=unix:3.sock";
+    const NEW: &str = "1=unix:1.sock,2=unix:2.sock,4=unix:4.sock";
+
+    let root = tempfile::tempdir()?;
+    let start = |id: u32, arguments: &[&str]| {
+        let mut command = Command::new(CHECKS.binary);
+        command.current_dir(&root).arg("serve");
+        command.args(["--id", &id.to_string()]).args(arguments);
+
+        let mut server = Process::new(command);
+        server.start().map(|_| server)
+    };
+    let found = |id| start(id, &["--peers", OLD, "--dir", "right"]);
+    let join = |id, dir| start(id, &["--peers", NEW, "--dir", dir, "--join"]);
+    let client = |script| {
+        let arguments = ["client", "--peers", NEW, "--timeout", "10000"];
+        let output = run_in(root.path(), CHECKS.binary, &arguments, script)?;
+        assert!(output.status.success(), "{output:?}");
+        Ok::<_, Box<dyn Error>>(String::from_utf8(output.stdout)?)
+    };
+
+    let founders = [found(1)?, found(2)?];
+    let fourth = join(4, "right")?;
+    client("put k saved\nmembers 1 2 4=unix:4.sock\n")?;
+    drop(founders);
+    let first = join(1, "right")?;
+    let second = join(2, "right")?;
+
+    for (id, server) in [(4, fourth), (1, first)] {
+        drop(server);
+        assert!(join(id, "wrong").is_err(), "server {id} serves");
+    }
+    drop(second);
+    let without_witness = join(2, "wrong")?;
+    for id in [4, 1] {
+        assert!(join(id, "wrong").is_err(), "server {id} serves");
+    }
+
+    drop(without_witness);
+    let _servers = [join(1, "right")?, join(2, "right")?, join(4, "right")?];
+    assert_eq!(client("get k\n")?, "saved\n");
     Ok(())
 }
 
