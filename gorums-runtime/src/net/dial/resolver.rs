@@ -13,7 +13,7 @@ use super::last_answers::{LastAnswers, Lookup};
 use crate::rpc::{Address, NodeAddress};
 use crate::util::{Panicked, Tasks, catch_panic_async, debug_fields};
 
-type LookUp = dyn Fn(String) -> Lookup + Send + Sync;
+type Resolve = dyn Fn(String) -> Lookup + Send + Sync;
 
 /// The cause of a timeout during a lookup.
 pub(super) const NO_ANSWER: &str = "no answer from DNS";
@@ -24,7 +24,7 @@ const PLACEHOLDER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED
 /// A function that resolves host names: the system's by default, or supplied by the user.
 #[derive(Clone)]
 pub(crate) struct Resolver {
-    look_up: Arc<LookUp>,
+    look_up: Arc<Resolve>,
     /// Set if the manager uses stale addresses.
     last_answers: Option<LastAnswers>,
 }
