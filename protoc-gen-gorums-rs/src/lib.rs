@@ -36,6 +36,7 @@ mod parameters;
 mod plugin;
 mod problem;
 mod problems;
+mod runtime_version;
 #[cfg(test)]
 mod testing;
 

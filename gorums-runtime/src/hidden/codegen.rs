@@ -11,6 +11,10 @@ pub use crate::client::call::{
 };
 pub use crate::server::service::{Handlers, Serve};
 
+/// A marker that generated code refers to, so that the compile error with an older runtime names
+/// the required version. Keep it when a later marker is added, because checked-in code uses it.
+pub const NEEDS_GORUMS_RUNTIME_0_1_1_OR_LATER: () = ();
+
 /// The body of a function that a mock does not implement.
 ///
 /// # Panics

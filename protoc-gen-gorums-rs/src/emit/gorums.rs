@@ -6,8 +6,8 @@ use syn::ItemMod;
 
 use super::service_code::{MethodCode, ServiceCode};
 use super::{calls_trait, configuration, doc, lints, methods, node, quorum_spec, replica};
-use crate::names;
 use crate::parameters::Parameters;
+use crate::{names, runtime_version};
 
 /// Names taken by the configuration type's own functions and by prelude traits.
 const CONFIGURATION_FUNCTIONS: [&str; 10] = [
@@ -117,12 +117,15 @@ pub(crate) fn module(
         .then(|| replica::replica(service, &names));
     let methods = methods::methods(service, &names);
 
+    let version_marker = runtime_version::marker();
     let deprecated = service.service.deprecated.then(|| quote!(#[deprecated]));
     syn::parse2(quote! {
         #doc
         #deprecated
         pub mod #module {
             #![allow(#(#lints),*)]
+
+            const _: () = gorums_runtime::codegen::#version_marker;
 
             #quorum_spec
             #configuration

@@ -2,6 +2,8 @@
 
 use super::rustc::compile;
 
+const TROUBLESHOOTING: &str = include_str!("../../../docs/troubleshooting.md");
+
 const CALLER: &str = "
     use tests::golden::aggregates::aggregates_gorums::AggregatesConfiguration;
     use tests::gorums_runtime::calls::EachCall;
@@ -155,8 +157,31 @@ fn grace_infers_the_result_of_a_closure() {
 }
 
 #[test]
+fn code_for_a_newer_runtime_fails_with_the_required_version() {
+    let error = |version| {
+        format!(
+            "error[E0425]: cannot find value `NEEDS_GORUMS_RUNTIME_{version}_OR_LATER` in module `gorums_runtime::codegen`"
+        )
+    };
+    assert!(TROUBLESHOOTING.contains(&error("0_1_1")));
+
+    // A newer generator also implements methods that this runtime's traits lack.
+    let code = include_str!("../../../golden/register.rs")
+        .replace("_RUNTIME_0_1_1_", "_RUNTIME_99_0_0_")
+        .replace("fn observes_progress(", "fn later_method(");
+    let code = format!(
+        "extern crate self as gorums_runtime; pub use tests::gorums_runtime::*; mod generated {{ {code} }}"
+    );
+
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let output = compile(directory.path(), &["--emit=metadata"], &code);
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert!(printed.contains(&error("99_0_0")), "{printed}");
+    assert!(printed.contains("is not a member of trait"), "{printed}");
+}
+
+#[test]
 fn troubleshooting_page_quotes_the_compiler() {
-    let page = include_str!("../../../docs/troubleshooting.md");
     let replica = "{
         use tests::golden::relab_import::{Reply, Request, relab_gorums::RelabReplica};
         use tests::gorums_runtime::{Context, tonic};
@@ -189,6 +214,6 @@ fn troubleshooting_page_quotes_the_compiler() {
         ),
     ] {
         assert_says(wrong, right, &[quote]);
-        assert!(page.contains(quote), "{quote}");
+        assert!(TROUBLESHOOTING.contains(quote), "{quote}");
     }
 }

@@ -48,6 +48,7 @@ pub struct WatchResponse {
 /// A register that replicas keep together.
 pub mod register_service_gorums {
     #![allow(dead_code)]
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_1_1_OR_LATER;
 
     /// The quorum functions of the `register.v1.RegisterService` service.
     ///

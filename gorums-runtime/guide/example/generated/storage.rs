@@ -64,6 +64,7 @@ pub struct Batch {
 /// Quorum calls and single-node calls for the `storage.Storage` service.
 pub mod storage_gorums {
     #![allow(dead_code)]
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_1_1_OR_LATER;
 
     /// The quorum functions of the `storage.Storage` service.
     ///
@@ -1586,6 +1587,7 @@ pub mod storage_client {
 /// For a store whose nodes have different keys.
 pub mod batches_gorums {
     #![allow(dead_code)]
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_1_1_OR_LATER;
 
     /// A client that calls the `storage.Batches` service on a set of nodes.
     #[derive(Clone, Debug)]
