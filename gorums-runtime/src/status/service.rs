@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 use tonic::{Code, Status};
 
 use super::problem::Problems;
-use super::snapshot::{NodeState, NodeStatus, Snapshot, age, printable};
+use super::snapshot::{NodeState, NodeStatus, RUNTIME_VERSION, Snapshot, age, printable};
 use crate::client::call::{NodeCall, NodeCaller};
 use crate::client::manager::Manager;
 use crate::client::node::Node;
@@ -49,6 +49,8 @@ struct Reply {
     nodes: Vec<NodeMessage>,
     #[prost(string, repeated, tag = "3")]
     problems: Vec<String>,
+    #[prost(string, tag = "4")]
+    runtime_version: String,
 }
 
 #[derive(Clone, prost::Message)]
@@ -99,6 +101,7 @@ impl Member {
             member: self.id.get(),
             nodes: nodes.map(NodeMessage::from).collect(),
             problems: problems.take(MAX_PROBLEMS).collect(),
+            runtime_version: RUNTIME_VERSION.to_owned(),
         })
     }
 }
@@ -133,6 +136,7 @@ pub(super) async fn ask(node: &Node, timeout: Duration) -> Result<Snapshot, Node
         member,
         nodes,
         problems,
+        runtime_version,
     } = call.with_timeout(timeout).await?;
 
     if nodes.len() > MAX_NODES {
@@ -147,6 +151,7 @@ pub(super) async fn ask(node: &Node, timeout: Duration) -> Result<Snapshot, Node
         member: Some(NodeId::new(member)),
         nodes: nodes.into_iter().map(NodeStatus::from).collect(),
         problems: problems.into_iter().take(MAX_PROBLEMS).collect(),
+        runtime_version: Some(runtime_version).filter(|version| !version.is_empty()),
     })
 }
 
