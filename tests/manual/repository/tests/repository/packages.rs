@@ -61,3 +61,21 @@ fn documented_msrv_matches_the_manifests() {
     let contributing = format!("You need Rust {version} or later");
     assert!(read("CONTRIBUTING.md").contains(&contributing));
 }
+
+#[test]
+fn requirements_lock_file_and_changelog_have_the_current_version() {
+    let version = env!("CARGO_PKG_VERSION");
+
+    // With an older requirement, a published crate could resolve to an older sibling.
+    let workspace = read("Cargo.toml");
+    for package in PUBLISHED {
+        let requirement = format!("\n{package} = {{ path = \"{package}\", version = \"{version}\"");
+        assert!(workspace.contains(&requirement), "{package}");
+    }
+
+    let locked = format!("name = \"gorums-runtime\"\nversion = \"{version}\"\n");
+    assert!(read("fuzz/libfuzzer/Cargo.lock").contains(&locked));
+
+    let heading = format!("\n## {version}\n");
+    assert!(read("CHANGELOG.md").contains(&heading));
+}
