@@ -9,6 +9,7 @@ use gorums_runtime::errors::{NodeError, NodeErrors};
 use tokio::task::unconstrained;
 
 pub mod authority;
+mod cases;
 pub mod closure_replica;
 pub mod courier;
 pub mod disk_replica;
@@ -18,6 +19,7 @@ pub mod generated;
 pub mod golden;
 pub mod guard;
 pub mod member;
+pub mod mixed_caller;
 pub mod network;
 pub mod numbered_replica;
 pub mod raw_service;
@@ -31,6 +33,7 @@ pub mod transfer;
 pub mod waiting;
 pub mod wire;
 
+pub use cases::sample;
 pub use generated::numbered;
 pub use golden::{register, streaming};
 /// The runtime build that the tests link against, for tests that invoke the compiler.

@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use gorums_runtime::Server;
 use gorums_runtime::server::StreamLimits;
 use gorums_runtime::testing::Link;
-use tests::{MS, SECOND, soon};
+use tests::{MS, SECOND, sample, soon};
 use tokio::runtime::Builder;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -289,6 +289,7 @@ fn check_table(method: Method) {
     }
     cells.retain(|cell| cell.exists());
 
+    let cells = Vec::from_iter(sample(cells, 11));
     let failed = cells.iter().filter(|cell| !cell.passes()).count();
     assert!(failed == 0, "{failed} of {} cells failed", cells.len());
 }

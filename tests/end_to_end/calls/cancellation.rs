@@ -191,27 +191,3 @@ async fn straggler_limit_of_zero_cancels_immediately() {
     })
     .await;
 }
-
-#[tokio::test(start_paused = true)]
-async fn cancellation_works_beyond_the_server_concurrency_limit() {
-    on_both(async |transport| {
-        const CALLS: usize = 10_000;
-        let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(Gate::closed())]);
-        let register = cluster.register(1, Count(1)).await;
-        let mut calls: Vec<_> = (0..CALLS)
-            .map(|_| register.read(ReadRequest {}).into_future())
-            .collect();
-        for call in &mut calls {
-            assert!(poll!(call).is_pending());
-        }
-        settle().await;
-        drop(calls);
-        settle().await;
-        let events = cluster.past_events();
-        let started = events.iter().filter_map(arrived).count();
-        let cancellations = events.iter().filter_map(cancelled).count();
-        assert!(started > 0, "some calls begin");
-        assert_eq!(started, cancellations);
-    })
-    .await;
-}

@@ -4,17 +4,16 @@ use std::future::poll_fn;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 
-use futures::future::BoxFuture;
+use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
 use gorums_runtime::server::StreamLimits;
 use gorums_runtime::{Backoff, Context, testing};
 use tests::golden::no_package::pinger_gorums::{
     PingerConfiguration, PingerReplica, PingerReplicaServer,
 };
 use tests::golden::no_package::{Ping, Pong};
+use tests::mixed_caller::{Caller, REPLICAS, ended};
 use tests::numbered::Wish;
-use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
 use tests::numbered_replica::{Cluster, Event, began_at, connect, request, wish};
 use tests::settle;
 use tests::spec::Count;
@@ -22,118 +21,9 @@ use tokio::sync::{Barrier, watch};
 use tokio::task::coop::{has_budget_remaining, poll_proceed};
 use tonic::{Code, Status};
 
-const REPLICAS: u8 = 4;
-
-/// Less than the capacity of each node's send queue.
-const MAX_IN_FLIGHT: usize = 1000;
-
-/// Starts sequentially numbered calls of all types, up to [`MAX_IN_FLIGHT`] at a time.
-struct Caller {
-    numbered: NumberedConfiguration<Count>,
-    nodes: Vec<NumberedNode>,
-    number: u64,
-    in_flight: FuturesUnordered<BoxFuture<'static, Result<(), String>>>,
-    failed: usize,
-}
-
-impl Caller {
-    async fn new(cluster: &Cluster) -> Self {
-        let numbered = cluster.numbered(REPLICAS).await;
-        Self {
-            nodes: numbered.nodes().collect(),
-            numbered,
-            number: 0,
-            in_flight: FuturesUnordered::new(),
-            failed: 0,
-        }
-    }
-
-    /// Makes `calls` calls.
-    async fn call(&mut self, calls: u64) {
-        for _ in 0..calls {
-            self.start();
-            if self.in_flight.len() >= MAX_IN_FLIGHT {
-                self.finish(MAX_IN_FLIGHT / 2).await;
-            }
-        }
-    }
-
-    /// Starts the next call.
-    fn start(&mut self) {
-        self.number += 1;
-        let request = request(self.number);
-        let node =
-            &self.nodes[usize::try_from(self.number).expect("it fits") / 8 % self.nodes.len()];
-        let call = match self.number % 8 {
-            0 => ended(self.numbered.quorum(request).start()),
-            1 => ended(self.numbered.r#async(request).majority()),
-            2 => ended(node.call(request).into_future()),
-            3 => ended(self.numbered.multicast(request)),
-            4 => ended(node.unicast(request)),
-            5 => ended(self.numbered.quorum(request).into_future()),
-            6 => ended(self.numbered.aggregate(request).first().into_future()),
-            _ => ended(self.numbered.multicast_stream(request)),
-        };
-        self.in_flight.extend(call);
-    }
-
-    /// Awaits calls until at most `left` are in flight.
-    async fn finish(&mut self, left: usize) {
-        while self.in_flight.len() > left {
-            let ended = self.in_flight.next().await.expect("a call");
-            self.failed += usize::from(ended.is_err());
-        }
-    }
-}
-
-/// Starts a call by polling it once. Returns `None` if it completes immediately.
-fn ended<T, E: std::fmt::Display>(
-    call: impl Future<Output = Result<T, E>> + Send + 'static,
-) -> Option<BoxFuture<'static, Result<(), String>>> {
-    let mut call = call
-        .map(|ended| ended.map(drop).map_err(|error| error.to_string()))
-        .boxed();
-    match (&mut call).now_or_never() {
-        Some(_) => None,
-        None => Some(call),
-    }
-}
-
 /// Whether each number is above the one before.
 fn is_increasing(numbers: &[u64]) -> bool {
     numbers.is_sorted_by(|before, after| before < after)
-}
-
-#[tokio::test]
-async fn calls_of_all_types_arrive_in_start_order() {
-    const CALLS: u64 = 100_000;
-    let mut cluster = Cluster::start(REPLICAS);
-    let mut caller = Caller::new(&cluster).await;
-    caller.call(CALLS).await;
-    caller.finish(0).await;
-    assert_eq!(caller.failed, 0);
-    // A reply proves that the node has dispatched all earlier requests.
-    let last: Vec<_> = caller
-        .nodes
-        .iter()
-        .map(|node| node.call(request(CALLS + 1)).into_future())
-        .collect();
-    for call in last {
-        call.await.expect("a reply");
-    }
-    let events = cluster.past_events();
-    for replica in 1..=REPLICAS {
-        let began = began_at(replica, &events);
-        let out_of_order = began.windows(2).position(|pair| pair[0] >= pair[1]);
-        let around = out_of_order.map(|at| &began[at.saturating_sub(5)..(at + 7).min(began.len())]);
-        assert!(around.is_none(), "replica {replica}: {around:?}");
-        // Six of every eight calls go to all nodes, and two go to a single node.
-        assert_eq!(
-            began.len() as u64,
-            CALLS * 6 / 8 + CALLS / 8 / 2 + 1,
-            "replica {replica}"
-        );
-    }
 }
 
 #[tokio::test]

@@ -9,9 +9,9 @@ use gorums_runtime::{Context, Method, MethodDescriptor, ReplySink, Transport};
 use h2::client::SendRequest;
 use prost::Message;
 use prost::bytes::Bytes;
-use tests::SECOND;
 use tests::network::Network;
 use tests::waiting::Events;
+use tests::{SECOND, sample};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::sleep;
 use tokio_util::either::Either;
@@ -242,7 +242,8 @@ async fn check(seed: u64, is_tonic: bool, path: &str, (ending, error): (Ending, 
 
 #[tokio::test(start_paused = true)]
 async fn upload_ends_at_its_first_error_or_with_its_trailers() {
-    for (seed, ending) in (0..160).zip(ENDINGS.into_iter().cycle()) {
+    let cases = (0..160).zip(ENDINGS.into_iter().cycle());
+    for (seed, ending) in sample(cases, 5) {
         for is_tonic in [false, true] {
             for path in [Upload::<false>::PATH, Upload::<true>::PATH] {
                 check(seed, is_tonic, path, ending).await;

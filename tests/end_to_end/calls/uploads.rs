@@ -1,6 +1,5 @@
 //! Request streams. A handler must never mistake an interrupted upload for a complete one.
 
-use futures::future::join_all;
 use futures::stream::{self, StreamExt};
 use gorums_runtime::Transport;
 use tests::golden::streaming::transfer_client::TransferClient;
@@ -8,8 +7,7 @@ use tests::golden::streaming::transfer_gorums::TransferReplicaServer;
 use tests::network::Network;
 use tests::transfer::{Fixture, Replica, chunk};
 use tests::{SECOND, on_both, soon};
-use tokio::sync::{mpsc, oneshot};
-use tokio_stream::wrappers::ReceiverStream;
+use tokio::sync::oneshot;
 use tonic::Code;
 use tonic::codegen::http::Version;
 
@@ -113,47 +111,4 @@ async fn an_upload_takes_options_and_fails_as_other_calls_do() {
         assert_eq!(error.code(), Code::Unavailable);
     })
     .await;
-}
-
-/// Each chunk gets its own DATA frame, because the next one is not ready yet.
-#[tokio::test(start_paused = true)]
-async fn unread_small_chunks_do_not_close_the_connection() {
-    const UPLOADS: usize = 4;
-    const CHUNKS: u64 = 15_000;
-    // Also queue the small chunks behind a large one, and behind one that exceeds the read-ahead
-    // limit.
-    for large in [0, 20_000, 3_000_000] {
-        // h2's limit on small frames is within reach only with tonic's window.
-        let fixture = Fixture::start_with(Transport::Grpc, Network::serve_with_tonic).await;
-        let begin = |_| {
-            let mut client = fixture.client();
-            let (chunks, requests) = mpsc::channel(1);
-            let upload = async move { client.upload(ReceiverStream::new(requests)).await };
-            (chunks, tokio::spawn(upload))
-        };
-        let (chunks, uploads): (Vec<_>, Vec<_>) = (0..UPLOADS).map(begin).unzip();
-        let sent = chunks.into_iter().map(async |chunks| {
-            let first = chunks.send(chunk("wait to go on")).await;
-            first.expect("the upload goes on");
-            let second = chunks.send(chunk(&"x".repeat(large))).await;
-            second.expect("the upload goes on");
-            for _ in 0..CHUNKS {
-                let sent = soon("room for a chunk", chunks.send(chunk("."))).await;
-                sent.expect("the upload goes on");
-            }
-        });
-        // A timeout for all of them would measure the speed of the machine.
-        join_all(sent).await;
-        let beside = fixture.client().send(chunk("beside")).await;
-        beside.expect("other calls go on");
-        fixture.replica.go_on.notify_waiters();
-        for upload in uploads {
-            let receipt = soon("a receipt", upload).await.expect("no panic");
-            let receipt = receipt.expect("it is whole").into_inner();
-            assert_eq!(
-                receipt.length,
-                ("wait to go on".len() + large) as u64 + CHUNKS
-            );
-        }
-    }
 }

@@ -13,7 +13,7 @@ use tests::network::Network;
 use tests::numbered::Request;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, request};
-use tests::on_both;
+use tests::{on_both, sample};
 use tokio::time::{sleep, timeout};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -157,7 +157,8 @@ fn panics() -> usize {
 async fn extreme_options_neither_panic_nor_hang_nor_break_calls() {
     on_both(async |transport| {
         let mut wrong = Vec::new();
-        for (index, &setter) in ALWAYS_USABLE.iter().chain(ZERO_REJECTS).enumerate() {
+        let setters = ALWAYS_USABLE.iter().chain(ZERO_REJECTS).enumerate();
+        for (index, &setter) in sample(setters, 3) {
             for (time, size) in [(Duration::ZERO, 0), (Duration::MAX, usize::MAX)] {
                 let before = panics();
                 let outcome = timeout(10 * MINUTE, exercise(transport, setter, time, size)).await;

@@ -144,9 +144,9 @@ async fn max_connection_age_loses_no_calls_and_preserves_order() {
 
 #[tokio::test(start_paused = true)]
 async fn one_way_calls_stay_in_order_across_goaway() {
-    const CALLS: u64 = 20_000;
+    const CALLS: u64 = 4_000;
     let mut cluster = Cluster::start(0);
-    let age = Duration::from_millis(50);
+    let age = Duration::from_millis(20);
     let (builder, connections) = ageing(&cluster, Transport::NodeStream, age);
     let numbered = connect(builder, Count(1)).await;
     let node = numbered.nodes().next().expect("a node");
@@ -154,7 +154,7 @@ async fn one_way_calls_stay_in_order_across_goaway() {
     node.unicast(wish(1, Wish::Wait)).await.expect("it is sent");
     for number in 2..=CALLS {
         node.unicast(request(number)).await.expect("it is sent");
-        if number % 20 == 0 {
+        if number % 10 == 0 {
             tokio::time::sleep(MS).await;
         }
         if number == CALLS / 10 {

@@ -5,7 +5,6 @@ mod extreme_options;
 mod fixture;
 mod goaway;
 mod hang_up;
-mod long_life;
 mod one_connection;
 mod options;
 mod preface;

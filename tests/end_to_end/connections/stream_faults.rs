@@ -63,8 +63,11 @@ async fn check_full_queue(numbered: &NumberedConfiguration<Count>) {
     let start = Instant::now();
     let mut errors = numbered.configuration().node_errors();
     // Far more than the queue and the connection hold.
-    for number in 0..3000 {
-        numbered.quorum(request(number)).await.expect("two answer");
+    for number in 0..300 {
+        let call = numbered
+            .quorum(request(number))
+            .with_metadata(padding(1024));
+        call.await.expect("two answer");
     }
     assert_eq!(start.elapsed(), Duration::ZERO);
     let error = errors.next().await.expect("an error");

@@ -16,7 +16,7 @@ use tests::register::ReadRequest;
 use tests::register::register_gorums::RegisterConfiguration;
 use tests::replica::{Behaviour, Cluster};
 use tests::spec::{Count, state};
-use tests::{MS, SECOND, on_both};
+use tests::{MS, SECOND, on_both, sample};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 use tonic::codec::CompressionEncoding::{Gzip, Zstd};
@@ -305,7 +305,8 @@ async fn rolling_restart_fails_no_majority_call() {
 #[tokio::test(start_paused = true)]
 async fn early_dials_are_bounded_and_only_made_when_a_quorum_depends_on_them() {
     on_both(async |transport| {
-        for (nodes, quorum, expected) in [(3, 2, 40..=51), (5, 3, 5..=10), (5, 5, 40..=51)] {
+        let cases = [(3, 2, 40..=51), (5, 5, 40..=51), (5, 3, 5..=10)];
+        for (nodes, quorum, expected) in sample(cases, 2) {
             let cluster = numbered_replica::Cluster::start_on(transport, nodes - 1);
             let (network, dials) = (cluster.network.clone(), Arc::new(AtomicUsize::new(0)));
             let counter = Arc::clone(&dials);

@@ -13,10 +13,10 @@ use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryFutureExt, stream};
 use gorums_runtime::testing::Link;
 use gorums_runtime::{Backoff, CallOptions, Manager, ManagerBuilder, Server};
-use tests::SECOND;
 use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, request, wish};
+use tests::{SECOND, sample};
 use tokio::io::{copy_bidirectional, duplex};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
@@ -161,7 +161,7 @@ async fn lane_stays_ordered_when_it_leaves_the_default_stream() {
 async fn lane_that_was_used_during_an_outage_does_not_wait_for_the_default_lane() {
     for was_old in [false, true] {
         // The first heartbeat is sent before, while or after the default stream opens.
-        for head_start in 0..8 {
+        for head_start in sample(0..8, 3) {
             let cluster = Cluster::start(0);
             let (server, builder) = Versioned::start(&cluster, false);
             server.is_down.store(!was_old, SeqCst);

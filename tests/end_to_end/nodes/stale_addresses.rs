@@ -11,7 +11,7 @@ use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{CallOptions, Manager, ManagerBuilder, NodeId, Server, Transport};
 use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered_replica::{Cluster, request};
-use tests::{MS, SECOND, on_both, settle};
+use tests::{MS, SECOND, on_both, sample, settle};
 use tokio::time::{Instant, sleep};
 
 const NAME: &str = "replica:4000";
@@ -143,7 +143,7 @@ async fn call(manager: &Manager) -> Result<(), String> {
 #[tokio::test(start_paused = true)]
 async fn calls_survive_ageing_and_resets_during_an_outage() {
     on_both(async |transport| {
-        for outage in OUTAGES {
+        for outage in sample(OUTAGES, 2) {
             let site = Site::new(transport);
             let option_first = site.attach(Manager::builder().use_stale_addresses());
             let managers = [called(option_first).await, site.manager().await];

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::StreamExt;
 use gorums_runtime::interceptors::Faults;
 use gorums_runtime::server::Groups;
 use gorums_runtime::{CallOptions, Transport};
@@ -9,7 +10,7 @@ use tests::network::Network;
 use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedReplicaServer};
 use tests::numbered_replica::{Cluster, Event, Replica, began_at, request, wish};
-use tests::{SECOND, on_both, reported, settle};
+use tests::{SECOND, on_both, reported, settle, soon};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
@@ -175,4 +176,26 @@ async fn tonic_client_learns_of_a_timed_out_message_at_the_end_of_its_stream() {
         assert_eq!(result.unwrap_err().code(), Code::DeadlineExceeded);
         assert_eq!(cluster.began_at(1), [1, 2, 3]);
     }
+}
+
+#[tokio::test]
+async fn unacknowledged_one_way_messages_are_reported_when_the_stream_fails() {
+    let cluster = Cluster::start_on(Transport::NodeStream, 1);
+    let numbered = cluster.numbered(1).await;
+    let node = numbered.nodes().next().expect("a node");
+    for number in 0..3 {
+        node.unicast(request(number)).await.expect("sent");
+    }
+    // This reply acknowledges the earlier messages, but not the later ones.
+    node.call(request(3)).await.expect("a reply");
+    node.unicast(wish(4, Wish::Wait)).await.expect("sent");
+    node.unicast(request(5)).await.expect("sent");
+    let mut errors = numbered.configuration().node_errors();
+    cluster.network.kill(1);
+    let error = soon("the node's error", errors.next()).await.expect("one");
+    let message = error.status().message();
+    assert!(
+        message.starts_with("up to 2 one-way messages were lost with their stream: "),
+        "{message}"
+    );
 }

@@ -13,7 +13,7 @@ use tests::guard::{Admit, Check, Intercept, SECRET, SendToken, check_token, toke
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, request, wish};
-use tests::{MS, SECOND, on_both};
+use tests::{MS, SECOND, on_both, sample};
 use tokio::time::{Instant, sleep};
 use tonic::client::Grpc;
 use tonic::{Code, Status};
@@ -63,7 +63,7 @@ fn expiring_tokens(code: Code) -> (impl Fn() -> String, impl Check) {
 /// were handled.
 async fn handled_with_fresh_tokens(transport: Transport, interval: Duration) -> u64 {
     let mut fewest = MESSAGES;
-    for code in [Code::Unauthenticated, Code::PermissionDenied] {
+    for code in sample([Code::Unauthenticated, Code::PermissionDenied], 2) {
         for is_in_admit in [true, false] {
             let mut cluster = Cluster::start(0);
             let router = Router::from(cluster.service(1).timeout(TOKEN_LIFETIME / 2));

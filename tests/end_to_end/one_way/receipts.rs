@@ -12,7 +12,7 @@ use tests::generated::courier::courier_gorums::CourierNode;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, request, wish};
-use tests::{MS, SECOND, on_both, reported};
+use tests::{MS, SECOND, on_both, reported, sample};
 use tokio::time::sleep;
 use tonic::Status;
 
@@ -165,7 +165,7 @@ async fn reply_confirms_earlier_messages_at_once() {
 
 #[tokio::test(start_paused = true)]
 async fn count_equals_the_accepted_messages_that_were_not_handled() {
-    for seed in 0..200 {
+    for seed in sample(0..200, 8) {
         let mut rng = fastrand::Rng::with_seed(seed);
         let age = rng.bool().then(|| MS * rng.u32(200..400));
         let mut fixture = Fixture::start(Transport::NodeStream, |router| {

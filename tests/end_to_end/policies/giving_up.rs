@@ -18,7 +18,7 @@ use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Read;
 use tests::numbered::Request;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
-use tests::{MS, on_both};
+use tests::{MS, on_both, sample};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
@@ -100,7 +100,7 @@ async fn run_script(seed: u64, transport: Transport, is_built_in: bool) -> Outco
 async fn users_function_ends_like_the_built_in_ending_at_the_same_instant() {
     on_both(async |transport| {
         let mut kinds = Vec::new();
-        for seed in 0..100 {
+        for seed in sample(0..100, 5) {
             let built_in = run_script(seed, transport, true).await;
             let own = run_script(seed, transport, false).await;
             assert_eq!(own, built_in, "seed {seed}");

@@ -12,7 +12,7 @@ use gorums_runtime::{Each, Replies, Thrifty, Transport};
 use tests::closure_replica::{first_node, service};
 use tests::disk_replica::{Cluster, EMPTY, FOREVER, TIMEOUT};
 use tests::numbered::Request;
-use tests::{MS, on_both, soon};
+use tests::{MS, on_both, sample, soon};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use tonic::Code;
@@ -123,7 +123,7 @@ async fn check_patient_call(seed: u64, transport: Transport) {
 #[tokio::test(start_paused = true)]
 async fn slow_quorum_decides_at_the_limit_or_when_the_call_cannot_wait() {
     on_both(async |transport| {
-        for seed in 0..150 {
+        for seed in sample(0..150, 8) {
             check_patient_call(seed, transport).await;
         }
     })

@@ -26,7 +26,7 @@ use tests::golden::{correctables, futures as started};
 use tests::numbered::numbered_gorums::methods::Watch;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedQuorumSpec};
 use tests::numbered::{Reply, Request};
-use tests::{MS, on_both};
+use tests::{MS, on_both, sample};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
@@ -118,7 +118,7 @@ async fn function_runs_once_at_the_start_and_once_for_each_event() {
     const FATES: [Fate; 4] = [Fate::Skipped, Fate::Ends, Fate::Fails, Fate::Hangs];
 
     on_both(async |transport| {
-        for case in 0..64 {
+        for case in sample(0..64, 5) {
             let fates = [case % 4, case / 4 % 4, case / 16].map(|index| FATES[index]);
             let runs = runs_of_call(transport, fates).await;
             assert_eq!(runs, expected_runs(fates), "{fates:?}");
@@ -467,7 +467,7 @@ async fn run_ending(seed: u64, transport: Transport, options: CallOptions) -> Ou
 async fn built_in_ending_has_the_same_outcome_with_the_option() {
     on_both(async |transport| {
         let mut errors = String::new();
-        for seed in 0..200 {
+        for seed in sample(0..200, 8) {
             let plain = run_ending(seed, transport, CallOptions::new()).await;
             let observing = run_ending(seed, transport, CallOptions::new().observe_progress());
             assert_eq!(observing.await, plain, "seed {seed}");

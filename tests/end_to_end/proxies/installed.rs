@@ -15,7 +15,7 @@ use tests::golden::streaming::Chunk;
 use tests::golden::streaming::transfer_gorums::{TransferNode, TransferReplicaServer};
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, request, wish};
-use tests::{SECOND, on_both, soon, transfer};
+use tests::{SECOND, on_both, sample, soon, transfer};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tonic::codegen::http;
@@ -60,7 +60,8 @@ async fn bursts_and_large_replies_pass() {
 async fn burst_passes_a_low_stream_limit() {
     let _alone = BURST.lock().await;
     // HAProxy exceeds the limit only if the burst arrives before the server's SETTINGS.
-    for kind in Kind::installed().flat_map(|kind| [kind; 4]) {
+    let attempts = Kind::installed().flat_map(|kind| [kind; 4]);
+    for kind in sample(attempts, 4) {
         let mut cluster = Cluster::start(0);
         let server = Server::new(cluster.router(1)).configure(|it| it.max_concurrent_streams(4));
         let proxy = Running::start(kind, server).await;

@@ -50,11 +50,11 @@ async fn idle_client_of_an_earlier_release_keeps_its_stream() {
     call.await.expect("a reply");
 }
 
-/// Fetches 50 MiB through `proxy` while `meanwhile` runs, and returns the number of failed calls.
+/// Fetches 6.25 MiB through `proxy` while `meanwhile` runs, and returns the number of failed calls.
 async fn fetch(proxy: &Proxy, meanwhile: impl Future<Output = ()>) -> usize {
     let server = Server::new(Cluster::start(0).router(1));
     let (_manager, node) = connect(proxy.start([server]).stream_keep_alive(None)).await;
-    let size = 1 << 20;
+    let size = 128 << 10;
     let calls = (0..50).map(|number| {
         node.call(Request {
             size,
@@ -66,10 +66,11 @@ async fn fetch(proxy: &Proxy, meanwhile: impl Future<Output = ()>) -> usize {
     replies.iter().filter(|reply| reply.is_err()).count()
 }
 
-/// Returns a proxy whose client reads 200 kB/s.
+/// Returns a proxy whose client reads 25 kB/s. It reopens the server's window every 42 s.
 fn slow() -> Proxy {
     Proxy {
-        front: link().with_rate(1_600_000),
+        front: link().with_rate(200_000),
+        buffer_bytes: 4 << 20,
         ..Proxy::new()
     }
 }

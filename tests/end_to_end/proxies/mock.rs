@@ -16,9 +16,6 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::codegen::http::{Request, Response};
 
-/// The window for each response. The proxy buffers this much for a slow client.
-const BUFFER_BYTES: u32 = 32 << 20;
-
 /// A proxy that opens a connection for each stream. Like HAProxy, it sends REFUSED_STREAM if that
 /// connection breaks before the response.
 #[derive(Clone)]
@@ -27,6 +24,8 @@ pub(crate) struct Proxy {
     pub(crate) front: Link,
     /// The link from the proxy to the servers.
     pub(crate) back: Link,
+    /// The window for each response. The proxy buffers this much for a slow client.
+    pub(crate) buffer_bytes: u32,
     /// The servers of successive streams, by index. The sequence repeats.
     pub(crate) turns: &'static [usize],
     /// Whether responses end without their trailers.
@@ -69,6 +68,7 @@ impl Proxy {
         Self {
             front: link(),
             back: link(),
+            buffer_bytes: 32 << 20,
             turns: &[0],
             drops_trailers: false,
             resets_open_requests: false,
@@ -117,8 +117,8 @@ impl Proxy {
             head.headers.remove("gorums-proxied");
         }
         let (mut sender, connection) = h2::client::Builder::new()
-            .initial_window_size(BUFFER_BYTES)
-            .initial_connection_window_size(2 * BUFFER_BYTES)
+            .initial_window_size(self.buffer_bytes)
+            .initial_connection_window_size(2 * self.buffer_bytes)
             .handshake(backend)
             .await?;
         tokio::spawn(connection);
@@ -141,7 +141,7 @@ impl Proxy {
         copy(
             replies,
             body,
-            BUFFER_BYTES as usize / 4,
+            self.buffer_bytes as usize / 4,
             self.drops_trailers,
         )
         .await;

@@ -10,9 +10,9 @@ use gorums_runtime::server::recommended_server;
 use gorums_runtime::{Server, Transport};
 use h2::Reason;
 use prost::bytes::Bytes;
-use tests::SECOND;
 use tests::numbered::Wish;
 use tests::numbered_replica::{Cluster, request, wish};
+use tests::{SECOND, sample};
 use tokio::io::{copy_bidirectional, duplex};
 use tokio::time::sleep;
 use tonic::codegen::http::Request;
@@ -27,7 +27,8 @@ fn limited(cluster: &Cluster, limit: u32) -> Server {
 #[tokio::test(start_paused = true)]
 async fn first_burst_stays_within_the_limit_of_a_tonic_server() {
     const CALLS: u64 = 150;
-    for (seed, uses_tonic) in (0..20).zip([false, true].into_iter().cycle()) {
+    let cases = (0..20).zip([false, true].into_iter().cycle());
+    for (seed, uses_tonic) in sample(cases, 11) {
         let mut cluster = Cluster::start(0);
         let (mut near, far) = duplex(1 << 16);
         let mut server =

@@ -3,24 +3,21 @@
 use std::time::Duration;
 
 use futures::StreamExt;
-use futures::future::join_all;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::server::{ReplicaServer, Router};
-use gorums_runtime::{NodeId, Server, Transport};
+use gorums_runtime::{NodeId, Transport};
 use tests::network::Network;
-use tests::numbered::numbered_client::NumberedClient;
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode, NumberedService};
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::{Cluster, Event, ONE_LARGE_REPLY, connect, request, wish};
+use tests::on_both;
 use tests::spec::Count;
 use tests::streaming::Chunk;
 use tests::streaming::transfer_gorums::{TransferNode, TransferReplicaServer};
 use tests::transfer;
-use tests::{on_both, soon};
 use tokio::time::Instant;
 use tonic::codec::CompressionEncoding;
 use tonic::metadata::MetadataMap;
-use tonic::transport::Endpoint;
 use tonic::{Code, Status};
 
 /// Serves the service as configured by `set` and returns stubs for it.
@@ -214,39 +211,4 @@ async fn tonic_server_timeout_is_reported_as_deadline_exceeded() {
     let call = node.call(wish(1, Wish::Wait)).metadata(MetadataMap::new());
     let error = call.await.expect_err("too late");
     assert_eq!(error.code(), Code::DeadlineExceeded, "{error}");
-}
-
-#[tokio::test]
-async fn handlers_of_cancelled_grpc_calls_are_bounded() {
-    const MAX_CANCELLED_HANDLERS: u64 = 16_384;
-    let mut cluster = Cluster::start(0);
-    let server = Server::new(cluster.router(1)).bind("127.0.0.1:0").await;
-    let server = server.expect("a free port").start();
-    let endpoint = Endpoint::from_shared(format!("http://{}", server.address()));
-    let channel = endpoint.expect("a URI").connect().await.expect("it is up");
-    let client = NumberedClient::new(channel);
-    for _ in 0..MAX_CANCELLED_HANDLERS / 1024 {
-        let calls = (0..1024).map(|number| {
-            let mut client = client.clone();
-            async move { client.call(wish(number, Wish::Wait)).await }
-        });
-        let calls = tokio::spawn(join_all(calls));
-        for _ in 0..1024 {
-            cluster.event().await;
-        }
-        calls.abort();
-    }
-    let call = async || client.clone().call(request(1)).await;
-    let refused = async {
-        loop {
-            if let Err(status) = call().await {
-                return status;
-            }
-        }
-    };
-    let refused = soon("the server to notice that they are cancelled", refused).await;
-    assert_eq!(refused.code(), Code::ResourceExhausted, "{refused}");
-    cluster.gate.open();
-    let answered = async { while call().await.is_err() {} };
-    soon("the handlers to end", answered).await;
 }

@@ -5,13 +5,13 @@ use gorums_runtime::{ManagerBuilder, Transport};
 use prost::bytes::Bytes;
 use tests::golden::streaming::transfer_gorums::{TransferNode, TransferService};
 use tests::network::Network;
-use tests::on_both;
 use tests::raw_service::{RawResponse, RawService};
 use tests::register::ReadRequest;
 use tests::register::register_gorums::{RegisterNode, RegisterService};
 use tests::replica::{Behaviour, Cluster};
 use tests::spec::Count;
 use tests::transfer::{Fixture, chunk};
+use tests::{on_both, sample};
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 
@@ -111,14 +111,16 @@ async fn codes_from_foreign_servers(
 #[tokio::test(start_paused = true)]
 async fn max_header_size_raises_the_limit_on_responses_but_never_lowers_it() {
     const KIB: usize = 1024;
-    for (max_bytes, bytes, fits) in [
+    let cases = [
         (32 * KIB, 20 * KIB, true),
         (256 * KIB, 200 * KIB, true),
-        (usize::MAX, 2048 * KIB, true),
         (KIB, 15 * KIB, true),
-        (16 * KIB, 200 * KIB, false),
+        (usize::MAX, 2048 * KIB, true),
         (32 * KIB, 200 * KIB, false),
-    ] {
+        (16 * KIB, 200 * KIB, false),
+    ];
+
+    for (max_bytes, bytes, fits) in sample(cases, 2) {
         let on_h2 = |manager: ManagerBuilder| manager.max_header_size(max_bytes);
         let on_tonic = |manager| on_h2(manager).endpoint(|_, endpoint| endpoint);
         let mut codes = codes_from_foreign_servers(bytes, on_h2).await;

@@ -2,14 +2,12 @@
 
 use std::time::Duration;
 
-use gorums_runtime::{Manager, NodeId, SystemBuilder, testing};
+use gorums_runtime::{Manager, NodeId, SystemBuilder, Transport, testing};
 use tests::numbered::Wish;
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::{Cluster, request, wish};
-use tests::{on_both, settle};
+use tests::{on_both, reported, sample, settle};
 use tokio::time::Instant;
-
-use tests::reported;
 
 const TIMEOUT: Duration = Duration::from_secs(3);
 const FAR: NodeId = NodeId::new(3);
@@ -129,35 +127,39 @@ async fn shutdown_reports_messages_lost_while_it_waits() {
 
 #[tokio::test(start_paused = true)]
 async fn shutdown_reports_earlier_losses_although_node_errors_overflowed() {
-    on_both(async |transport| {
-        for kind in [1, 2] {
-            let cluster = Cluster::start_on(transport, 3);
-            let (manager, service) = connect(&cluster).await;
-            let _unread = manager.node_errors();
-            send(&service, kind).await;
-            send(&service, 0).await;
-            settle().await;
-            cluster.network.hang(3);
-            settle().await;
-            for number in 0..2600 {
-                send(&service, if number < 1500 { kind } else { 0 }).await;
-                tokio::task::yield_now().await;
-            }
-            cluster.network.kill(3);
-            settle().await;
-            // A detached message to a node that is known to be down is lost too.
-            send(&service, kind).await;
-            settle().await;
-            let error = manager.shutdown(TIMEOUT).await.expect_err("a loss");
-            assert!(
-                error.one_way() > 1500 && error.node_ids().eq([FAR]),
-                "{error}"
-            );
-            let node = service.configuration().node(FAR).expect("a node");
-            assert_eq!(node.lost_messages(), error.one_way() as u64);
+    let cases = [
+        (Transport::NodeStream, 1),
+        (Transport::NodeStream, 2),
+        (Transport::Grpc, 1),
+        (Transport::Grpc, 2),
+    ];
+    for (transport, kind) in sample(cases, 4) {
+        println!("{transport:?}, kind {kind}");
+        let cluster = Cluster::start_on(transport, 3);
+        let (manager, service) = connect(&cluster).await;
+        let _unread = manager.node_errors();
+        send(&service, kind).await;
+        send(&service, 0).await;
+        settle().await;
+        cluster.network.hang(3);
+        settle().await;
+        for number in 0..2600 {
+            send(&service, if number < 1500 { kind } else { 0 }).await;
+            tokio::task::yield_now().await;
         }
-    })
-    .await;
+        cluster.network.kill(3);
+        settle().await;
+        // A detached message to a node that is known to be down is lost too.
+        send(&service, kind).await;
+        settle().await;
+        let error = manager.shutdown(TIMEOUT).await.expect_err("a loss");
+        assert!(
+            error.one_way() > 1500 && error.node_ids().eq([FAR]),
+            "{error}"
+        );
+        let node = service.configuration().node(FAR).expect("a node");
+        assert_eq!(node.lost_messages(), error.one_way() as u64);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -14,7 +14,7 @@ use tests::generated::courier::courier_gorums::{
 use tests::generated::courier::{Parcel, Task};
 use tests::numbered::numbered_gorums::NumberedConfiguration;
 use tests::numbered_replica::request;
-use tests::{MS, SECOND, on_both};
+use tests::{MS, SECOND, on_both, sample};
 use tokio::time::sleep;
 use tonic::transport::Endpoint;
 use tonic::{Code, Status, Streaming};
@@ -94,7 +94,7 @@ async fn refused_call_of_any_type_is_unhandled() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_of_clients_that_displace_each_other_are_unhandled() {
-    for uses_tls in [false, true] {
+    for uses_tls in sample([false, true], 2) {
         on_both(async |transport| {
             let system = FullSystem::start(uses_tls).await;
             let crowd = (0..30).map(async |seed| {

@@ -10,7 +10,7 @@ use tests::golden::no_package::pinger_gorums::{
 };
 use tests::golden::no_package::{Ping, Pong};
 use tests::network::Network;
-use tests::on_both;
+use tests::{on_both, sample};
 use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
@@ -41,7 +41,7 @@ fn a_damaged_or_misplaced_key_is_never_quoted() {
     let ((own, key), ca) = (authority.issue_pem(&["localhost"]), authority.pem());
     let secret: String = key.lines().filter(|line| !line.starts_with('-')).collect();
     let mut rng = fastrand::Rng::with_seed(1);
-    for _ in 0..200 {
+    for _ in sample(0..200, 5) {
         let separator = rng.choice(["\n", " ", "", ","]).expect("one");
         let mut damaged = format!("{key}{own}").replace('\n', separator);
         let at = rng.usize(..key.len());

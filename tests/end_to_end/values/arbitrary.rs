@@ -3,6 +3,7 @@
 use fastrand::Rng;
 use gorums_runtime::Transport;
 use prost::Message;
+use tests::sample;
 use tonic::codegen::http::{HeaderMap, HeaderValue};
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
@@ -201,7 +202,7 @@ async fn values_arrive_as_with_tonic_on_every_path() {
     let tonic = Tonic::start();
     for kind in PathKind::ALL {
         let path = Path::start(kind, defaults.clone()).await;
-        for seed in 0..SEEDS {
+        for seed in sample(0..SEEDS, 5) {
             check(seed, kind, &path, &tonic).await;
         }
     }

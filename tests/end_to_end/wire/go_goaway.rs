@@ -8,7 +8,7 @@ use futures::future::join_all;
 use gorums_runtime::{Manager, System};
 use tests::golden::proto::WriteRequest;
 use tests::golden::proto::storage_gorums::{StorageConfiguration, StorageReplicaServer};
-use tests::soon;
+use tests::{sample, soon};
 use tokio::time::{sleep, timeout};
 
 use crate::wire::go_server::GoServer;
@@ -49,7 +49,7 @@ async fn draining_server() -> (GoServer, Manager, StorageConfiguration) {
 
 #[tokio::test(start_paused = true)]
 async fn requests_are_handled_once_and_in_order_across_goaways() {
-    for seed in 0..30 {
+    for seed in sample(0..30, 5) {
         let mut rng = fastrand::Rng::with_seed(seed);
         let server = GoServer::new(MILLISECOND * rng.u32(0..40), MILLISECOND * rng.u32(0..60));
         let (manager, storage) = connect(slice::from_ref(&server)).await;

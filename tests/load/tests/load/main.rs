@@ -3,4 +3,8 @@
 mod at_most_once;
 mod backpressure;
 mod burst;
+mod cancellation;
+mod long_life;
+mod nested;
+mod order;
 mod policies;

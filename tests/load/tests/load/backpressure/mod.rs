@@ -3,6 +3,7 @@
 mod budget;
 mod buffer_limit;
 mod bursts_of_streams;
+mod congested_connections;
 mod credit;
 mod replies;
 mod reply_streams;

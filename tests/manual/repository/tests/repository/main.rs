@@ -1,6 +1,7 @@
 //! Checks that only read the repository's files: the manual, the manifests and the import rules.
 
 mod architecture;
+mod ci;
 mod dependencies;
 mod documentation;
 mod events;
