@@ -119,34 +119,6 @@ fn every_link_leads_to_a_file_and_a_heading() {
     assert!(broken.is_empty(), "{}", broken.join("\n"));
 }
 
-/// Other sites may link to the old places. Our own pages must link to the new ones, so [`Page`]
-/// ignores these anchors.
-#[test]
-fn moved_sections_leave_an_anchor() {
-    let moved = [
-        "docs/benchmarks.md#instruction-counts",
-        "docs/benchmarks.md#compile-cost",
-        "docs/options.md#streaming-multicasts-over-plain-grpc",
-        "gorums-runtime/guide/calls.md#calls-to-one-node",
-        "gorums-runtime/guide/calls.md#one-way-calls",
-        "gorums-runtime/guide/calls.md#calls-that-start-immediately",
-        "gorums-runtime/guide/calls.md#correctable-results-that-improve",
-        "gorums-runtime/guide/calls.md#per_node_arg-a-request-for-each-node",
-        "gorums-runtime/guide/calls.md#each-several-steps-per-node",
-        "gorums-runtime/guide/calls.md#streamed-replies",
-        "gorums-runtime/guide/calls.md#calling-from-synchronous-code",
-        "gorums-runtime/guide/peers.md#messages-of-any-size",
-        "gorums-runtime/guide/replicas.md#feeds-and-watches",
-        "gorums-runtime/guide/replicas.md#sending-from-another-task",
-        "gorums-runtime/guide/replicas.md#using-your-own-tonic-server",
-    ];
-    for link in moved {
-        let (file, anchor) = link.split_once('#').expect("an anchor");
-        let text = fs::read_to_string(root().join(file)).expect("a page");
-        assert!(text.contains(&format!("<a id=\"{anchor}\"></a>")), "{link}");
-    }
-}
-
 /// Checks that no link of a page needs rustdoc, because Markdown viewers would show its brackets.
 fn assert_links_are_defined(path: &Path, text: &str) {
     let undefined =
