@@ -1,4 +1,4 @@
-//! The configurations of `docs/operations.md`, in nginx and HAProxy. A proxy that is not installed
+//! The configurations of `docs/proxies.md`, in nginx and HAProxy. A proxy that is not installed
 //! is skipped.
 
 mod process;
