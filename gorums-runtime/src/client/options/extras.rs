@@ -10,8 +10,12 @@ use tonic::Status;
 
 use crate::rpc::{Deadline, NodeId};
 
-/// The rarely used options of a call. They share one pointer, so that other calls do not pay for
-/// them.
+/// The rarely used options that only a call's builder or the runtime can set. They share one
+/// pointer, so that other calls do not pay for them.
+///
+/// An option with a setter on `CallOptions` does not belong here. `CallOptions::applied_to` drops
+/// the extras of options made with `inherit()`, and `CallOptions::for_steps` withholds a call's
+/// extras from the steps of `each`.
 #[derive(Clone, Default)]
 pub(crate) struct Extras {
     /// The [`Verify`] functions, in the order in which they run.

@@ -1,7 +1,10 @@
 //! The option setters of call builders.
 
 /// Defines the option setters of a call builder. `$options` is the path of its `CallOptions` field.
+///
+/// The first word selects an arm. Put a new setter into the arm of the builders that support it.
 macro_rules! option_methods {
+    // For the builders that can return their `Replies`. `$bound` rules out other results.
     (grace [$($bound:tt)*] $($options:tt)+) => {
         /// Collects further responses for a while after the call is decided, or after it can no
         /// longer succeed.
@@ -34,6 +37,7 @@ macro_rules! option_methods {
             self
         }
     };
+    // For calls that an ending or a quorum function decides. Only `each` and `decided` use it.
     (ending $reply:ty, $is_unary:expr, $($options:tt)+) => {
         /// Cancels the remaining requests once the call is decided. See
         /// [`CallOptions::cancel_rest`](crate::CallOptions::cancel_rest).
@@ -89,10 +93,12 @@ macro_rules! option_methods {
             self
         }
     };
+    // For `EachCall` and `EachQuorumCall`, which have no method that could be idempotent.
     (each $reply:ty, $($options:tt)+) => {
         option_methods!(any $($options)+);
         option_methods!(ending $reply, true, $($options)+);
     };
+    // For calls of one method `M` on a configuration: `QuorumCall`, `AggregateCall`, `AsyncCall`.
     (decided $($options:tt)+) => {
         option_methods!(method $($options)+);
         option_methods!(ending M::Reply, !M::DESCRIPTOR.streams_replies(), $($options)+);
@@ -116,6 +122,7 @@ macro_rules! option_methods {
             self
         }
     };
+    // For calls of one method `M`: `NodeCall`, and the builders of `decided`.
     (method $($options:tt)+) => {
         option_methods!(any $($options)+);
 
@@ -130,6 +137,7 @@ macro_rules! option_methods {
             self
         }
     };
+    // For every builder that uses this macro. Only `each` and `method` use it.
     (any $($options:tt)+) => {
         /// Fails the call with `DeadlineExceeded` if it has not ended `timeout` after its start.
         /// See [`CallOptions::with_timeout`](crate::CallOptions::with_timeout).
