@@ -1,4 +1,73 @@
 //! The client's end of a node stream.
+//!
+//! Each lane of a node has one [`NodeStream`], which outlives the HTTP/2 streams that it opens:
+//!
+//! | Type | Owns | Runs in |
+//! |---|---|---|
+//! | [`StreamState`](state::StreamState) | the send queue, the credit and every unanswered [`Request`], and no I/O | any task, under the lock of [`SharedState`](shared_state::SharedState) |
+//! | [`Driver`] | that state, the [`Opener`], and the back-off in [`Failures`](failures::Failures) | callers' tasks; it spawns a task for each HTTP/2 stream |
+//! | [`Reader`](reader::Reader) | the response body and the keepalives of one HTTP/2 stream | that stream's task |
+//! | [`ReplyChannel`] | the unread events of one call, from all its nodes | readers' tasks, which push, and the call's task |
+//!
+//! # The path of a request
+//!
+//! 1. [`NodeStream::send`] locks the state, which records the request and enqueues its message. A
+//!    full queue fails the request. [`NodeStream::send_or_wait`] *parks* it instead, for one-way
+//!    calls and calls to one node, unless they are steps of `each`.
+//! 2. The request body takes a batch with `StreamState::poll_take`, unless it must wait for
+//!    credit. [`crate::wire`] describes the queue.
+//! 3. `Reader::deliver_all` reads the reply, and `StreamState::answer` finds its request by call
+//!    id. The request pushes the reply, still encoded, into its call's channel.
+//! 4. The reader wakes the calls after a batch of replies, without the lock.
+//!
+//! A request ends exactly once: it is answered, cancelled, or lost with its stream. If its call is
+//! decided first, [`NodeStream::detach`] takes away its channel. It then stays in the state until
+//! its reply, the end of its stream, or an expiry or limit in [`stragglers`]. A one-way message has
+//! no `Request`; the [`one_way_ledger`] counts it as confirmed or lost.
+//!
+//! # The states of an HTTP/2 stream
+//!
+//! ```text
+//!           ┌──────────┐
+//!           │   idle   │
+//!           └────┬─────┘
+//!                │ the first message, or `keep_open`
+//!                ▼
+//!           ┌──────────┐  the dial fails, or the node rejects the stream
+//!           │ opening  ├───────────────────────────────────────────────┐
+//!           └────┬─────┘                                               │
+//!                │ response headers                                    │
+//!                ▼                                                     │
+//!           ┌──────────┐  the stream breaks, goes silent or is ended   │
+//!           │   open   ├───────────────────────────────────────────────┤
+//!           └────┬─────┘                                               │
+//!                │ GOAWAY; the next stream starts                      │
+//!                ▼                                                     ▼
+//!           ┌──────────┐  the same, or its last call has ended    ┌──────────┐
+//!           │ draining ├─────────────────────────────────────────►│  ended   │
+//!           └──────────┘                                          └──────────┘
+//! ```
+//!
+//! No enum holds these states. The send queue names the *current* stream, which is idle until
+//! `is_started` is set. Earlier streams may still be [`draining`] beside it.
+//!
+//! * An **opening** stream already sends requests, because Go servers send their headers only with
+//!   the first reply. Cancellations wait for the headers, which tell what the node supports.
+//! * A **draining** stream has passed its unsent messages to the next one, and
+//!   [`DrainMode`](draining::DrainMode) keeps the two in order. The client half-closes it after its
+//!   last call, and the node then ends it. If the node supports neither mode, streams do not drain.
+//! * When a stream has **ended**, its requests fail, whether sent or queued. If it was the current
+//!   one, the next stream takes its place and the parked messages. The end may start a back-off,
+//!   during which new messages fail at once.
+//!
+//! A new address for the node, or the manager's close, also ends a stream. Dropping the
+//! `NodeStream` half-closes the current one after its queued messages.
+//!
+//! # Reverse calls
+//!
+//! The reader passes a server's requests to [`reverse`], which runs a session for them. The server
+//! sends them through a `NodeStream` of its own, whose [`ReverseStream`] replaces the dial, and
+//! whose replies arrive through [`NodeStream::deliver`].
 
 mod barrier;
 mod call_ids;
