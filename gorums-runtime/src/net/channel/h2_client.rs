@@ -2,7 +2,8 @@
 //!
 //! With tonic 0.14, sending a call wakes three tasks (the channel's buffer, hyper's dispatcher and
 //! the connection), and a fourth waits for the response. Here the caller hands its request to h2,
-//! and the connection task wakes it.
+//! and the connection task wakes it. A call then costs the client 152,000 instructions in user
+//! space, instead of 245,000 (commit 73e1716e).
 
 use std::error::Error;
 use std::future::poll_fn;

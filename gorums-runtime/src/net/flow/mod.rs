@@ -1,8 +1,18 @@
 //! The layer between h2 and the socket: flow control that adapts to the link and to a server's free
 //! memory, and keepalive timeouts.
 //!
-//! hyper 1 and tonic 0.14 offer only fixed windows, so h2 gets large ones that the peer never
-//! learns of. [`Http2Io`] passes all bytes through a [`Filter`], which works in three steps:
+//! hyper 1 offers fixed and adaptive windows. A fixed one that fills a long link builds a long
+//! queue in front of a slow link. The adaptive ones fill most of a long link, as
+//! `docs/benchmarks.md` shows, but we leave them off:
+//!
+//! * They only grow, up to 16 MiB for each connection. A server cannot shrink them when its memory
+//!   is short, or when a link slows down.
+//! * The connection's window equals a stream's, so one unread stream can stall all the others.
+//! * They start at 64 KiB, and h2 closes a connection once the charges for its unread small frames
+//!   exceed half of its window; see [`Window::connection`].
+//!
+//! So h2 gets large fixed windows, and the peer is granted less. [`Http2Io`] passes all bytes
+//! through a [`Filter`], which works in three steps:
 //!
 //! 1. On a read, it counts DATA against the connection's window in the [`pacer`]. A server also
 //!    counts it against the request's window in [`streams`], until the [`body`] reports it as read.
