@@ -29,8 +29,8 @@ impl NodeId {
         Self(id)
     }
 
-    /// Derives an id from an address: the 32-bit FNV-1a hash of `ip:port`, as in Gorums before
-    /// v0.2.
+    /// Derives an id from an address: the 32-bit FNV-1a hash of `ip:port`, as in Gorums for Go up
+    /// to v0.11.
     pub fn from_address(address: SocketAddr) -> Self {
         Self::from_text(&address.to_string())
     }
