@@ -7,8 +7,8 @@ const ALL_CASES: &str = "ALL_CASES";
 
 /// Returns the first case and every `step`th after it, or all cases if `ALL_CASES` is set.
 ///
-/// For a table of combinations, choose a step that has no factor in common with the sizes of its
-/// dimensions. Otherwise the sample omits some of their values.
+/// Choose a step whose sample has the test's main cases. In a table of combinations, it should have
+/// no factor in common with the sizes of the dimensions.
 pub fn sample<T>(cases: impl IntoIterator<Item = T>, step: usize) -> impl Iterator<Item = T> {
     let step = if env::var_os(ALL_CASES).is_some() {
         1

@@ -8,7 +8,7 @@ use gorums_runtime::Server;
 use gorums_runtime::server::StreamLimits;
 use gorums_runtime::testing::Link;
 use tests::waiting::Events;
-use tests::{MS, SECOND, sample, soon};
+use tests::{MS, SECOND, soon};
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
@@ -157,7 +157,7 @@ async fn feed_that_never_pauses_stops_at_the_stall_timeout() {
 async fn feed_that_is_slower_than_its_client_sees_the_cancellation() {
     const MAX_ROWS: u32 = 20_000;
 
-    for kind in sample(ClientKind::ALL, 2) {
+    for kind in ClientKind::ALL {
         let (report, mut sent) = Events::channel();
         let host = Host::of(service(move |call: Call| {
             let report = report.clone();

@@ -63,27 +63,27 @@ fn expiring_tokens(code: Code) -> (impl Fn() -> String, impl Check) {
 /// were handled.
 async fn handled_with_fresh_tokens(transport: Transport, interval: Duration) -> u64 {
     let mut fewest = MESSAGES;
-    for code in sample([Code::Unauthenticated, Code::PermissionDenied], 2) {
-        for is_in_admit in [true, false] {
-            let mut cluster = Cluster::start(0);
-            let router = Router::from(cluster.service(1).timeout(TOKEN_LIFETIME / 2));
-            let (issue, check) = expiring_tokens(code);
-            let router = if is_in_admit {
-                router.intercept(Admit(check))
-            } else {
-                router.intercept(Intercept(check))
-            };
+    let codes = [Code::Unauthenticated, Code::PermissionDenied];
+    let guards = codes.map(|code| [(code, true), (code, false)]);
+    for (code, is_in_admit) in sample(guards.concat(), 3) {
+        let mut cluster = Cluster::start(0);
+        let router = Router::from(cluster.service(1).timeout(TOKEN_LIFETIME / 2));
+        let (issue, check) = expiring_tokens(code);
+        let router = if is_in_admit {
+            router.intercept(Admit(check))
+        } else {
+            router.intercept(Intercept(check))
+        };
 
-            let builder = client_of(router, transport).intercept(SendToken(issue));
-            let manager = builder.connect().await.unwrap();
-            send_all(&manager, interval).await;
+        let builder = client_of(router, transport).intercept(SendToken(issue));
+        let manager = builder.connect().await.unwrap();
+        send_all(&manager, interval).await;
 
-            let handled = cluster.began_at(1);
-            assert!(handled.is_sorted(), "{handled:?}");
-            let handled = handled.len() as u64;
-            assert_eq!(handled + lost(&manager), MESSAGES, "{code}, {is_in_admit}");
-            fewest = fewest.min(handled);
-        }
+        let handled = cluster.began_at(1);
+        assert!(handled.is_sorted(), "{handled:?}");
+        let handled = handled.len() as u64;
+        assert_eq!(handled + lost(&manager), MESSAGES, "{code}, {is_in_admit}");
+        fewest = fewest.min(handled);
     }
     fewest
 }

@@ -133,7 +133,7 @@ async fn shutdown_reports_earlier_losses_although_node_errors_overflowed() {
         (Transport::Grpc, 1),
         (Transport::Grpc, 2),
     ];
-    for (transport, kind) in sample(cases, 4) {
+    for (transport, kind) in sample(cases, 3) {
         println!("{transport:?}, kind {kind}");
         let cluster = Cluster::start_on(transport, 3);
         let (manager, service) = connect(&cluster).await;

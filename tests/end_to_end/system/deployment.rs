@@ -70,7 +70,7 @@ async fn assert_reaches(system: &System, id: u32) {
 
 #[tokio::test(start_paused = true)]
 async fn member_with_a_new_ip_address_is_reached_within_three_seconds() {
-    for seed in sample(0..12, 6) {
+    for seed in sample(0..12, 11) {
         let mut rng = fastrand::Rng::with_seed(seed);
         let absence = rng.u32(..40_000) * MS;
         let dns_delay = rng.u32(..2) * rng.u32(..20_000) * MS;

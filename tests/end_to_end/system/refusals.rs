@@ -94,21 +94,25 @@ async fn refused_call_of_any_type_is_unhandled() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_of_clients_that_displace_each_other_are_unhandled() {
-    for uses_tls in sample([false, true], 2) {
-        on_both(async |transport| {
-            let system = FullSystem::start(uses_tls).await;
-            let crowd = (0..30).map(async |seed| {
-                let mut rng = fastrand::Rng::with_seed(seed);
-                let node = courier(&system.client(transport).await);
-                for _ in 0..50 {
-                    sleep(rng.u32(..40) * MS).await;
-                    let error = node.call(Parcel::default()).await.unwrap_err();
-                    assert!(!error.may_be_handled(), "{error}");
-                }
-            });
-            join_all(crowd).await;
-        })
-        .await;
+    let setups = [false, true].map(|uses_tls| {
+        [
+            (uses_tls, Transport::NodeStream),
+            (uses_tls, Transport::Grpc),
+        ]
+    });
+    for (uses_tls, transport) in sample(setups.concat(), 3) {
+        println!("TLS: {uses_tls}, {transport:?}");
+        let system = FullSystem::start(uses_tls).await;
+        let crowd = (0..30).map(async |seed| {
+            let mut rng = fastrand::Rng::with_seed(seed);
+            let node = courier(&system.client(transport).await);
+            for _ in 0..50 {
+                sleep(rng.u32(..40) * MS).await;
+                let error = node.call(Parcel::default()).await.unwrap_err();
+                assert!(!error.may_be_handled(), "{error}");
+            }
+        });
+        join_all(crowd).await;
     }
 }
 
