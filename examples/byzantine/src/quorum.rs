@@ -45,7 +45,7 @@ impl Tolerant {
         timestamp: i64,
         replies: &Replies<WriteResponse>,
     ) -> Option<WriteResponse> {
-        let agreed = replies.agree(&self.quorums, |reply| reply.timestamp)?;
+        let agreed = replies.find_agreed(&self.quorums, |reply| reply.timestamp)?;
         (agreed == timestamp).then_some(WriteResponse { timestamp })
     }
 }

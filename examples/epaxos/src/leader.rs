@@ -98,7 +98,7 @@ impl Node {
         };
 
         let call = self.members.pre_accept(pre_accept.clone().into());
-        let call = call.with_timeout(TIMEOUT).observe_failures();
+        let call = call.with_timeout(TIMEOUT).observe_progress();
         match call.quorum(decide).await? {
             Phase1::Fast => Ok(None),
             Phase1::Slow(attributes) => Ok(Some(attributes)),

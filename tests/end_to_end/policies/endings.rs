@@ -102,6 +102,20 @@ async fn slow_check_delays_no_other_node_and_ends_with_the_call() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn matching_accepts_keys_without_eq_and_nan_agrees_with_no_other() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2, 4, 6, 8]);
+        let disk = cluster.client().await;
+        let two = Quorums::at_least(2, ids::<4>()).unwrap();
+
+        let mut keys = [f64::NAN, f64::NAN, 0.5, 0.5].into_iter();
+        let call = disk.write(EMPTY).matching(&two, move |_| keys.next());
+        assert_eq!(senders(&call.await.unwrap()), [3, 4]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn rest_is_verified_and_has_the_replies_that_disagree() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [8, 2, 4, 6]);

@@ -36,8 +36,8 @@ use crate::util::MAX_TIMER;
 /// ```
 ///
 /// Majorities of successive node sets do not necessarily intersect. Your reconfiguration protocol
-/// must ensure that each change is safe, and copy the data; see "Change the members" in the
-/// repository's `docs/quorums.md`.
+/// must ensure that each change is safe, and copy the data; see the repository's
+/// `docs/members.md`.
 #[derive(Clone)]
 pub struct Membership(Source);
 

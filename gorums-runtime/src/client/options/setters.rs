@@ -12,7 +12,8 @@ macro_rules! option_methods {
         /// `length` receives the call's duration so far, and returns the length of this grace
         /// period. The period ends early when all nodes have responded, at the deadline, and when
         /// the parent call is cancelled or the manager closes. It never changes whether the call
-        /// succeeds.
+        /// succeeds. In a handler, keep it well below the timeout, because the parent call fails at
+        /// the same deadline.
         ///
         /// The result then includes the further replies, or for `matching`, those that agree. An
         /// error includes the further [errors](crate::errors::QuorumCallError::agreed_cause) too. A
@@ -55,6 +56,7 @@ macro_rules! option_methods {
 
         /// Runs the quorum function after each failure too, even before the first reply. See
         /// [`CallOptions::observe_failures`](crate::CallOptions::observe_failures).
+        #[doc(hidden)]
         pub fn observe_failures(mut self) -> Self {
             self.$($options)+ = self.$($options)+.observe_failures();
             self
