@@ -8,7 +8,7 @@ use std::str::FromStr;
 use clap::{Parser, Subcommand, ValueEnum};
 use harness::peer::PeerList;
 
-/// A replicated key-value store that demonstrates every type of call.
+/// A replicated key-value store that demonstrates most types of call.
 ///
 /// Without a subcommand, starts in-process replicas on free ports and connects a client to them.
 /// The client reads commands from the terminal, or a script from standard input; `help` lists the

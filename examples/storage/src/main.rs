@@ -1,4 +1,4 @@
-//! A replicated key-value store, with a prompt that demonstrates every type of call.
+//! A replicated key-value store, with a prompt that demonstrates most types of call.
 
 mod answer;
 mod args;
