@@ -21,6 +21,7 @@ chapters! {
     replicas: "replicas.md"
     calls: "calls.md"
     quorum_functions: "quorum_functions.md"
+    recipes: "recipes.md"
     call_types: "call_types.md"
     streams: "streams.md"
     peers: "peers.md"

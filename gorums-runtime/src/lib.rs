@@ -31,7 +31,8 @@
 //! let manager = builder.connect_lazy().await?;
 //! let register = RegisterConfiguration::new(manager.configuration()).with_spec(Newest);
 //!
-//! let hello = State { value: "hello".into(), timestamp: 1 };
+//! let current = register.read(ReadRequest {}).await?;
+//! let hello = State { value: "hello".into(), timestamp: current.timestamp + 1 };
 //! register.write(hello).majority().await?;
 //!
 //! let newest = register.read(ReadRequest {}).await?;
@@ -39,9 +40,9 @@
 //! # }
 //! ```
 //!
-//! [Your first service](guide::services) has the complete program. This register is for one writer,
-//! whose timestamps rise. [An atomic register](guide::atomic_register) allows several writers, and
-//! its reads never return to an older value.
+//! [Your first service](guide::services) has the complete program. This register assumes one
+//! writer, and no write that has failed halfway. [An atomic register](guide::atomic_register) has
+//! neither limit.
 //!
 //! # Clients and servers
 //!

@@ -35,21 +35,6 @@ macro_rules! guide_handlers {
             replies.send(self.entries.get(&key)).await
         }
     };
-    (@follow) => {
-        /// Sends only the current entry, so a watch sees a change in its next subscription.
-        async fn follow(
-            &self,
-            ctx: &Context,
-            subscription: Subscription,
-            replies: ReplySink<Entry>,
-        ) -> Result<(), Status> {
-            let name = subscription.key;
-            replies.send(self.entries.get(&Key { name })).await?;
-
-            ctx.cancelled().await;
-            Ok(())
-        }
-    };
     (@$method:ident) => {
         async fn $method(&self, _: &Context, key: Key) -> Result<Entry, Status> {
             Ok(self.entries.get(&key))

@@ -51,34 +51,4 @@ macro_rules! guide_quorum_functions {
             })
         }
     };
-    (@follow) => {
-        /// Needs a spec that observes progress, or it overlooks the end of a stream.
-        fn follow_qf(
-            &self,
-            subscription: &Subscription,
-            replies: &mut Replies<Entry>,
-        ) -> Option<Correction<Entry>> {
-            const RENEWAL: Duration = Duration::from_secs(5);
-
-            // Keeping only each node's latest entry stays within the reply limit.
-            let mut latest = std::collections::BTreeMap::new();
-            latest.extend(replies.take_all());
-            replies.extend(latest);
-
-            let is_reached = |version| replies.form_with(&self.quorums, |entry| entry.version >= version);
-            let reached = replies.messages().filter(|entry| is_reached(entry.version));
-            if let Some(entry) = reached.max_by_key(|entry| entry.version).cloned() {
-                let is_new = entry.version > subscription.after;
-                if is_new || replies.done_waiting(RENEWAL) {
-                    return Some(Correction::last(entry, 0));
-                }
-            }
-
-            // No reply counts here, so this asks whether a quorum of the streams is open.
-            if !replies.can_form(&self.quorums, |_| false) {
-                return replies.give_up();
-            }
-            None
-        }
-    };
 }

@@ -14,10 +14,12 @@ use std::sync::{Mutex, PoisonError};
 #[doc(hidden)]
 pub use super::prelude::*;
 pub use batches_gorums::{BatchesConfiguration, BatchesReplica, BatchesReplicaServer};
+pub use keys_gorums::{KeysConfiguration, KeysReplica, KeysReplicaServer};
 pub use storage_gorums::{
     StorageCalls, StorageConfiguration, StorageNode, StorageQuorumSpec, StorageReplica,
     StorageReplicaServer, methods,
 };
+pub use watch_gorums::{WatchConfiguration, WatchReplica, WatchReplicaServer};
 
 /// Keeps the newest version of each entry.
 #[derive(Debug, Default)]
@@ -51,7 +53,7 @@ pub struct Replica {
 impl StorageReplica for Replica {
     handlers! {
         get read read_agreed collect collect_async read_correctable
-        hint spread write write_shards write_future history follow
+        hint spread write write_shards write_future history
     }
 }
 
@@ -68,7 +70,7 @@ impl StorageQuorumSpec for Majority {
     }
 
     quorum_functions! {
-        read write write_shards write_future read_agreed read_correctable follow
+        read write write_shards write_future read_agreed read_correctable
     }
 }
 

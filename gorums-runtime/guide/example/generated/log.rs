@@ -322,6 +322,10 @@ pub mod log_gorums {
         type Request = super::Command;
         type Reply = super::Position;
         const PATH: &'static str = "/log.Log/Propose";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_max_request_bytes(1048576);
     }
 
     impl gorums_runtime::Method for methods::Read {

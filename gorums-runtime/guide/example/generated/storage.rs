@@ -22,17 +22,6 @@ pub struct Entry {
 }
 
 #[allow(missing_docs)]
-#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
-#[prost(prost_path = "::gorums_runtime::prost")]
-pub struct Subscription {
-    #[prost(string, tag = "1")]
-    pub key: ::gorums_runtime::prost::alloc::string::String,
-    /// The caller waits for a version above this one.
-    #[prost(uint64, tag = "2")]
-    pub after: u64,
-}
-
-#[allow(missing_docs)]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Ack {
@@ -51,6 +40,17 @@ pub struct Agreed {
     /// How many of the replies had it.
     #[prost(uint32, tag = "2")]
     pub replicas: u32,
+}
+
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Subscription {
+    #[prost(string, tag = "1")]
+    pub key: ::gorums_runtime::prost::alloc::string::String,
+    /// The caller waits for a version above this one.
+    #[prost(uint64, tag = "2")]
+    pub after: u64,
 }
 
 #[allow(missing_docs)]
@@ -113,20 +113,8 @@ pub mod storage_gorums {
             replies: &mut gorums_runtime::Replies<super::Entry>,
         ) -> Option<gorums_runtime::Correction<super::Entry>>;
 
-        /// Computes the current result and level of [`StorageConfiguration::follow`].
-        fn follow_qf(
-            &self,
-            request: &super::Subscription,
-            replies: &mut gorums_runtime::Replies<super::Entry>,
-        ) -> Option<gorums_runtime::Correction<super::Entry>>;
-
-        /// Returns whether the quorum functions also run once their call has started, and whenever a node
-        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
-        ///
-        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
-        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
-        ///
-        /// A spec that wraps another one must forward this method too.
+        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
+        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
         fn observes_progress(&self) -> bool {
             false
         }
@@ -298,23 +286,6 @@ pub mod storage_gorums {
         {
             gorums_runtime::codegen::CorrectableCall::<
                 methods::ReadCorrectable,
-                Q,
-            >::new(&self.0, request)
-                .start()
-        }
-
-        /// Calls `storage.Storage/Follow` on every node; [`StorageQuorumSpec::follow_qf`] computes each result and its level.
-        ///
-        /// The call starts immediately, without being awaited.
-        pub fn follow(
-            &self,
-            request: super::Subscription,
-        ) -> gorums_runtime::Correctable<super::Entry>
-        where
-            Q: StorageQuorumSpec,
-        {
-            gorums_runtime::codegen::CorrectableCall::<
-                methods::Follow,
                 Q,
             >::new(&self.0, request)
                 .start()
@@ -641,14 +612,6 @@ pub mod storage_gorums {
             gorums_runtime::codegen::not_mocked("StorageCalls::read_correctable")
         }
 
-        /// Calls [`StorageConfiguration::follow`].
-        fn follow(
-            &self,
-            request: super::Subscription,
-        ) -> gorums_runtime::Correctable<super::Entry> {
-            gorums_runtime::codegen::not_mocked("StorageCalls::follow")
-        }
-
         /// Calls [`StorageConfiguration::spread`].
         fn spread(
             &self,
@@ -784,13 +747,6 @@ pub mod storage_gorums {
             Self::read_correctable(self, request)
         }
 
-        fn follow(
-            &self,
-            request: super::Subscription,
-        ) -> gorums_runtime::Correctable<super::Entry> {
-            Self::follow(self, request)
-        }
-
         fn spread(
             &self,
             request: super::Entry,
@@ -907,18 +863,6 @@ pub mod storage_gorums {
             Output = Result<super::Entry, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// Handles `storage.Storage/Follow`.
-        ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
-        fn follow(
-            &self,
-            ctx: &gorums_runtime::Context,
-            request: super::Subscription,
-            replies: gorums_runtime::ReplySink<super::Entry>,
-        ) -> impl std::future::Future<
-            Output = Result<(), gorums_runtime::tonic::Status>,
-        > + Send;
-
         /// All nodes, one way.
         ///
         /// The caller does not wait for a reply.
@@ -951,7 +895,6 @@ pub mod storage_gorums {
                 .unary(methods::CollectAsync, T::collect_async)
                 .server_streaming(methods::History, T::history)
                 .unary(methods::ReadCorrectable, T::read_correctable)
-                .server_streaming(methods::Follow, T::follow)
                 .one_way(methods::Spread, T::spread);
         }
     }
@@ -1006,10 +949,6 @@ pub mod storage_gorums {
         /// `storage.Storage/ReadCorrectable`
         #[derive(Clone, Copy, Debug)]
         pub struct ReadCorrectable;
-
-        /// `storage.Storage/Follow`
-        #[derive(Clone, Copy, Debug)]
-        pub struct Follow;
 
         /// `storage.Storage/Spread`
         #[derive(Clone, Copy, Debug)]
@@ -1166,30 +1105,6 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
-        }
-    }
-
-    impl gorums_runtime::Method for methods::Follow {
-        type Request = super::Subscription;
-        type Reply = super::Entry;
-        const PATH: &'static str = "/storage.Storage/Follow";
-        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
-                Self::PATH,
-            )
-            .with_reply_stream()
-            .with_concurrency();
-    }
-
-    impl<Q: StorageQuorumSpec> gorums_runtime::codegen::Correct<Q> for methods::Follow {
-        type Output = super::Entry;
-        fn correct(
-            tally: gorums_runtime::calls::Tally<'_, Self, Q>,
-        ) -> Option<gorums_runtime::Correction<Self::Output>> {
-            tally.spec.follow_qf(tally.request, tally.replies)
         }
 
         fn observes_progress(spec: &Q) -> bool {
@@ -1538,28 +1453,6 @@ pub mod storage_client {
             self.inner.unary(req, path, codec).await
         }
 
-        pub async fn follow(
-            &mut self,
-            request: impl tonic::IntoRequest<super::Subscription>,
-        ) -> std::result::Result<
-            tonic::Response<tonic::codec::Streaming<super::Entry>>,
-            tonic::Status,
-        > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/storage.Storage/Follow");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("storage.Storage", "Follow"));
-            self.inner.server_streaming(req, path, codec).await
-        }
-
         /// All nodes, one way.
         pub async fn spread(
             &mut self,
@@ -1578,6 +1471,685 @@ pub mod storage_client {
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("storage.Storage", "Spread"));
             self.inner.unary(req, path, codec).await
+        }
+    }
+}
+
+/// Quorum calls and single-node calls for the `storage.Watch` service.
+pub mod watch_gorums {
+    #![allow(dead_code)]
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_1_1_OR_LATER;
+
+    /// A client that calls the `storage.Watch` service on a set of nodes.
+    #[derive(Clone, Debug)]
+    pub struct WatchConfiguration(gorums_runtime::codegen::Caller<()>);
+
+    impl WatchConfiguration {
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
+        pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
+            Self(gorums_runtime::codegen::Caller::new(members, ()))
+        }
+
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the current set of nodes.
+        pub fn configuration(&self) -> gorums_runtime::Configuration {
+            self.0.configuration()
+        }
+
+        /// Returns a client for the node with this id.
+        ///
+        /// # Errors
+        ///
+        /// Returns an error if the node is not in the configuration.
+        pub fn node(
+            &self,
+            id: gorums_runtime::NodeId,
+        ) -> Result<WatchNode, gorums_runtime::errors::UnknownNode> {
+            self.0.node(id).map(WatchNode)
+        }
+
+        /// Returns a client for each node in the configuration.
+        pub fn nodes(&self) -> impl Iterator<Item = WatchNode> + '_ {
+            self.0.nodes().map(WatchNode)
+        }
+
+        /// Calls `storage.Watch/Follow` on every node; the caller chooses how to aggregate the replies.
+        pub fn follow(
+            &self,
+            request: super::Subscription,
+        ) -> gorums_runtime::AggregateCall<methods::Follow> {
+            gorums_runtime::AggregateCall::new(&self.0, request)
+        }
+    }
+
+    /// A client that calls the `storage.Watch` service on one node.
+    #[derive(Clone, Debug)]
+    pub struct WatchNode(gorums_runtime::codegen::NodeCaller);
+
+    impl WatchNode {
+        /// Creates a client for `node`.
+        pub fn new(node: gorums_runtime::Node) -> Self {
+            Self(gorums_runtime::codegen::NodeCaller::new(node))
+        }
+
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the underlying node.
+        pub fn as_node(&self) -> &gorums_runtime::Node {
+            self.0.as_node()
+        }
+
+        /// Returns the node's id.
+        pub fn id(&self) -> gorums_runtime::NodeId {
+            self.0.as_node().id()
+        }
+
+        /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        pub fn client(
+            &self,
+        ) -> super::watch_client::WatchClient<gorums_runtime::NodeChannel> {
+            super::watch_client::WatchClient::new(self.0.as_node().channel())
+        }
+    }
+
+    /// The client for the steps of `each`.
+    pub mod each_ {
+        /// A [`WatchNode`](super::WatchNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct WatchHandle(pub(super) super::WatchNode);
+    }
+
+    impl each_::WatchHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: WatchNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for each_::WatchHandle {
+        type Target = WatchNode;
+        fn deref(&self) -> &WatchNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for WatchConfiguration {
+        type Handle = each_::WatchHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/storage.Watch/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::WatchHandle(
+            WatchNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
+        }
+    }
+
+    /// The calls of the `storage.Watch` service as a trait.
+    /// Code that is generic over it can be tested with a mock instead of replicas.
+    ///
+    /// A mock only needs to implement the methods that a test calls. The default implementations panic.
+    #[allow(unused_variables)]
+    pub trait WatchCalls: Send + Sync {
+        /// Returns a handle that uses `options` for every call.
+        fn with_options(&self, options: gorums_runtime::CallOptions) -> Self
+        where
+            Self: Sized,
+        {
+            gorums_runtime::codegen::not_mocked("WatchCalls::with_options")
+        }
+
+        /// Calls [`WatchConfiguration::follow`] and collects replies until `aggregation` is satisfied.
+        fn follow(
+            &self,
+            request: super::Subscription,
+            aggregation: gorums_runtime::calls::Aggregation,
+        ) -> impl std::future::Future<
+            Output = Result<
+                gorums_runtime::Replies<super::Entry>,
+                gorums_runtime::errors::QuorumCallError,
+            >,
+        > + Send {
+            gorums_runtime::codegen::not_mocked_future("WatchCalls::follow")
+        }
+    }
+
+    impl WatchCalls for WatchConfiguration {
+        fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self::with_options(self, options)
+        }
+
+        fn follow(
+            &self,
+            request: super::Subscription,
+            aggregation: gorums_runtime::calls::Aggregation,
+        ) -> impl std::future::Future<
+            Output = Result<
+                gorums_runtime::Replies<super::Entry>,
+                gorums_runtime::errors::QuorumCallError,
+            >,
+        > + Send {
+            Self::follow(self, request).replies(aggregation)
+        }
+    }
+
+    /// The request handlers of a `storage.Watch` replica.
+    ///
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
+    pub trait WatchReplica: Send + Sync + 'static {
+        /// Handles `storage.Watch/Follow`.
+        ///
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        fn follow(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::Subscription,
+            replies: gorums_runtime::ReplySink<super::Entry>,
+        ) -> impl std::future::Future<
+            Output = Result<(), gorums_runtime::tonic::Status>,
+        > + Send;
+    }
+
+    /// The marker type of the `storage.Watch` service.
+    #[derive(Clone, Copy, Debug)]
+    pub struct WatchService;
+
+    impl gorums_runtime::server::ServiceName for WatchService {
+        const NAME: &'static str = "storage.Watch";
+    }
+
+    impl<T: WatchReplica> gorums_runtime::codegen::Serve<T> for WatchService {
+        fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
+            handlers.server_streaming(methods::Follow, T::follow);
+        }
+    }
+
+    /// Wraps a [`WatchReplica`] so that it can be added to a server.
+    pub type WatchReplicaServer = gorums_runtime::server::ReplicaServer<WatchService>;
+
+    /// Marker types for the service's methods.
+    pub mod methods {
+        /// `storage.Watch/Follow`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Follow;
+    }
+
+    impl gorums_runtime::Method for methods::Follow {
+        type Request = super::Subscription;
+        type Reply = super::Entry;
+        const PATH: &'static str = "/storage.Watch/Follow";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_reply_stream()
+            .with_concurrency();
+    }
+}
+
+/// Generated client implementations.
+pub mod watch_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use,
+    )]
+    use gorums_runtime::tonic;
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+
+    #[derive(Debug, Clone)]
+    pub struct WatchClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+
+    impl WatchClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+
+    impl<T> WatchClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> WatchClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            WatchClient::new(InterceptedService::new(inner, interceptor))
+        }
+
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+
+        pub async fn follow(
+            &mut self,
+            request: impl tonic::IntoRequest<super::Subscription>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::Entry>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/storage.Watch/Follow");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("storage.Watch", "Follow"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+    }
+}
+
+/// Quorum calls and single-node calls for the `storage.Keys` service.
+pub mod keys_gorums {
+    #![allow(dead_code)]
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_1_1_OR_LATER;
+
+    /// A client that calls the `storage.Keys` service on a set of nodes.
+    #[derive(Clone, Debug)]
+    pub struct KeysConfiguration(gorums_runtime::codegen::Caller<()>);
+
+    impl KeysConfiguration {
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
+        pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
+            Self(gorums_runtime::codegen::Caller::new(members, ()))
+        }
+
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the current set of nodes.
+        pub fn configuration(&self) -> gorums_runtime::Configuration {
+            self.0.configuration()
+        }
+
+        /// Returns a client for the node with this id.
+        ///
+        /// # Errors
+        ///
+        /// Returns an error if the node is not in the configuration.
+        pub fn node(
+            &self,
+            id: gorums_runtime::NodeId,
+        ) -> Result<KeysNode, gorums_runtime::errors::UnknownNode> {
+            self.0.node(id).map(KeysNode)
+        }
+
+        /// Returns a client for each node in the configuration.
+        pub fn nodes(&self) -> impl Iterator<Item = KeysNode> + '_ {
+            self.0.nodes().map(KeysNode)
+        }
+    }
+
+    /// A client that calls the `storage.Keys` service on one node.
+    #[derive(Clone, Debug)]
+    pub struct KeysNode(gorums_runtime::codegen::NodeCaller);
+
+    impl KeysNode {
+        /// Creates a client for `node`.
+        pub fn new(node: gorums_runtime::Node) -> Self {
+            Self(gorums_runtime::codegen::NodeCaller::new(node))
+        }
+
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the underlying node.
+        pub fn as_node(&self) -> &gorums_runtime::Node {
+            self.0.as_node()
+        }
+
+        /// Returns the node's id.
+        pub fn id(&self) -> gorums_runtime::NodeId {
+            self.0.as_node().id()
+        }
+
+        /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
+        /// manager's default timeout, metadata, interceptors, message size and compression.
+        ///
+        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
+        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        pub fn client(
+            &self,
+        ) -> super::keys_client::KeysClient<gorums_runtime::NodeChannel> {
+            super::keys_client::KeysClient::new(self.0.as_node().channel())
+        }
+    }
+
+    /// The client for the steps of `each`.
+    pub mod each_ {
+        /// A [`KeysNode`](super::KeysNode) that can also call the methods that are meant for many nodes.
+        #[derive(Clone, Debug)]
+        pub struct KeysHandle(pub(super) super::KeysNode);
+    }
+
+    impl each_::KeysHandle {
+        /// Creates a handle for `node`.
+        pub fn new(node: KeysNode) -> Self {
+            Self(node)
+        }
+
+        /// Returns a handle that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
+        /// including the timeout.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+    }
+
+    impl std::ops::Deref for each_::KeysHandle {
+        type Target = KeysNode;
+        fn deref(&self) -> &KeysNode {
+            &self.0
+        }
+    }
+
+    impl gorums_runtime::Each for KeysConfiguration {
+        type Handle = each_::KeysHandle;
+        type Spec = ();
+        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
+            "/storage.Keys/each",
+        );
+        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::KeysHandle(
+            KeysNode(node),
+        );
+
+        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
+            &configuration.0
+        }
+    }
+
+    /// The request handlers of a `storage.Keys` replica.
+    ///
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
+    pub trait KeysReplica: Send + Sync + 'static {
+        /// Handles `storage.Keys/Scan`.
+        ///
+        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        fn scan(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: (),
+            replies: gorums_runtime::ReplySink<super::Key>,
+        ) -> impl std::future::Future<
+            Output = Result<(), gorums_runtime::tonic::Status>,
+        > + Send;
+    }
+
+    /// The marker type of the `storage.Keys` service.
+    #[derive(Clone, Copy, Debug)]
+    pub struct KeysService;
+
+    impl gorums_runtime::server::ServiceName for KeysService {
+        const NAME: &'static str = "storage.Keys";
+    }
+
+    impl<T: KeysReplica> gorums_runtime::codegen::Serve<T> for KeysService {
+        fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
+            handlers.server_streaming(methods::Scan, T::scan);
+        }
+    }
+
+    /// Wraps a [`KeysReplica`] so that it can be added to a server.
+    pub type KeysReplicaServer = gorums_runtime::server::ReplicaServer<KeysService>;
+
+    /// Marker types for the service's methods.
+    pub mod methods {
+        /// `storage.Keys/Scan`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Scan;
+    }
+
+    impl gorums_runtime::Method for methods::Scan {
+        type Request = ();
+        type Reply = super::Key;
+        const PATH: &'static str = "/storage.Keys/Scan";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_reply_stream();
+    }
+}
+
+/// Generated client implementations.
+pub mod keys_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use,
+    )]
+    use gorums_runtime::tonic;
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+
+    #[derive(Debug, Clone)]
+    pub struct KeysClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+
+    impl KeysClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+
+    impl<T> KeysClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> KeysClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            KeysClient::new(InterceptedService::new(inner, interceptor))
+        }
+
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+
+        pub async fn scan(
+            &mut self,
+            request: impl tonic::IntoRequest<()>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::Key>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/storage.Keys/Scan");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("storage.Keys", "Scan"));
+            self.inner.server_streaming(req, path, codec).await
         }
     }
 }

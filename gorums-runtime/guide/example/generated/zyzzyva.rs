@@ -43,13 +43,8 @@ pub mod zyzzyva_gorums {
             replies: &mut gorums_runtime::Replies<super::Execution>,
         ) -> Option<Self::Path>;
 
-        /// Returns whether the quorum functions also run once their call has started, and whenever a node
-        /// fails, is skipped or ends its reply stream. All of them must then accept empty `Replies`.
-        ///
-        /// Return `true` if a function fails early or waits. Each call asks once, and then behaves as with
-        /// `CallOptions::observe_progress`. Do not start a call under a lock that its function takes.
-        ///
-        /// A spec that wraps another one must forward this method too.
+        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
+        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
         fn observes_progress(&self) -> bool {
             false
         }

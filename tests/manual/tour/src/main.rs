@@ -57,7 +57,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let manager = builder.connect_lazy().await?;
     let register = RegisterConfiguration::new(manager.configuration()).with_spec(Newest);
 
-    let hello = State { value: "hello".into(), timestamp: 1 };
+    // Replicas drop a write unless its timestamp is above theirs.
+    let current = register.read(ReadRequest {}).await?;
+    let hello = State { value: "hello".into(), timestamp: current.timestamp + 1 };
     register.write(hello).majority().await?;
 
     let newest = register.read(ReadRequest {}).await?;

@@ -5,6 +5,7 @@ use std::process::Command;
 const RUNTIME_README: &str = include_str!("../../../../gorums-runtime/README.md");
 const CHAPTER: &str = include_str!("../../../../gorums-runtime/guide/services.md");
 const REPLICAS: &str = include_str!("../../../../gorums-runtime/guide/replicas.md");
+const CALLS: &str = include_str!("../../../../gorums-runtime/guide/calls.md");
 const FUNCTIONS: &str = include_str!("../../../../gorums-runtime/guide/quorum_functions.md");
 
 /// The blocks of code in this language.
@@ -27,7 +28,19 @@ fn the_files_of_the_first_service_are_those_of_this_crate() {
     let code = [include_str!("../build.rs"), include_str!("../src/main.rs")];
     assert_eq!(blocks(CHAPTER, "rust,ignore"), code);
     assert_eq!(blocks(REPLICAS, "rust,ignore"), [include_str!("../src/bin/replica.rs")]);
-    assert_eq!(blocks(FUNCTIONS, "rust,ignore"), [include_str!("../src/bin/client.rs")]);
+    assert_eq!(blocks(FUNCTIONS, "rust,ignore")[0], include_str!("../src/bin/client.rs"));
+}
+
+/// Durable replicas would acknowledge a second write with a fixed timestamp, and drop it.
+#[test]
+fn every_write_takes_its_timestamp_from_a_read() {
+    for page in [RUNTIME_README, CHAPTER, CALLS, FUNCTIONS] {
+        let writes = Vec::from_iter(page.lines().filter(|line| line.contains("= State {")));
+        assert!(!writes.is_empty());
+        for write in writes {
+            assert!(write.contains("timestamp: current.timestamp + 1"), "{write}");
+        }
+    }
 }
 
 #[test]

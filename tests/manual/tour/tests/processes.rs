@@ -5,6 +5,13 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{self, Child, Command, Output, Stdio};
 
+use gorums_runtime::prost::Message;
+
+mod register {
+    #![allow(unreachable_pub, reason = "only one message is used")]
+    gorums_runtime::include_proto!("register");
+}
+
 /// A replica process with its own directory. Dropping it removes both.
 struct Replica {
     process: Child,
@@ -13,9 +20,12 @@ struct Replica {
 }
 
 impl Replica {
+    /// Starts a replica that has stored an earlier write.
     fn start(name: &str) -> Self {
         let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", process::id()));
         fs::create_dir_all(&dir).expect("a writable directory");
+        let earlier = register::State { value: "earlier".into(), timestamp: 41 };
+        fs::write(dir.join("state"), earlier.encode_to_vec()).expect("a writable directory");
 
         let mut command = Command::new(env!("CARGO_BIN_EXE_replica"));
         command.arg("127.0.0.1:0").arg(&dir).stdout(Stdio::piped());

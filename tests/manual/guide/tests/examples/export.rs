@@ -9,7 +9,7 @@ struct Exporter {
 impl StorageReplica for Exporter {
     handlers! {
         get read read_agreed collect collect_async read_correctable
-        hint spread write write_shards write_future follow
+        hint spread write write_shards write_future
     }
 
     async fn history(

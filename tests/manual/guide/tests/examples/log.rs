@@ -11,6 +11,11 @@ async fn test() -> crate::Result {
     let propose = |text: &str| leader.propose(Command { text: text.into() });
 
     assert_eq!(propose("a").await?.index, 1);
+
+    // This command fits the default message size, but its entry would not.
+    let oversized = propose(&"x".repeat((4 << 20) - 5)).await;
+    assert_eq!(oversized.unwrap_err().code(), Code::OutOfRange);
+
     systems.cut_off(three);
     // More than the link buffers, so that the rest waits at the leader.
     let large = "b".repeat(32 * 1024);

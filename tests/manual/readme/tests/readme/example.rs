@@ -21,11 +21,12 @@ impl RegisterQuorumSpec for Newest {
     }
 }
 
-pub async fn write_and_read(addresses: Vec<String>, state: State) -> Result<State, BoxError> {
+pub async fn write_and_read(addresses: Vec<String>, value: String) -> Result<State, BoxError> {
     let builder = Manager::builder().addresses(addresses).default_timeout(Duration::from_secs(5));
     let manager = builder.connect_lazy().await?;
     let register = RegisterConfiguration::new(manager.configuration()).with_spec(Newest);
 
-    register.write(state).majority().await?;
+    let current = register.read(ReadRequest {}).await?;
+    register.write(State { value, timestamp: current.timestamp + 1 }).majority().await?;
     Ok(register.read(ReadRequest {}).await?)
 }

@@ -24,7 +24,6 @@ fn blocks(language: &str) -> Vec<&'static str> {
     blocks.map(|block| block.split_once("```").expect("a block ends").0).collect()
 }
 
-#[derive(Default)]
 struct Replica(Mutex<State>);
 
 impl RegisterReplica for Replica {
@@ -33,13 +32,17 @@ impl RegisterReplica for Replica {
     }
 
     async fn write(&self, _: &Context, state: State) -> std::result::Result<WriteResponse, Status> {
-        *self.0.lock().unwrap() = state;
+        let mut current = self.0.lock().unwrap();
+        if state.timestamp > current.timestamp {
+            *current = state;
+        }
         Ok(WriteResponse {})
     }
 }
 
-/// Runs the example with `up` replicas that serve, and `down` that were never started.
-async fn run_example(up: usize, down: usize, state: State) -> Result<State> {
+/// Runs the example with `up` replicas that have an earlier value, and `down` that were never
+/// started.
+async fn run_example(up: usize, down: usize) -> Result<State> {
     let mut addresses = Vec::new();
 
     // A socket that does not listen keeps other tests from taking its port.
@@ -53,23 +56,24 @@ async fn run_example(up: usize, down: usize, state: State) -> Result<State> {
 
     let mut servers = Vec::new();
     for _ in 0..up {
-        let service = RegisterReplicaServer::new(Replica::default());
+        let earlier = State { value: "earlier".into(), timestamp: 41 };
+        let service = RegisterReplicaServer::new(Replica(Mutex::new(earlier)));
         let server = Server::new(service).bind("127.0.0.1:0").await?.start();
         addresses.push(server.address().to_string());
         servers.push(server);
     }
 
-    tokio::spawn(write_and_read(addresses, state)).await?
+    tokio::spawn(write_and_read(addresses, "hello".into())).await?
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn example_needs_only_two_of_three_replicas() -> Result {
-    let state = State { value: "hello".into(), timestamp: 1 };
-    assert_eq!(run_example(3, 0, state.clone()).await?, state);
-    assert_eq!(run_example(2, 1, state.clone()).await?, state);
+    let state = State { value: "hello".into(), timestamp: 42 };
+    assert_eq!(run_example(3, 0).await?, state);
+    assert_eq!(run_example(2, 1).await?, state);
 
-    let error = run_example(1, 2, state).await.expect_err("no majority is up");
-    assert!(error.to_string().starts_with("register.Register/Write: "), "{error}");
+    let error = run_example(1, 2).await.expect_err("no majority is up");
+    assert!(error.to_string().starts_with("register.Register/Read: "), "{error}");
     Ok(())
 }
 

@@ -34,7 +34,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let quorums = nodes.majority();
     let register = RegisterConfiguration::new(nodes).with_spec(Agreed { quorums });
 
-    let world = State { value: "world".into(), timestamp: 2 };
+    let current = register.read(ReadRequest {}).await?;
+    let world = State { value: "world".into(), timestamp: current.timestamp + 1 };
     register.write(world).majority().await?;
 
     let agreed = register.read(ReadRequest {}).await?;

@@ -9,7 +9,7 @@ struct Replica {
 impl StorageReplica for Replica {
     handlers! {
         get read read_agreed collect collect_async read_correctable
-        hint spread write write_shards write_future history follow
+        hint spread write write_shards write_future history
     }
 }
 
