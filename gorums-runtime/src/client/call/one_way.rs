@@ -24,9 +24,8 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 /// [`Node::lost_messages`] counts the messages that fail later, such as those of a broken
 /// connection.
 ///
-/// Over plain gRPC, the calls
-/// of a client-streaming method share one stream and its metadata, which has
-/// [rules of its own](crate::guide::streaming_multicasts).
+/// Over plain gRPC, the calls of a client-streaming method share one stream and its metadata, which
+/// has [rules of its own](crate::guide::streaming_multicasts).
 ///
 /// # Cancel safety
 ///
