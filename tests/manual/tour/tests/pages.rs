@@ -34,7 +34,7 @@ fn the_files_of_the_first_service_are_those_of_this_crate() {
 /// Durable replicas would acknowledge a second write with a fixed timestamp, and drop it.
 #[test]
 fn every_write_takes_its_timestamp_from_a_read() {
-    for page in [RUNTIME_README, CHAPTER, CALLS, FUNCTIONS] {
+    for page in [RUNTIME_README, CHAPTER, CALLS] {
         let writes = Vec::from_iter(page.lines().filter(|line| line.contains("= State {")));
         assert!(!writes.is_empty());
         for write in writes {

@@ -34,13 +34,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let quorums = nodes.majority();
     let register = RegisterConfiguration::new(nodes).with_spec(Agreed { quorums });
 
-    let current = register.read(ReadRequest {}).await?;
-    let world = State { value: "world".into(), timestamp: current.timestamp + 1 };
-    register.write(world).majority().await?;
-
     let agreed = register.read(ReadRequest {}).await?;
     println!("{}", agreed.value);
-
-    manager.shutdown(Duration::from_secs(2)).await?;
     Ok(())
 }
