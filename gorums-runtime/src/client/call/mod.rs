@@ -25,7 +25,8 @@
 //!
 //! 1. The first poll creates a `CallScope`, which has the deadline, span and metrics.
 //!    `CallScope::admit` runs the interceptors and admission control, and the call may have to wait
-//!    there. Every kind of call starts this way.
+//!    there. A one-way call takes this step when it is created, and `each` leaves both to the calls
+//!    of its steps.
 //! 2. `RunningCall::start` has the fan-out send the request. That is encoded once, unless a
 //!    per-node function derives one for each node. A thrifty call sends as it selects its nodes.
 //! 3. The fan-out decodes each reply, and records it in the node's `Health`. `RunningCall::poll`
