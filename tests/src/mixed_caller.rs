@@ -58,14 +58,14 @@ impl Caller {
         let node =
             &self.nodes[usize::try_from(self.number).expect("it fits") / 8 % self.nodes.len()];
         let call = match self.number % 8 {
-            0 => ended(self.numbered.quorum(request).start()),
-            1 => ended(self.numbered.r#async(request).majority()),
-            2 => ended(node.call(request).into_future()),
-            3 => ended(self.numbered.multicast(request)),
-            4 => ended(node.unicast(request)),
-            5 => ended(self.numbered.quorum(request).into_future()),
-            6 => ended(self.numbered.aggregate(request).first().into_future()),
-            _ => ended(self.numbered.multicast_stream(request)),
+            0 => start_by_polling(self.numbered.quorum(request).start()),
+            1 => start_by_polling(self.numbered.r#async(request).majority()),
+            2 => start_by_polling(node.call(request).into_future()),
+            3 => start_by_polling(self.numbered.multicast(request)),
+            4 => start_by_polling(node.unicast(request)),
+            5 => start_by_polling(self.numbered.quorum(request).into_future()),
+            6 => start_by_polling(self.numbered.aggregate(request).first().into_future()),
+            _ => start_by_polling(self.numbered.multicast_stream(request)),
         };
         self.in_flight.extend(call);
     }
@@ -80,7 +80,7 @@ impl Caller {
 }
 
 /// Starts a call by polling it once. Returns `None` if it completes immediately.
-pub fn ended<T, E: std::fmt::Display>(
+pub fn start_by_polling<T, E: std::fmt::Display>(
     call: impl Future<Output = Result<T, E>> + Send + 'static,
 ) -> Option<BoxFuture<'static, Result<(), String>>> {
     let mut call = call

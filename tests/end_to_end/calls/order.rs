@@ -12,7 +12,7 @@ use tests::golden::no_package::pinger_gorums::{
     PingerConfiguration, PingerReplica, PingerReplicaServer,
 };
 use tests::golden::no_package::{Ping, Pong};
-use tests::mixed_caller::{Caller, REPLICAS, ended};
+use tests::mixed_caller::{Caller, REPLICAS, start_by_polling};
 use tests::numbered::Wish;
 use tests::numbered_replica::{Cluster, Event, began_at, connect, request, wish};
 use tests::settle;
@@ -115,9 +115,9 @@ async fn call_waiting_for_queue_capacity_is_not_overtaken() {
     for number in 1..=CALLS {
         let request = request(number);
         in_flight.extend(match number % 3 {
-            0 => ended(numbered.multicast(request)),
-            1 => ended(node.unicast(request)),
-            _ => ended(node.call(request).into_future()),
+            0 => start_by_polling(numbered.multicast(request)),
+            1 => start_by_polling(node.unicast(request)),
+            _ => start_by_polling(node.call(request).into_future()),
         });
         // Let the queue drain a little from time to time.
         if number % 10 == 0 {

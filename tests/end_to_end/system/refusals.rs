@@ -94,13 +94,13 @@ async fn refused_call_of_any_type_is_unhandled() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_of_clients_that_displace_each_other_are_unhandled() {
-    let setups = [false, true].map(|uses_tls| {
-        [
-            (uses_tls, Transport::NodeStream),
-            (uses_tls, Transport::Grpc),
-        ]
-    });
-    for (uses_tls, transport) in sample(setups.concat(), 3) {
+    let setups = [
+        (false, Transport::NodeStream),
+        (false, Transport::Grpc),
+        (true, Transport::NodeStream),
+        (true, Transport::Grpc),
+    ];
+    for (uses_tls, transport) in sample(setups, 3) {
         println!("TLS: {uses_tls}, {transport:?}");
         let system = FullSystem::start(uses_tls).await;
         let crowd = (0..30).map(async |seed| {
