@@ -6,5 +6,6 @@ fn main() -> Result<(), gorums_build::Error> {
     gorums_build::compile_protos("../e8569812/proto/roster.proto")?;
     gorums_build::compile_protos("../55703958/proto/lease.proto")?;
     gorums_build::compile_protos("../55703958/proto/survey.proto")?;
-    gorums_build::compile_protos("../48a63dd4/proto/ballot.proto")
+    gorums_build::compile_protos("../48a63dd4/proto/ballot.proto")?;
+    gorums_build::compile_protos("../7ae0f696/proto/gauge.proto")
 }

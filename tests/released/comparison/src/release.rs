@@ -13,7 +13,7 @@ use crate::Result;
 use crate::suite::Suite;
 
 /// The releases that can run the workloads, oldest first.
-pub(crate) const RELEASES: [Release; 8] = [
+pub(crate) const RELEASES: [Release; 9] = [
     Release("73e1716e"),
     Release("2f6c8fcc"),
     Release("c002395c"),
@@ -22,6 +22,7 @@ pub(crate) const RELEASES: [Release; 8] = [
     Release("e8569812"),
     Release("55703958"),
     Release("48a63dd4"),
+    Release("7ae0f696"),
 ];
 
 /// The seeds that [`Release::record`] checks in.
