@@ -124,14 +124,18 @@ impl Stores {
     }
 }
 
-fn started_store(path: PathBuf, member: u32) -> Store {
+fn open_store(path: PathBuf, member: u32) -> Store {
     let owner = Owner {
         system: "map",
         member,
         founders: Vec::new(),
         replacement: "replace this member",
     };
-    let store = Store::open(path, owner).unwrap();
+    Store::open(path, owner).unwrap()
+}
+
+fn started_store(path: PathBuf, member: u32) -> Store {
+    let store = open_store(path, member);
     store.start().unwrap();
     store
 }
@@ -420,6 +424,36 @@ async fn new_member_starts_without_a_warning_and_is_checked_once_it_is_listed() 
         stores.watch(&systems, &all, 20 * SECOND).await.unwrap();
         assert!(loss_is_detected(&joiner).await, "{guard}");
         assert_eq!(warnings.text(), "", "{guard}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusal_of_an_unlisted_file_is_a_witness_unless_the_id_has_a_record() {
+    let _warnings = Warnings::record();
+    for transport in TRANSPORTS {
+        for has_record in [false, true] {
+            let stores = Stores::new(3);
+            if has_record {
+                let systems = stores.serve(over(transport), unguarded).await;
+                stores.check(&systems, &[THREE], SECOND).await.unwrap();
+            }
+
+            let node_keys = with_node_keys(3);
+            let configure = move |id, builder| node_keys(id, over(transport)(id, builder));
+            let systems = stores.serve(configure, without_three).await;
+            stores.check(&systems, &[ONE, TWO], SECOND).await.unwrap();
+
+            let empty = open_store(stores.dir.path().join("empty.redb"), 3);
+            empty.require_witnesses();
+            empty.start().unwrap();
+            let system = systems.system(THREE);
+            if has_record {
+                let waited = timeout(30 * SECOND, empty.meet(&system)).await;
+                assert!(waited.is_err(), "{transport:?}: {waited:?}");
+            } else {
+                empty.meet(&system).await.unwrap();
+            }
+        }
     }
 }
 

@@ -26,7 +26,7 @@ impl Store {
         emit!(
             warn,
             name: "file_rejected_before",
-            "file_rejected_before: member {member} rejected {path} in its first run, before any commit had completed. \
+            "file_rejected_before: member {member} rejected {path} while it was new, before any commit had completed. \
              Check this member's directory and volume. Only if both are right, and this member has never served in this \
              cluster, delete the file"
         );
@@ -62,15 +62,23 @@ impl Store {
         }
     }
 
-    /// Lets commits complete, unless a concurrent check has marked the file.
+    /// Lets commits complete, unless a concurrent check has marked the file. The file is then no
+    /// longer new.
     pub(super) fn release_commits(&self) -> Result<(), StoreError> {
-        let label = self.label();
+        let mut label = self.label();
         if let Some(witness) = label.mark() {
             return Err(self.lost(witness));
         }
 
+        let writer = self.0.file.writer();
+        if label.awaits_witnesses {
+            label.awaits_witnesses = false;
+            // The writer keeps the order, so no commit completes before this label is durable.
+            drop(writer.set_label(label.encode_to_vec()));
+        }
+
         self.0.is_new.store(false, Ordering::Relaxed);
-        self.0.file.writer().release();
+        writer.release();
         Ok(())
     }
 }

@@ -1,17 +1,21 @@
-//! Warns about members that are up, but with which the check for lost state fails.
+//! The refusals of greetings, and the warning about members that are up but keep refusing.
 
 use std::collections::HashMap;
 use std::mem;
 
 use gorums_runtime::errors::NodeError;
-use gorums_runtime::tonic::Code;
+use gorums_runtime::tonic::{Code, Status};
 use gorums_runtime::{NodeId, System};
 
 use super::event::emit;
 
 /// The words in the refusal of a caller that the system does not list. `AllowedPeers::members` and
 /// earlier versions of the store refuse with the same words.
-pub(super) const ONLY_MEMBERS: &str = "only members of the system may";
+const ONLY_MEMBERS: &str = "only members of the system may";
+
+/// The words that such a refusal adds if the store has a record of the caller's id. Other versions
+/// look for them, so they must not change.
+const HAS_RECORD: &str = "this member has a record of the caller's id";
 
 /// The failures before the first warning. A member that stops or falls silent counts as
 /// disconnected after fewer.
@@ -54,11 +58,30 @@ impl Refusals {
     }
 }
 
+/// Returns the refusal of a caller that the system does not list.
+pub(super) fn refuse_unlisted(has_record: bool) -> Status {
+    let mut message = format!("{ONLY_MEMBERS} call this");
+    if has_record {
+        message += &format!("; {HAS_RECORD}");
+    }
+    Status::permission_denied(message)
+}
+
+/// Returns whether `error` comes from a member that does not list the caller.
+pub(super) fn is_unlisted(error: &NodeError) -> bool {
+    error.code() == Code::PermissionDenied && error.status().message().contains(ONLY_MEMBERS)
+}
+
+/// Returns whether the refusing member has a record of the caller's id.
+pub(super) fn has_record(refusal: &NodeError) -> bool {
+    refusal.status().message().contains(HAS_RECORD)
+}
+
 /// Returns whether a healthy cluster can answer a greeting with `error`.
 fn is_expected(error: &NodeError, is_recorded: bool) -> bool {
     match error.code() {
         // A new member starts before the others list it.
-        Code::PermissionDenied => error.status().message().contains(ONLY_MEMBERS),
+        Code::PermissionDenied => is_unlisted(error),
         // The member has no store, or its program predates this service. The others still check.
         Code::Unimplemented => is_recorded,
         _ => false,
