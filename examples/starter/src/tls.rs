@@ -1,18 +1,155 @@
-//! Loads TLS credentials from a directory.
+//! Loads TLS credentials from a directory, and reloads those of a Kubernetes Secret.
 
 use std::error::Error;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use gorums_runtime::Credentials;
+use gorums_runtime::errors::CredentialsError;
+use gorums_runtime::{Credentials, System};
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
-/// Reads the certificate and the private key in the file `own`, and the CA certificate in `ca.pem`.
-pub fn credentials(dir: &Path, own: &str) -> Result<Credentials, Box<dyn Error>> {
-    let own_pem = read(&dir.join(own))?;
-    let ca_pem = read(&dir.join("ca.pem"))?;
-    Ok(Credentials::from_pem(&own_pem, &own_pem, ca_pem)?)
+const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The content of the TLS files, in PEM.
+#[derive(Clone, PartialEq)]
+pub struct Files {
+    certificate: String,
+    key: String,
+    ca: String,
+    /// The directory, if the files are a Secret's.
+    secret_dir: Option<PathBuf>,
+}
+
+impl Files {
+    /// Reads the certificate and the private key in the file `own`, and the CA certificate in
+    /// `ca.pem`. If `own` does not exist, reads a Secret's files instead.
+    pub fn read(dir: &Path, own: &str) -> Result<Self, String> {
+        let path = dir.join(own);
+        if path.symlink_metadata().is_err() {
+            let missing = |error| format!("cannot read {} or a Secret: {error}", path.display());
+            return Self::read_secret(dir).map_err(missing);
+        }
+
+        let own_pem = read(&path)?;
+        Ok(Self {
+            certificate: own_pem.clone(),
+            key: own_pem,
+            ca: read(&dir.join("ca.pem"))?,
+            secret_dir: None,
+        })
+    }
+
+    fn read_secret(dir: &Path) -> Result<Self, String> {
+        Ok(Self {
+            certificate: read(&dir.join("tls.crt"))?,
+            key: read(&dir.join("tls.key"))?,
+            ca: read(&dir.join("ca.crt"))?,
+            secret_dir: Some(dir.to_owned()),
+        })
+    }
+
+    pub fn credentials(&self) -> Result<Credentials, CredentialsError> {
+        Credentials::from_pem(&self.certificate, &self.key, &self.ca)
+    }
+
+    /// Gives each renewal of a Secret to `system`, in the background. Other files are never
+    /// reloaded, because an operator may have staged them for a restart.
+    pub fn reload_into(self, system: System) {
+        let replace = move |files: &Self| Ok(system.replace_credentials(files.credentials()?)?);
+        tokio::spawn(self.reload(replace));
+    }
+
+    async fn reload(mut self, replace: impl Fn(&Self) -> Result<(), Box<dyn Error>>) {
+        let Some(dir) = self.secret_dir.clone() else {
+            return;
+        };
+
+        let mut previous_read = Ok(self.clone());
+        let mut last_error = None;
+        loop {
+            sleep(RELOAD_INTERVAL).await;
+            let secret_dir = dir.clone();
+            let Ok(read) = spawn_blocking(move || Self::read_secret(&secret_dir)).await else {
+                return;
+            };
+
+            // A read during a renewal can mix old and new files.
+            if read != previous_read {
+                previous_read = read;
+                continue;
+            }
+
+            // Refused files are tried again, because a certificate may not be valid yet.
+            let result = read.and_then(|files| {
+                if files != self {
+                    replace(&files).map_err(|error| error.to_string())?;
+                    tracing::info!("reloaded the certificate in {}", dir.display());
+                    self = files;
+                }
+                Ok(())
+            });
+            if let Err(error) = &result
+                && last_error.as_ref() != Some(error)
+            {
+                let dir = dir.display();
+                tracing::warn!("keeping the old certificate; correct the files in {dir}: {error}");
+            }
+            last_error = result.err();
+        }
+    }
 }
 
 fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn secret_is_reloaded_once_two_reads_agree() -> Result<(), Box<dyn Error>> {
+        let (log, log_path) = tempfile::NamedTempFile::new()?.into_parts();
+        let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(log));
+        let _logging = tracing::subscriber::set_default(subscriber.finish());
+
+        let dir = tempfile::tempdir()?;
+        for name in ["tls.crt", "tls.key", "ca.crt"] {
+            fs::write(dir.path().join(name), "old")?;
+        }
+
+        let in_use = Arc::new(Mutex::new("old".to_owned()));
+        let replaced = Arc::clone(&in_use);
+        let files = Files::read(dir.path(), "node-1.pem")?;
+        tokio::spawn(files.reload(move |files| {
+            if files.certificate.starts_with("bad") {
+                return Err(files.certificate.clone().into());
+            }
+            replaced.lock().unwrap().clone_from(&files.certificate);
+            Ok(())
+        }));
+        sleep(RELOAD_INTERVAL / 2).await;
+
+        for (certificate, reads, expected, warnings) in [
+            ("partial", 1, "old", 0),
+            ("new", 1, "old", 0),
+            ("new", 1, "new", 0),
+            ("bad", 5, "new", 1),
+            ("bad too", 5, "new", 2),
+            ("newer", 2, "newer", 2),
+            ("bad too", 2, "newer", 3),
+        ] {
+            fs::write(dir.path().join("tls.crt"), certificate)?;
+            sleep(RELOAD_INTERVAL * reads).await;
+
+            assert_eq!(*in_use.lock().unwrap(), expected);
+            let log = fs::read_to_string(&log_path)?;
+            assert_eq!(log.matches("WARN").count(), warnings, "{log}");
+        }
+        Ok(())
+    }
 }

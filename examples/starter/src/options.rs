@@ -1,0 +1,163 @@
+//! The command line.
+
+use std::path::PathBuf;
+
+use clap::{Parser, Subcommand};
+use gorums_store::PeerList;
+
+/// A replicated register.
+#[derive(Parser)]
+pub struct Arguments {
+    #[command(flatten)]
+    pub options: Options,
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+/// The options of both peers and clients.
+#[derive(clap::Args)]
+pub struct Options {
+    /// Comma-separated ids and addresses of all peers
+    #[arg(
+        long,
+        global = true,
+        env = "STARTER_PEERS",
+        value_name = "ID=HOST:PORT,...",
+        default_value = "1=127.0.0.1:4001,2=127.0.0.1:4002,3=127.0.0.1:4003"
+    )]
+    pub peers: Vec<PeerList>,
+
+    /// Name of this deployment; peers remember it, and refuse processes with another name
+    #[arg(long, global = true, env = "STARTER_CLUSTER", value_name = "NAME")]
+    pub cluster: Option<String>,
+
+    /// Use TLS with the certificates in this directory
+    #[cfg(feature = "tls")]
+    #[arg(long, global = true, env = "STARTER_TLS", value_name = "DIR")]
+    pub tls: Option<PathBuf>,
+}
+
+impl Options {
+    /// Returns the id and address of each peer.
+    pub fn peers(&self) -> impl Iterator<Item = (u32, String)> {
+        let peers = self.peers.iter().cloned().flatten();
+        peers.map(|peer| (peer.id, peer.address))
+    }
+
+    /// Returns the id of the peer at `host`. The peer's address may add a domain to that name.
+    pub fn id_at(&self, host: &str) -> Result<u32, String> {
+        let wanted = host.to_ascii_lowercase();
+        let mut exact = Vec::new();
+        let mut with_domain = Vec::new();
+        for (id, address) in self.peers() {
+            let (listed, _port) = address.rsplit_once(':').unwrap_or_default();
+            let listed = listed.trim_matches(['[', ']']).to_ascii_lowercase();
+            if listed == wanted {
+                exact.push(id);
+            } else if listed.starts_with(&format!("{wanted}.")) {
+                with_domain.push(id);
+            }
+        }
+
+        let ids = if exact.is_empty() { with_domain } else { exact };
+        match ids[..] {
+            [id] => Ok(id),
+            _ => Err(format!(
+                "--peers lists {} peers at the host {host:?}; correct the list, or use --id",
+                ids.len()
+            )),
+        }
+    }
+}
+
+/// The options of peers.
+#[derive(clap::Args)]
+pub struct ServeOptions {
+    /// Run only the peer with this id [default: all peers]
+    #[arg(long, group = "peer")]
+    pub id: Option<u32>,
+
+    /// Run only the peer that --peers lists at this host; the domain may be left out
+    #[arg(long, group = "peer", value_name = "NAME")]
+    pub host: Option<String>,
+
+    /// With a new file, wait until more than half of the other peers have confirmed that it
+    /// replaces no lost one
+    #[arg(long)]
+    pub require_witnesses: bool,
+
+    /// Start empty although other peers remember this id; can lose writes that this peer
+    /// acknowledged
+    #[arg(long, requires = "peer")]
+    pub new: bool,
+
+    /// Listen on this address instead of the peer's address in --peers
+    #[arg(long, requires = "peer", value_name = "HOST:PORT")]
+    pub listen: Option<String>,
+
+    /// Serve gRPC health checks on this address, without TLS
+    #[arg(long, requires = "peer", value_name = "HOST:PORT")]
+    pub health: Option<String>,
+
+    /// Replace the stored cluster name with that of --cluster, or remove it if there is none
+    #[arg(long)]
+    pub rename_cluster: bool,
+
+    /// Directory for the peers' state
+    #[arg(long, default_value = "state")]
+    pub dir: PathBuf,
+
+    /// Serve Prometheus metrics at /metrics on this address
+    #[cfg(feature = "metrics")]
+    #[arg(long, value_name = "HOST:PORT")]
+    pub metrics: Option<String>,
+}
+
+#[derive(Subcommand)]
+pub enum Command {
+    /// Run peers until the process is interrupted
+    Serve(ServeOptions),
+    /// Print the value
+    Read,
+    /// Replace the value
+    Write { value: String },
+    /// Ask all peers for their state, and exit with 1 if there is a problem
+    Status {
+        /// Also print each peer's version, latencies, queues and last errors
+        #[arg(long)]
+        verbose: bool,
+    },
+    /// Make the files of a backup accept each other; this changes them, so run it on a copy of the
+    /// backup
+    Restore {
+        /// The files of all peers
+        #[arg(value_name = "FILE", required = true)]
+        files: Vec<PathBuf>,
+
+        /// Restore without the file of this removed or lost peer, which must never start again
+        #[arg(long, value_name = "ID")]
+        without: Vec<u32>,
+
+        /// Accept copies that were made at different times; this can lose writes, even later ones
+        #[arg(long)]
+        accept_outdated: bool,
+    },
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn host_must_name_exactly_one_peer() {
+        let peers = "--peers=1=a:1,2=a.x:1,3=b-1.x:1,4=b-10.x:1,5=c.x:1,6=c.y:1,7=[::1]:1";
+        let options = Arguments::parse_from(["starter", "read", peers]).options;
+
+        for (host, id) in [("a", 1), ("a.x", 2), ("B-1", 3), ("c.y", 6), ("::1", 7)] {
+            assert_eq!(options.id_at(host), Ok(id), "{host}");
+        }
+        for host in ["", "b", "c", "x"] {
+            assert!(options.id_at(host).is_err(), "{host}");
+        }
+    }
+}
