@@ -1,0 +1,153 @@
+# The members, for peers and clients alike. Pods read the list at their start, so a change restarts none.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: orders
+data:
+  STARTER_PEERS: 1=orders-1.orders:4000,2=orders-2.orders:4000,3=orders-3.orders:4000
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: orders
+spec:
+  # Each name must lead to one peer, and never to a load balancer.
+  clusterIP: None
+  # Peers must find each other before they can be ready.
+  publishNotReadyAddresses: true
+  selector:
+    app: orders
+  ports:
+    - name: grpc
+      port: 4000
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: orders
+spec:
+  serviceName: orders
+  # Scaling does not change the members.
+  replicas: 3
+  ordinals:
+    start: 1
+  # New peers wait for each other, and one broken pod must not keep another from being recreated.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app: orders
+  template:
+    metadata:
+      labels:
+        app: orders
+    spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      # Two peers on one node would fail together.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app: orders
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app: orders
+      containers:
+        - name: peer
+          image: starter:1
+          args:
+            - serve
+            # The id comes from the list, so a replacement can keep the pod's name.
+            - --host=$(POD)
+            # An empty volume must not serve in place of a lost one.
+            - --require-witnesses
+            - --dir=/var/lib/orders
+            # On an IPv6-only network, write [::] instead of each 0.0.0.0.
+            - --listen=0.0.0.0:4000
+            - --health=0.0.0.0:4001
+            - --metrics=0.0.0.0:9100
+          envFrom:
+            - configMapRef:
+                name: orders
+            - configMapRef:
+                name: orders-tls
+                optional: true
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            # A copy in another namespace is another cluster, even if it gets this one's addresses.
+            - name: STARTER_CLUSTER
+              value: orders.$(NAMESPACE)
+          ports:
+            - name: grpc
+              containerPort: 4000
+            - name: metrics
+              containerPort: 9100
+          # A peer is ready only after its check, so a wrong cluster name stops a rollout at the first pod.
+          readinessProbe:
+            grpc:
+              port: 4001
+            # DNS can hide a new address for 30 s, and clients need 7 s more. Drains would ignore minReadySeconds.
+            initialDelaySeconds: 40
+            periodSeconds: 5
+          resources:
+            requests:
+              cpu: 100m
+              memory: 256Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop:
+                - ALL
+          volumeMounts:
+            - name: state
+              mountPath: /var/lib/orders
+            # The peer reloads a renewed certificate. With subPath, it would never see one.
+            - name: tls
+              mountPath: /etc/orders/tls
+              readOnly: true
+      volumes:
+        - name: tls
+          secret:
+            secretName: orders-tls
+            optional: true
+            defaultMode: 0440
+  volumeClaimTemplates:
+    - metadata:
+        name: state
+      spec:
+        accessModes:
+          - ReadWriteOnce
+        resources:
+          requests:
+            storage: 1Gi
+---
+# A drain evicts a peer only while both others are ready.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: orders
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: orders
