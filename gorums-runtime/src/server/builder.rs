@@ -309,6 +309,8 @@ impl Server {
     }
 
     /// Adds the gRPC health service, which reports `health`. Requires the `health` feature.
+    ///
+    /// Servers that share a `Health` report the same status, including the shutdown of any of them.
     #[cfg(feature = "health")]
     pub fn health(mut self, health: &Health) -> Self {
         self.standard.health = Some(health.clone());
