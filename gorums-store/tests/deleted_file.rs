@@ -78,7 +78,9 @@ async fn deletion_is_reported(is_new: bool) {
 
         let status = ClusterStatus::query(&system.configuration(), TIMEOUT).await;
         let problems = status.problems().concat();
-        assert!(problems.contains("1.redb has been deleted"), "{status}");
+        for part in ["1.redb has been deleted", "before any member stops"] {
+            assert!(problems.contains(part), "{status}");
+        }
         commit().await.unwrap();
     };
     tokio::select! {

@@ -99,16 +99,14 @@ pub(super) async fn report_deletion(file: &File, path: &Path, system: &System) -
     let _ = is_deleted.wait_for(|is_deleted| *is_deleted).await;
 
     let path = path.display();
-    let text =
-        format!("{path} has been deleted, so its data ends with this process; replace this member");
+    let text = format!(
+        "{path} has been deleted. This member still answers, but its data ends with this process, so replace it. \
+         If a majority is affected, export the data through a client before any member stops"
+    );
     let _problem = system.report_problem(&text);
     loop {
-        emit!(
-            warn,
-            name: "file_deleted",
-            "file_deleted: {text}. It serves meanwhile. If a majority is affected, export the data through a client \
-             before any member stops"
-        );
+        // The message has the event's name too, because most subscribers do not print that.
+        emit!(warn, name: "file_deleted", "file_deleted: {text}");
         sleep(WARNING_INTERVAL).await;
     }
 }
