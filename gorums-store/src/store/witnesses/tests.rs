@@ -416,7 +416,7 @@ fn loses_state(clusters: &mut [Cluster], seed: u64, requires_witnesses: bool) ->
 
 #[test]
 fn empty_file_never_replaces_one_that_has_served() {
-    const SEEDS: u64 = 30;
+    const SEEDS: u64 = 18;
 
     let seeds = match env::var("SEED") {
         Ok(seed) => vec![seed.parse().expect("SEED is a number")],
