@@ -23,7 +23,7 @@ impl DiskActivity {
         self.0.load(Relaxed) > 0
     }
 
-    fn count<T>(&self, operation: impl FnOnce() -> T) -> T {
+    pub(super) fn count<T>(&self, operation: impl FnOnce() -> T) -> T {
         self.0.fetch_add(1, Relaxed);
         let result = operation();
         self.0.fetch_sub(1, Relaxed);

@@ -5,7 +5,6 @@ use std::fs;
 use std::future::pending;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use gorums_runtime::System;
@@ -13,6 +12,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::File;
+use super::activity::DiskActivity;
 use super::event::emit;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -37,42 +37,40 @@ impl Links {
         })
     }
 
-    /// Returns the check for the writer thread.
-    pub(super) fn check(&self) -> LinkCheck {
+    /// Returns the check for the writer thread, which counts in `activity`.
+    pub(super) fn check(&self, activity: &DiskActivity) -> LinkCheck {
         LinkCheck {
             links: self.clone(),
+            activity: activity.clone(),
             due_at: Instant::now() + CHECK_INTERVAL,
         }
     }
 }
 
-/// The periodic check of the link count. It runs on the writer thread, because it can block.
+/// The periodic check of the link count. It can block like any operation of the disk.
 #[derive(Debug)]
 pub(super) struct LinkCheck {
     links: Links,
+    activity: DiskActivity,
     due_at: Instant,
 }
 
 impl LinkCheck {
-    /// Receives the next request from `queue`, and runs the checks that are due meanwhile. Returns
-    /// `None` once the queue is closed.
-    pub(super) fn recv<T>(&mut self, queue: &Receiver<T>) -> Option<T> {
-        loop {
-            // Check first, because a busy queue never times out.
-            let now = Instant::now();
-            if now >= self.due_at {
-                self.due_at = now + CHECK_INTERVAL;
-                if link_count(&self.links.file) == Some(0) {
-                    self.links.is_deleted.send_replace(true);
-                }
-            }
+    pub(super) fn time_until_due(&self) -> Duration {
+        self.due_at.saturating_duration_since(Instant::now())
+    }
 
-            match queue.recv_timeout(self.due_at - now) {
-                Ok(request) => return Some(request),
-                Err(RecvTimeoutError::Disconnected) => return None,
-                Err(RecvTimeoutError::Timeout) => {}
-            }
+    pub(super) fn run_if_due(&mut self) {
+        if Instant::now() < self.due_at {
+            return;
         }
+
+        self.activity.count(|| {
+            if link_count(&self.links.file) == Some(0) {
+                self.links.is_deleted.send_replace(true);
+            }
+        });
+        self.due_at = Instant::now() + CHECK_INTERVAL;
     }
 }
 
@@ -113,19 +111,34 @@ pub(super) async fn report_deletion(file: &File, path: &Path, system: &System) -
 
 #[cfg(all(test, unix))]
 mod tests {
-    use std::sync::mpsc;
+    use std::thread;
 
     use super::*;
 
-    /// Runs one check, although a request is queued.
     fn is_deleted(links: &Links) -> bool {
-        let (sender, queue) = mpsc::channel();
-        sender.send(()).unwrap();
-
-        let mut check = links.check();
+        let mut check = links.check(&DiskActivity::default());
         check.due_at = Instant::now();
-        assert_eq!(check.recv(&queue), Some(()));
+        check.run_if_due();
         *links.is_deleted.borrow()
+    }
+
+    /// Commits wait behind the check, so the report of stalls must see it.
+    #[test]
+    fn blocked_check_counts_as_a_write_on_a_busy_disk() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("1.redb");
+        let file = File::create(&path, b"label").unwrap();
+        file.start(b"label").unwrap();
+
+        // The check blocks when it publishes the deletion.
+        let _blocking = file.links().unwrap().is_deleted.borrow();
+        fs::remove_file(&path).unwrap();
+
+        let deadline = Instant::now() + 30 * CHECK_INTERVAL;
+        while file.writer().current_write().is_none() || !file.is_disk_busy() {
+            assert!(Instant::now() < deadline, "the check is not visible");
+            thread::yield_now();
+        }
     }
 
     #[test]

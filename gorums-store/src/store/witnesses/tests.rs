@@ -296,6 +296,17 @@ fn member_counts_only_once_its_record_is_durable() {
 }
 
 #[test]
+fn check_passes_only_once_the_end_of_the_wait_is_durable() {
+    let cluster = Cluster::new(1);
+    cluster.run(&[1], async |run| {
+        let _stall = cluster.disks[0].stall().await;
+        let system = run.system(1);
+        let check = timeout(PATIENCE, run.stores[&1].meet(&system));
+        assert!(check.await.is_err());
+    });
+}
+
+#[test]
 fn wait_is_shown_and_logged_with_the_missing_members() {
     let (log, log_path) = tempfile::NamedTempFile::new().unwrap().into_parts();
     let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(log));
