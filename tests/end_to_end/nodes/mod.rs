@@ -4,6 +4,7 @@ mod addresses;
 mod configuration;
 mod connectivity;
 mod manager;
+mod moving_names;
 mod node_errors;
 mod pool;
 mod stale_addresses;

@@ -3,20 +3,23 @@
 use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt;
-use futures::stream::FuturesUnordered;
+use futures::stream::{self, FuturesUnordered};
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_stream::wrappers::WatchStream;
 
 use super::connector::Connector;
+use super::last_answers::Renewal;
+use super::lookup::NO_ANSWER;
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
-use super::resolver::{NO_ANSWER, Resolver};
+use super::resolver::Resolver;
 use crate::net::flow::{Filter, Http2Io};
 use crate::net::io::PingSettings;
 use crate::net::tls::TlsError;
@@ -154,18 +157,27 @@ impl Dial {
         Ok(addresses)
     }
 
-    /// Races the node's addresses, and starts over if a later lookup has none of them.
+    /// Races the node's addresses. Starts over if a later lookup has none of them, or if they are
+    /// stale and the next answer has another.
     async fn follow(&self, opening: &[u8], stage: &Stage) -> io::Result<Established> {
-        let mut addresses = self.resolver.resolve(&self.node.address).await?;
+        let answer = self.resolver.resolve(&self.node.address).await?;
         stage.reach(Stage::TCP);
 
+        let mut addresses = answer.addresses;
+        let mut renewal = pin!(stream::iter(answer.renewal).then(Renewal::next_answer));
         loop {
+            let is_dialled = |address: &SocketAddr| addresses.contains(address);
             let mut moves = WatchStream::from_changes(self.resolved.subscribe())
-                .filter(|new| ready(!new.iter().any(|address| addresses.contains(address))));
+                .filter(|new| ready(!new.iter().any(is_dialled)));
+            let mut renewed = renewal
+                .as_mut()
+                .filter(|new| ready(!new.iter().all(is_dialled)));
+
             addresses = tokio::select! {
                 biased;
                 outcome = self.race(&addresses, opening, stage) => return outcome,
                 Some(new) = moves.next() => new,
+                Some(new) = renewed.next() => new,
             };
         }
     }

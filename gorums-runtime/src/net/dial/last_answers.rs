@@ -6,98 +6,174 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::FutureExt;
+use futures::channel::oneshot;
+use futures::future::Shared;
+use tokio::sync::watch;
 use tokio::time::timeout;
-use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDrop;
 
+use super::lookup::{Source, within};
 use crate::util::{Mutex, Tasks};
 
 /// The time for which an attempt waits for a lookup, if the name has a last answer.
 const MAX_LOOKUP_WAIT: Duration = Duration::from_millis(250);
 
-/// A lookup that starts when it is first polled.
-pub(super) type Lookup = BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
+/// The interval between the lookups of an attempt that dials stale addresses.
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The time after which a lookup by the system's resolver counts as lost. The resolver's own
+/// timeouts are usually shorter, and it blocks a thread until they expire.
+const MAX_SYSTEM_LOOKUP_TIME: Duration = Duration::from_secs(120);
+
+/// The result of a lookup, for all attempts that wait for it.
+type Outcome = Shared<oneshot::Receiver<Result<Vec<SocketAddr>, Arc<io::Error>>>>;
 
 /// The last answers for the names of one manager's nodes. Clones share them.
 #[derive(Clone, Debug)]
 pub(super) struct LastAnswers {
     names: Arc<Mutex<HashMap<String, Arc<Name>>>>,
+    source: Source,
     tasks: Tasks,
     connect_timeout: Duration,
 }
 
+/// The addresses of a node.
+#[derive(Debug)]
+pub(super) struct Answer {
+    pub(super) addresses: Vec<SocketAddr>,
+    /// Set if the addresses are from an earlier lookup.
+    pub(super) renewal: Option<Renewal>,
+}
+
+/// A subscription to the answer that replaces a stale one.
+#[derive(Debug)]
+pub(super) struct Renewal {
+    last_answers: LastAnswers,
+    name: Arc<Name>,
+    answers: watch::Receiver<Vec<SocketAddr>>,
+}
+
 /// The state of one name. Dropping it ends its refresh.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Name {
-    addresses: Mutex<Vec<SocketAddr>>,
+    text: String,
+    /// Each answer marks this as changed, even if the addresses are the same.
+    addresses: watch::Sender<Vec<SocketAddr>>,
     refresh: Mutex<Option<Refresh>>,
 }
 
 /// A lookup that outlives the attempt that started it.
 #[derive(Debug)]
 struct Refresh {
-    ended: CancellationToken,
+    outcome: Outcome,
     _task: AbortOnDrop,
 }
 
 impl LastAnswers {
-    pub(super) fn new(tasks: Tasks, connect_timeout: Duration) -> Self {
+    pub(super) fn new(source: Source, tasks: Tasks, connect_timeout: Duration) -> Self {
         Self {
             names: Arc::default(),
+            source,
             tasks,
             connect_timeout,
         }
     }
 
-    /// Returns the answer of `lookup`, or the last one for `name` if `lookup` fails or is slow.
-    pub(super) async fn resolve(&self, name: &str, lookup: Lookup) -> io::Result<Vec<SocketAddr>> {
-        let known = self.names.lock().get(name).cloned();
-        let Some(state) = known.filter(|state| !state.addresses.lock().is_empty()) else {
-            let answer = lookup.await?;
-            let mut names = self.names.lock();
-            let state = names.entry(name.to_owned()).or_default();
-            state.addresses.lock().clone_from(&answer);
-            return Ok(answer);
-        };
+    /// Looks up `name`, and returns its last answer if the lookup fails or is slow.
+    pub(super) async fn resolve(&self, name: &str) -> io::Result<Answer> {
+        let name = self.entry(name);
+        let answers = name.addresses.subscribe();
+        if answers.borrow().is_empty() {
+            return self.look_up_first(&name).await.map(Answer::fresh);
+        }
 
         // The attempt needs the rest of its time to connect.
         let wait = MAX_LOOKUP_WAIT.min(self.connect_timeout / 2);
-        let ended = self.refresh(&state, lookup);
-        let _ = timeout(wait, ended.cancelled()).await;
+        let _ = timeout(wait, self.refresh(&name)).await;
 
-        Ok(state.addresses.lock().clone())
+        let (addresses, is_fresh) = {
+            let last = answers.borrow();
+            (last.clone(), last.has_changed())
+        };
+        let renewal = (!is_fresh).then(|| Renewal {
+            last_answers: self.clone(),
+            name,
+            answers,
+        });
+        Ok(Answer { addresses, renewal })
     }
 
-    /// Runs `lookup` in the background, unless another is running for the name. Returns the signal
-    /// for the end of the running one.
-    fn refresh(&self, state: &Arc<Name>, lookup: Lookup) -> CancellationToken {
-        let mut refresh = state.refresh.lock();
-        if let Some(Refresh { ended, .. }) = &*refresh
-            && !ended.is_cancelled()
-        {
-            return ended.clone();
+    /// Returns the state of the name `text`, which is empty for a new name.
+    fn entry(&self, text: &str) -> Arc<Name> {
+        let mut names = self.names.lock();
+        if let Some(name) = names.get(text) {
+            return Arc::clone(name);
         }
 
-        let ended = CancellationToken::new();
-        let running = ended.clone().drop_guard();
-        let state = Arc::downgrade(state);
-        let connect_timeout = self.connect_timeout;
+        // A name that fails in `add_address` never gets a node, so `retain` may not follow.
+        names.retain(|_, name| Arc::strong_count(name) > 1 || !name.is_blank());
+
+        let name = Arc::new(Name {
+            text: text.to_owned(),
+            addresses: watch::Sender::default(),
+            refresh: Mutex::default(),
+        });
+        names.insert(text.to_owned(), Arc::clone(&name));
+        name
+    }
+
+    /// Waits for the lookup of a name that has no last answer.
+    async fn look_up_first(&self, name: &Name) -> io::Result<Vec<SocketAddr>> {
+        // The user's lookup can be cancelled, so it ends with its attempt.
+        if !self.source.is_system() {
+            let addresses = self.source.look_up(&name.text).await?;
+            name.addresses.send_replace(addresses.clone());
+            return Ok(addresses);
+        }
+
+        match self.refresh(name).await {
+            Ok(Ok(addresses)) => Ok(addresses),
+            Ok(Err(error)) => Err(io::Error::new(error.kind(), error)),
+            Err(oneshot::Canceled) => Err(io::Error::other("the manager is closed")),
+        }
+    }
+
+    /// Starts a lookup in the background, unless one is running for `name`. Returns the outcome of
+    /// the running one.
+    fn refresh(&self, name: &Name) -> Outcome {
+        let mut refresh = name.refresh.lock();
+        if let Some(refresh) = &*refresh
+            && refresh.is_running()
+        {
+            return refresh.outcome.clone();
+        }
+
+        // Without a limit, one lost query would keep the node from ever following a move.
+        let limit = if self.source.is_system() {
+            MAX_SYSTEM_LOOKUP_TIME.max(self.connect_timeout)
+        } else {
+            self.connect_timeout
+        };
+        let lookup = within(limit, self.source.look_up(&name.text));
+
+        let (sender, receiver) = oneshot::channel();
+        let last_answer = name.addresses.clone();
         let task = self.tasks.spawn(async move {
-            // Without a limit, one lost query would keep the node from ever following a move.
-            if let Ok(Ok(answer)) = timeout(connect_timeout, lookup).await
-                && let Some(state) = state.upgrade()
-            {
-                *state.addresses.lock() = answer;
+            let outcome = lookup.await;
+            if let Ok(addresses) = &outcome {
+                last_answer.send_replace(addresses.clone());
             }
-            drop(running);
+            // Fails only if the name is forgotten.
+            let _ = sender.send(outcome.map_err(Arc::new));
         });
 
+        let outcome = receiver.shared();
         *refresh = Some(Refresh {
-            ended: ended.clone(),
+            outcome: outcome.clone(),
             _task: AbortOnDrop::new(task),
         });
-        ended
+        outcome
     }
 
     /// Forgets the names for which `is_used` returns `false`.
@@ -105,3 +181,47 @@ impl LastAnswers {
         self.names.lock().retain(|name, _| is_used(name));
     }
 }
+
+impl Answer {
+    pub(super) fn fresh(addresses: Vec<SocketAddr>) -> Self {
+        Self {
+            addresses,
+            renewal: None,
+        }
+    }
+}
+
+impl Renewal {
+    /// Repeats the lookup until the name has a new answer with an address.
+    pub(super) async fn next_answer(mut self) -> Vec<SocketAddr> {
+        loop {
+            let answered = timeout(LOOKUP_INTERVAL, self.answers.changed()).await;
+            if answered.is_err() {
+                drop(self.last_answers.refresh(&self.name));
+                continue;
+            }
+
+            let addresses = self.answers.borrow_and_update().clone();
+            if !addresses.is_empty() {
+                return addresses;
+            }
+        }
+    }
+}
+
+impl Name {
+    /// Returns whether the name has neither an address nor a running lookup.
+    fn is_blank(&self) -> bool {
+        let is_refreshing = (self.refresh.lock().as_ref()).is_some_and(Refresh::is_running);
+        !is_refreshing && self.addresses.borrow().is_empty()
+    }
+}
+
+impl Refresh {
+    fn is_running(&self) -> bool {
+        self.outcome.clone().now_or_never().is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests;

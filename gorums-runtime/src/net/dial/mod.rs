@@ -4,6 +4,7 @@ mod backoff;
 mod connector;
 mod dialer;
 mod last_answers;
+mod lookup;
 mod opening;
 mod options;
 mod preface;

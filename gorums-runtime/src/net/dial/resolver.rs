@@ -6,54 +6,34 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt;
-use tokio::net::lookup_host;
-
-use super::last_answers::{LastAnswers, Lookup};
+use super::last_answers::{Answer, LastAnswers};
+use super::lookup::{Source, within};
 use crate::rpc::{Address, NodeAddress};
-use crate::util::{Panicked, Tasks, catch_panic_async, debug_fields};
-
-type Resolve = dyn Fn(String) -> Lookup + Send + Sync;
-
-/// The cause of a timeout during a lookup.
-pub(super) const NO_ANSWER: &str = "no answer from DNS";
+use crate::util::{Tasks, debug_fields};
 
 /// The address passed to connectors that do not use one.
 const PLACEHOLDER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
-/// A function that resolves host names: the system's by default, or supplied by the user.
+/// The resolver of a manager's addresses: the system's by default, or supplied by the user.
 #[derive(Clone)]
 pub(crate) struct Resolver {
-    look_up: Arc<Resolve>,
+    source: Source,
     /// Set if the manager uses stale addresses.
     last_answers: Option<LastAnswers>,
 }
 
 impl Resolver {
-    fn from_fn(look_up: impl Fn(String) -> Lookup + Send + Sync + 'static) -> Self {
+    /// Returns the operating system's resolver.
+    pub(crate) fn system() -> Self {
         Self {
-            look_up: Arc::new(look_up),
+            source: Source::system(),
             last_answers: None,
         }
     }
 
-    /// Returns the operating system's resolver.
-    pub(crate) fn system() -> Self {
-        Self::from_fn(|name| {
-            async move {
-                // `getaddrinfo` expects a scoped IPv6 address without brackets.
-                Ok(match split_bracketed(&name) {
-                    Some(host_and_port) => lookup_host(host_and_port).await?.collect(),
-                    None => lookup_host(name).await?.collect(),
-                })
-            }
-            .boxed()
-        })
-    }
-
     /// Returns a resolver for connectors that ignore the address.
     pub(crate) fn placeholder() -> Self {
-        Self::from_fn(|_| std::future::ready(Ok(vec![PLACEHOLDER])).boxed())
+        Self::new(|_| std::future::ready(Ok(vec![PLACEHOLDER])))
     }
 
     /// Wraps the user's `resolve` function. A panic in it fails the attempt.
@@ -62,26 +42,16 @@ impl Resolver {
         F: Fn(String) -> Fut + Send + Sync + 'static,
         Fut: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
     {
-        let resolve = Arc::new(resolve);
-        Self::from_fn(move |name: String| {
-            let resolve = Arc::clone(&resolve);
-            let resolving = catch_panic_async({
-                let name = name.clone();
-                async move { resolve(name).await }
-            });
-            async move {
-                resolving.await.unwrap_or_else(|Panicked(message)| {
-                    let error = format!("the resolver panicked for {name}: {message}");
-                    Err(io::Error::other(error))
-                })
-            }
-            .boxed()
-        })
+        Self {
+            source: Source::user(resolve),
+            last_answers: None,
+        }
     }
 
     /// Falls back to each name's last answer from now on. Slow lookups continue in `tasks`.
     pub(crate) fn keep_last_answers(&mut self, tasks: Tasks, connect_timeout: Duration) {
-        self.last_answers = Some(LastAnswers::new(tasks, connect_timeout));
+        let source = self.source.clone();
+        self.last_answers = Some(LastAnswers::new(source, tasks, connect_timeout));
     }
 
     /// Forgets the last answers for all names but those of `nodes`.
@@ -104,53 +74,43 @@ impl Resolver {
         address: &Address,
         timeout: Duration,
     ) -> io::Result<Vec<SocketAddr>> {
-        let resolved = tokio::time::timeout(timeout, self.resolve(address)).await;
-        resolved.unwrap_or_else(|_| {
-            let message = format!("{NO_ANSWER} within {timeout:?}");
-            Err(io::Error::new(io::ErrorKind::TimedOut, message))
-        })
+        let answer = within(timeout, self.resolve(address)).await?;
+        Ok(answer.addresses)
     }
 
     /// Resolves `address` to at least one IP address, in order of preference.
-    pub(super) async fn resolve(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
+    pub(super) async fn resolve(&self, address: &Address) -> io::Result<Answer> {
         let name = match address {
-            Address::Socket(socket) => return Ok(vec![*socket]),
+            Address::Socket(socket) => return Ok(Answer::fresh(vec![*socket])),
             Address::Name { name, .. } => name,
             Address::Unusable(why) => {
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, &**why));
             }
             // The Unix connector ignores the IP address.
             #[cfg(unix)]
-            Address::Unix(_) => return Ok(vec![PLACEHOLDER]),
+            Address::Unix(_) => return Ok(Answer::fresh(vec![PLACEHOLDER])),
         };
 
-        let lookup = (self.look_up)(name.clone());
-        let answer = match &self.last_answers {
-            Some(last_answers) => last_answers.resolve(name, lookup).await,
-            None => lookup.await,
+        let resolved = match &self.last_answers {
+            Some(last_answers) => last_answers.resolve(name).await,
+            None => self.source.look_up(name).await.map(Answer::fresh),
         };
 
-        let resolved = answer.map_err(|error| {
+        let answer = resolved.map_err(|error| {
             io::Error::new(error.kind(), format!("cannot resolve {name}: {error}"))
         })?;
-        if resolved.is_empty() {
+        if answer.addresses.is_empty() {
             Err(io::Error::new(
                 io::ErrorKind::NotFound,
                 format!("{name} has no IP address"),
             ))
         } else {
-            Ok(resolved)
+            Ok(answer)
         }
     }
 }
 
 debug_fields!(Resolver, |_| {});
-
-/// Splits `[host]:port`. Returns `None` for any other form.
-fn split_bracketed(name: &str) -> Option<(&str, u16)> {
-    let (host, port) = name.strip_prefix('[')?.rsplit_once("]:")?;
-    Some((host, port.parse().ok()?))
-}
 
 #[cfg(test)]
 mod tests {
@@ -161,7 +121,8 @@ mod tests {
 
         let address = Address::parse("[fe80::1%lo]:80").expect("an address");
         let resolved = Resolver::system().resolve(&address).await;
-        let [SocketAddr::V6(resolved)] = resolved.expect("the loopback interface")[..] else {
+        let answer = resolved.expect("the loopback interface");
+        let [SocketAddr::V6(resolved)] = answer.addresses[..] else {
             panic!("it is one IPv6 address");
         };
         assert_eq!(resolved.ip().to_string(), "fe80::1");
