@@ -106,7 +106,7 @@
 //! * `metrics`: the `metrics` module, with counters, gauges and histograms for monitoring.
 //! * `prometheus`: a collector that exports those metrics through the prometheus-client crate.
 //! * `opentelemetry`: the `TraceContext` interceptor, which propagates traces from callers to
-//!   handlers.
+//!   handlers, and re-exports of the OpenTelemetry crates that it works with.
 //! * `health`, `reflection`: gRPC's standard health and reflection services at a [`Server`].
 
 // docs.rs shows which feature an item needs.
@@ -143,9 +143,13 @@ pub use observe::telemetry;
 extern crate self as gorums_runtime;
 
 pub use gorums_quorum as quorum;
+#[cfg(feature = "opentelemetry")]
+pub use opentelemetry;
 pub use prost;
 pub use prost_types;
 pub use tonic;
+#[cfg(feature = "opentelemetry")]
+pub use tracing_opentelemetry;
 
 pub use client::call::{
     AggregateCall, AsyncCall, Correctable, Correction, Each, Multicast, NodeCall, QuorumCall,

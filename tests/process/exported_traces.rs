@@ -6,10 +6,10 @@ use std::collections::HashMap;
 
 use futures::StreamExt;
 use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, TraceContext};
+use gorums_runtime::opentelemetry::trace::{self, SpanId, SpanKind, TraceId, TracerProvider};
 use gorums_runtime::server::{Clients, Router};
 use gorums_runtime::testing::Systems;
-use gorums_runtime::{Server, System, Transport, testing};
-use opentelemetry::trace::{self, SpanId, SpanKind, TraceId, TracerProvider};
+use gorums_runtime::{Server, System, Transport, testing, tracing_opentelemetry};
 use opentelemetry_sdk::trace::{InMemorySpanExporter, SdkTracerProvider, SpanData};
 use tests::member::Member;
 use tests::network::Network;

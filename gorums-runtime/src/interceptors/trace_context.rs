@@ -26,6 +26,10 @@ use crate::server::handler::{Next, ServerCall, ServerInterceptor};
 /// layer's filter must enable them. Without that layer, nothing is sent. You do not need an
 /// `opentelemetry` propagator.
 ///
+/// **The layer must be from tracing-opentelemetry 0.34**, which goes with opentelemetry 0.33. With
+/// another version, the program compiles, but no call carries a trace. So create the layer with the
+/// re-export [`gorums_runtime::tracing_opentelemetry`](crate::tracing_opentelemetry).
+///
 /// Malformed or oversized entries are ignored. A parent-based sampler lets clients choose which of
 /// their calls are sampled. To prevent that, run
 /// [`AllowedPeers`](crate::interceptors::AllowedPeers) or your own check before this interceptor,
