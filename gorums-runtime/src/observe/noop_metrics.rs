@@ -57,6 +57,8 @@ impl ServerMeter {
     }
 
     pub(crate) fn refuse_unknown(&self) {}
+    pub(crate) fn start_accepting(&self) {}
+    pub(crate) fn refuse_connection(&self) {}
     pub(crate) fn note_waiting(&self, _: &mut usize, _: usize) {}
 }
 

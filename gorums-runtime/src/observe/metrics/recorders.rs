@@ -191,6 +191,22 @@ impl ServerMeter {
         }
     }
 
+    /// Starts the series of refused connections at zero, so that the first refusal is an increase.
+    pub(crate) fn start_accepting(&self) {
+        if let Some(metrics) = &self.0 {
+            metrics.server().refused.get_or_init(Default::default);
+        }
+    }
+
+    /// Counts a connection that was refused at a limit or in a TLS handshake.
+    pub(crate) fn refuse_connection(&self) {
+        if let Some(metrics) = &self.0
+            && let Some(refused) = metrics.server().refused.get()
+        {
+            refused.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
     /// Records that the number of queued requests on one stream changed from `before` to `now`.
     #[inline]
     pub(crate) fn note_waiting(&self, before: &mut usize, now: usize) {

@@ -1,15 +1,15 @@
 //! The counters and histograms of clients and servers, by method and status code.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tonic::Code;
 
 use super::descriptors::{
-    CLIENT_ACTIVE, CLIENT_CALLS, CODE, ERROR, METHOD, OUTCOME, SERVER_CALLS, SERVER_WAITING,
-    SERVER_WAITS, SYSTEM,
+    CLIENT_ACTIVE, CLIENT_CALLS, CODE, ERROR, METHOD, OUTCOME, SERVER_CALLS, SERVER_REFUSED,
+    SERVER_WAITING, SERVER_WAITS, SYSTEM,
 };
 use super::histogram::Histogram;
 use super::snapshot::Samples;
@@ -123,6 +123,8 @@ pub(super) const UNKNOWN_METHOD: &str = "_OTHER";
 pub(super) struct ServerMetrics {
     methods: MethodTable<ServerMethodMetrics>,
     pub(super) waiting: AtomicUsize,
+    /// The refused connections. Empty until a server accepts connections.
+    pub(super) refused: OnceLock<AtomicU64>,
 }
 
 /// Metrics for incoming calls to one method.
@@ -143,6 +145,10 @@ impl ServerMetrics {
         if !methods.is_empty() {
             let waiting = self.waiting.load(Ordering::Relaxed);
             samples.gauge(&SERVER_WAITING, Vec::new(), waiting);
+        }
+
+        if let Some(refused) = self.refused.get() {
+            samples.counter(&SERVER_REFUSED, Vec::new(), refused.load(Ordering::Relaxed));
         }
 
         for (method, series) in methods {

@@ -1,8 +1,10 @@
 //! Point-in-time snapshots of the metrics.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::descriptors::Description;
+use super::descriptors::{CERTIFICATE_END, CERTIFICATE_START, Description};
 
 /// A metric and its samples at the time of a snapshot.
 #[derive(Clone, Debug)]
@@ -86,6 +88,8 @@ pub(crate) struct Samples {
     families: BTreeMap<usize, BTreeMap<Labels, Value>>,
     /// The labels of the live nodes, and whether any node with those labels has a node stream.
     nodes: BTreeMap<Labels, bool>,
+    /// The validity periods of the servers' certificates.
+    certificates: Vec<Range<SystemTime>>,
 }
 
 impl Samples {
@@ -115,6 +119,28 @@ impl Samples {
         self.add(metric, labels, Value::Histogram(value));
     }
 
+    /// Lists the validity period of a server's certificate.
+    #[cfg(feature = "_tls-any")]
+    pub(crate) fn certificate(&mut self, validity: Range<SystemTime>) {
+        self.certificates.push(validity);
+    }
+
+    /// Adds the dates of the certificate that expires first. A sum of dates would mean nothing.
+    fn add_first_certificate(&mut self) {
+        let certificates = std::mem::take(&mut self.certificates);
+        let Some(first) = certificates.into_iter().min_by_key(|validity| validity.end) else {
+            return;
+        };
+
+        for (metric, time) in [
+            (&CERTIFICATE_START, first.start),
+            (&CERTIFICATE_END, first.end),
+        ] {
+            let unix_time = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+            self.add(metric, Vec::new(), Value::Gauge(unix_time.as_secs()));
+        }
+    }
+
     fn add(&mut self, metric: &'static Description, labels: Labels, value: Value) {
         let family = self.families.entry(metric.position()).or_default();
         match family.get_mut(&labels) {
@@ -126,7 +152,9 @@ impl Samples {
     }
 
     /// Groups the samples by metric, in declaration order. Metrics without samples are omitted.
-    pub(super) fn into_families(self) -> Vec<Family> {
+    pub(super) fn into_families(mut self) -> Vec<Family> {
+        self.add_first_certificate();
+
         let mut families = Vec::new();
         for (position, values) in self.families {
             let Some(description) = Description::all().get(position) else {
