@@ -46,8 +46,9 @@ fn words(query: &str) -> BTreeSet<&str> {
 }
 
 /// Built-in identifiers of PromQL and Grafana.
-const BUILT_INS: [&str; 4] = [
+const BUILT_INS: [&str; 5] = [
     "histogram_quantile",
+    "last_over_time",
     "max_over_time",
     "min_over_time",
     "$__rate_interval",
@@ -112,18 +113,49 @@ fn alerts_use_exported_metrics() {
     check(queries.into_iter());
 }
 
-#[test]
-fn the_dashboard_shows_all_metrics_and_no_others() {
-    let dashboard: serde_json::Value = serde_json::from_str(DASHBOARD).expect("it is JSON");
+fn dashboard() -> serde_json::Value {
+    serde_json::from_str(DASHBOARD).expect("it is JSON")
+}
+
+fn queries_of(dashboard: &serde_json::Value) -> Vec<&str> {
     let panels = dashboard["panels"].as_array().expect("panels");
     let targets = panels
         .iter()
         .filter_map(|panel| panel["targets"].as_array())
         .flatten();
-    let queries: Vec<&str> = targets
+    targets
         .map(|target| target["expr"].as_str().expect("a query"))
-        .collect();
-    let named = check(queries.into_iter());
+        .collect()
+}
+
+#[test]
+fn the_dashboard_shows_all_metrics_and_no_others() {
+    let named = check(queries_of(&dashboard()).into_iter());
     let all: BTreeSet<_> = Description::all().iter().map(|it| it.name).collect();
     assert_eq!(named, all);
+}
+
+#[test]
+fn each_query_of_the_dashboard_keeps_clusters_apart() {
+    let dashboard = dashboard();
+    let variables = dashboard["templating"]["list"].as_array().expect("a list");
+    for label in ["job", "namespace", "instance"] {
+        let variable = variables.iter().find(|variable| variable["name"] == label);
+        // Unlike a list of all values, this also matches a series without the label.
+        assert_eq!(variable.expect(label)["allValue"], ".*");
+    }
+
+    let filter = r#"{job=~"$job", namespace=~"$namespace", instance=~"$instance""#;
+    for query in queries_of(&dashboard) {
+        for name in Description::all().iter().flat_map(series) {
+            let mut uses = query.split(&name).skip(1);
+            let is_filtered = |rest: &str| rest.starts_with(filter) || rest.starts_with('_');
+            assert!(uses.all(is_filtered), "{name} in {query}");
+        }
+
+        for rest in query.split("sum by (").skip(1) {
+            let (labels, _) = rest.split_once(')').expect("a list of labels");
+            assert!(labels.contains("job, namespace"), "{query}");
+        }
+    }
 }

@@ -1,6 +1,8 @@
 //! A certificate authority for TLS tests.
 
 use std::fmt;
+use std::ops::Range;
+use std::time::SystemTime;
 
 use gorums_runtime::{Credentials, CredentialsBuilder};
 use rcgen::{
@@ -64,8 +66,15 @@ impl Authority {
 
     /// Like [`Self::issue_pem`], but valid from the start of `years[0]` to the start of `years[1]`.
     pub fn issue_between(&self, years: [i32; 2], names: &[&str]) -> (String, String) {
+        let [start, end] = years.map(|year| date_time_ymd(year, 1, 1).into());
+        self.issue_during(start..end, names)
+    }
+
+    /// Like [`Self::issue_pem`], with this period of `validity`.
+    pub fn issue_during(&self, validity: Range<SystemTime>, names: &[&str]) -> (String, String) {
         let (mut params, key) = Self::params(names);
-        [params.not_before, params.not_after] = years.map(|year| date_time_ymd(year, 1, 1));
+        params.not_before = validity.start.into();
+        params.not_after = validity.end.into();
         let certificate = params.signed_by(&key, &self.0).expect("a certificate");
         (certificate.pem(), key.serialize_pem())
     }

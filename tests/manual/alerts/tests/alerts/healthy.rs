@@ -8,7 +8,8 @@ use tests::{MS, SECOND};
 use tokio::time::sleep;
 use tonic::Code;
 
-use crate::site::{Behavior, ONE, Setup, Site, THREE, TWO};
+use crate::site::{Behavior, CLIENT, ONE, Setup, Site, THREE, TWO};
+use crate::tls_server::{DAY, TlsServer, Validity};
 use crate::{MINUTE, ONSET, assert_alerts};
 
 /// Restarts each member after an outage of 20 s, which some scrapes see at either interval.
@@ -48,6 +49,58 @@ async fn rolling_restart_beside_an_idle_client() {
     let call = site.replicas.aggregate(Request::default());
     call.all().await.expect("all are up");
     assert_alerts(&site, restart_all(&site), &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn removed_cluster() {
+    let site = Site::new().await;
+    let script = async {
+        sleep(ONSET).await;
+        site.systems.ids().for_each(|id| site.kill(id));
+
+        // Discovery notices the removal late.
+        sleep(MINUTE).await;
+        site.systems.ids().for_each(|id| site.drop_target(id));
+    };
+    assert_alerts(&site, script, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_that_runs_now_and_then() {
+    let site = Site::new().await;
+    let script = async {
+        for _ in 0..4 {
+            site.add_target(CLIENT);
+            sleep(35 * SECOND).await;
+            site.kill(CLIENT);
+            sleep(25 * SECOND).await;
+        }
+    };
+    assert_alerts(&site, script, &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn tcp_probes_and_a_renewal() {
+    // Without the renewal, the last tenth of the lifetime would start after five minutes.
+    let ageing = Validity {
+        lifetime: DAY,
+        remaining: DAY / 10 + 5 * MINUTE,
+    };
+    let site = Site::new().await;
+    let server = TlsServer::start(&site, ageing);
+
+    let renew = async {
+        sleep(ONSET).await;
+        server.renew(Validity::days(1, 1));
+    };
+    assert_alerts(&site, join(server.probe(), renew).map(drop), &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn last_tenth_of_a_certificate_for_ten_years() {
+    let site = Site::new().await;
+    let _server = TlsServer::start(&site, Validity::days(3650, 31));
+    assert_alerts(&site, async {}, &[]).await;
 }
 
 #[tokio::test(start_paused = true)]

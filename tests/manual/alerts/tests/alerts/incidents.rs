@@ -4,15 +4,17 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use gorums_runtime::{CallOptions, Transport};
-use tests::SECOND;
+use tests::numbered::numbered_gorums::NumberedNode;
 use tests::numbered::{Request, Wish};
 use tests::numbered_replica::wish;
+use tests::{MS, SECOND};
 use tokio::time::sleep;
 use tonic::Code;
 use tonic::metadata::MetadataMap;
 
-use crate::site::{Behavior, ONE, Setup, Site, THREE, TIMEOUT, TWO, every};
-use crate::{MINUTE, ONSET, assert_alerts};
+use crate::site::{Behavior, CLIENT, ONE, Setup, Site, THREE, TIMEOUT, TWO, every};
+use crate::tls_server::{DAY, TlsServer, Validity};
+use crate::{MINUTE, ONSET, assert_alerts, assert_alerts_among};
 
 /// Checks the alerts of a cluster that serves quorum calls, after `incident` has begun.
 async fn check(setup: Setup, incident: impl AsyncFnOnce(&Site), expected: &[&str]) {
@@ -33,7 +35,7 @@ async fn check_replica(behavior: Behavior, expected: &[&str]) {
 
 #[tokio::test(start_paused = true)]
 async fn dead_node() {
-    let expected = ["NodeUnreachable", "NodeFails"];
+    let expected = ["NodeUnreachable", "NodeFails", "ServerDown"];
     check(Setup::default(), async |site| site.kill(THREE), &expected).await;
 }
 
@@ -52,7 +54,8 @@ async fn dead_node_over_plain_grpc() {
         exports_peers: false,
         ..Setup::default()
     };
-    check(setup, async |site| site.kill(THREE), &["NodeFails"]).await;
+    let expected = ["NodeFails", "ServerDown"];
+    check(setup, async |site| site.kill(THREE), &expected).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -67,19 +70,151 @@ async fn silent_node_over_plain_grpc() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lost_majority() {
-    let incident = async |site: &Site| {
+async fn lost_majority_beside_a_namespace_with_the_same_names() {
+    let site = Site::new().await;
+    let staging = Setup {
+        namespace: "staging",
+        ..Setup::default()
+    };
+    let healthy = Site::with(staging).await;
+    site.call_majority();
+    healthy.call_majority();
+
+    let script = async {
+        sleep(ONSET).await;
         site.kill(TWO);
         site.kill(THREE);
     };
-    let expected = ["NodeUnreachable", "NoMajority", "NodeFails", "CallsFail"];
-    check(Setup::default(), incident, &expected).await;
+    let expected = [
+        "NodeUnreachable",
+        "NoMajority",
+        "NodeFails",
+        "CallsFail",
+        "ServerDown",
+        "MostServersDown",
+    ];
+    assert_alerts_among(&[&site, &healthy], script, &expected).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn dead_cluster_without_callers() {
+    let site = Site::new().await;
+    let script = async {
+        sleep(ONSET).await;
+        site.systems.ids().for_each(|id| site.kill(id));
+    };
+    assert_alerts(&site, script, &["ServerDown", "MostServersDown"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn crash_loop_between_scrapes() {
+    let incident = async |site: &Site| {
+        loop {
+            site.set(THREE, Behavior::AnswerAfter(MS));
+            sleep(100 * SECOND).await;
+            site.kill(THREE);
+            site.systems.start(THREE).await.expect("a start");
+        }
+    };
+    check(Setup::default(), incident, &["ServerRestarts"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn crash_loop_of_a_server_without_calls() {
+    let setup = Setup {
+        exports_peers: false,
+        ..Setup::default()
+    };
+    let site = Site::with(setup).await;
+
+    let script = async {
+        loop {
+            sleep(70 * SECOND).await;
+            site.kill(THREE);
+            sleep(80 * SECOND).await;
+            site.systems.start(THREE).await.expect("a start");
+        }
+    };
+    assert_alerts(&site, script, &["ServerRestarts"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn crash_loop_of_a_member_that_only_makes_calls() {
+    let site = Site::new().await;
+    site.set(ONE, Behavior::AnswerAfter(MS));
+
+    let script = async {
+        loop {
+            let leader = site.systems.system(THREE).manager().node(ONE);
+            let leader = NumberedNode::new(leader.expect("a member"));
+            for _ in 0..10 {
+                leader.call(Request::default()).await.expect("a reply");
+                sleep(10 * SECOND).await;
+            }
+
+            site.kill(THREE);
+            site.systems.start(THREE).await.expect("a start");
+        }
+    };
+    assert_alerts(&site, script, &["ServerRestarts"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_client_beyond_the_connection_limit() {
+    let setup = Setup {
+        server: |server| server.max_connections(1),
+        ..Setup::default()
+    };
+    let site = Site::with(setup).await;
+    site.systems.connected().await;
+
+    // The members have taken the only connection, and Prometheus does not scrape this client.
+    site.drop_target(CLIENT);
+    site.call_leader(ONE);
+    assert_alerts(&site, async {}, &["ConnectionsRefused"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_with_an_untrusted_certificate() {
+    let site = Site::new().await;
+    let server = TlsServer::start(&site, Validity::days(90, 60));
+    assert_alerts(&site, server.call_as_stranger(), &["ConnectionsRefused"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn certificate_that_is_not_renewed() {
+    let expires_meanwhile = Validity {
+        lifetime: DAY,
+        remaining: 5 * MINUTE,
+    };
+    for validity in [
+        Validity::days(90, 8),
+        Validity::days(3650, 29),
+        expires_meanwhile,
+    ] {
+        let site = Site::new().await;
+        let _server = TlsServer::start(&site, validity);
+        assert_alerts(&site, async {}, &["CertificateExpires"]).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn replica_that_fails_every_call() {
     let expected = ["NodeFails", "HandlersFail"];
     check_replica(Behavior::Fail(Code::Internal), &expected).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn replica_that_fails_a_tenth_of_its_calls() {
+    let incident = async |site: &Site| {
+        loop {
+            site.set(THREE, Behavior::Fail(Code::Internal));
+            sleep(2 * SECOND).await;
+            site.set(THREE, Behavior::Answer);
+            sleep(18 * SECOND).await;
+        }
+    };
+    check(Setup::default(), incident, &["HandlersFail"]).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -7,17 +7,22 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::RULES;
-use crate::site::{SCRAPE_INTERVAL, Scrape};
+use crate::site::{JOB, NAMESPACE, SCRAPE_INTERVAL, Scrape};
 
 /// The rules are tested on every scrape, and on every fourth. The latter is one a minute, which is
 /// Prometheus's default.
 const STRIDES: [usize; 2] = [1, 4];
+
+/// The alerts that must end as soon as discovery drops their target.
+const ALERTS_OF_TARGETS: &str =
+    "ServerDown|MostServersDown|ServerRestarts|ConnectionsRefused|CertificateExpires";
 
 pub(crate) fn is_installed() -> bool {
     Command::new("promtool").arg("--version").output().is_ok()
 }
 
 /// Asserts, for each interval, that the `expected` alerts fire at the end, and no other ever has.
+/// They must have the labels of their target.
 pub(crate) fn assert_alerts(scrapes: &[Scrape], expected: &[&str]) {
     let dir = tempfile::tempdir().expect("a directory");
     fs::write(dir.path().join("alerts.yaml"), RULES).expect("a writable directory");
@@ -48,14 +53,22 @@ fn unit_test(scrapes: &[&Scrape], interval_seconds: usize, expected: &[&str]) ->
 
     let interval = format!("{interval_seconds}s");
     let end = format!("{}s", interval_seconds * (scrapes.len() - 1));
-    let sample = |name| json!({ "labels": format!("{{alertname=\"{name}\"}}"), "value": 1 });
+    let labels = |name| format!(r#"{{alertname="{name}", job="{JOB}", namespace="{NAMESPACE}"}}"#);
+    let sample = |name| json!({ "labels": labels(name), "value": 1 });
     let samples: Vec<Value> = expected.iter().map(sample).collect();
     let firing = r#"ALERTS{alertstate="firing"}"#;
-    let checks = [firing, &format!("last_over_time({firing}[{end}])")].map(|alerts| {
-        let query = format!("group by (alertname) ({alerts})");
+    let [at_end, ever] = [firing, &format!("last_over_time({firing}[{end}])")].map(|alerts| {
+        let query = format!("group by (alertname, job, namespace) ({alerts})");
         json!({ "expr": query, "eval_time": end, "exp_samples": samples })
     });
 
+    let after_drop = json!({
+        "expr": format!(r#"ALERTS{{alertname=~"{ALERTS_OF_TARGETS}"}}"#),
+        "eval_time": format!("{}s", interval_seconds * scrapes.len()),
+        "exp_samples": [],
+    });
+
+    let checks = [at_end, ever, after_drop];
     json!({
         "rule_files": ["alerts.yaml"],
         "evaluation_interval": interval,
@@ -63,11 +76,12 @@ fn unit_test(scrapes: &[&Scrape], interval_seconds: usize, expected: &[&str]) ->
     })
 }
 
-/// Returns the values of `series`. Prometheus marks a series as stale if a scrape lacks it.
+/// Returns the values of `series`. Prometheus marks a series as stale if a scrape lacks it, or
+/// if discovery drops its target. The latter happens after the last scrape.
 fn values(scrapes: &[&Scrape], series: &str) -> String {
     let values = scrapes.iter().map(|scrape| match scrape.get(series) {
         Some(value) => value.as_str(),
         None => "stale",
     });
-    values.collect::<Vec<_>>().join(" ")
+    values.chain(["stale"]).collect::<Vec<_>>().join(" ")
 }

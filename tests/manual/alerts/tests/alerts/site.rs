@@ -1,9 +1,9 @@
 //! Three members and a client, each with the metrics that its process would export.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use gorums_runtime::interceptors::ServerInterceptor;
 use gorums_runtime::metrics::Metrics;
@@ -25,7 +25,11 @@ pub(crate) const ONE: NodeId = NodeId::new(1);
 pub(crate) const TWO: NodeId = NodeId::new(2);
 pub(crate) const THREE: NodeId = NodeId::new(3);
 
-const CLIENT: NodeId = NodeId::new(100);
+pub(crate) const CLIENT: NodeId = NodeId::new(100);
+
+/// The labels of the targets.
+pub(crate) const JOB: &str = "orders";
+pub(crate) const NAMESPACE: &str = "production";
 
 pub(crate) const SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -58,6 +62,7 @@ pub(crate) struct Setup {
     /// If unset, the members stand for standalone servers, which do not watch each other.
     pub(crate) exports_peers: bool,
     pub(crate) duration: Duration,
+    pub(crate) namespace: &'static str,
 }
 
 impl Default for Setup {
@@ -67,6 +72,7 @@ impl Default for Setup {
             server: |server| server,
             exports_peers: true,
             duration: 12 * MINUTE,
+            namespace: NAMESPACE,
         }
     }
 }
@@ -75,6 +81,18 @@ impl Default for Setup {
 struct Process {
     metrics: Metrics,
     behavior: Behavior,
+}
+
+impl Process {
+    /// Returns the metrics in Prometheus's text format.
+    fn export(&self) -> String {
+        let mut registry = Registry::default();
+        registry.register_collector(Box::new(self.metrics.clone()));
+
+        let mut text = String::new();
+        encode(&mut text, &registry).expect("a string has room");
+        text
+    }
 }
 
 /// The running processes. Clones share them.
@@ -131,7 +149,12 @@ pub(crate) struct Site {
     pub(crate) systems: Systems,
     pub(crate) replicas: NumberedConfiguration,
     processes: Processes,
+    /// The processes that Prometheus tries to scrape, whether they run or not.
+    targets: Mutex<BTreeSet<NodeId>>,
+    /// The system time that stands for promtool's time zero.
+    pub(crate) epoch: SystemTime,
     duration: Duration,
+    namespace: &'static str,
 }
 
 impl Site {
@@ -168,11 +191,28 @@ impl Site {
             .with_options(CallOptions::new().with_timeout(TIMEOUT));
 
         Self {
+            targets: Mutex::new(systems.ids().chain([CLIENT]).collect()),
             systems,
             replicas,
             processes,
+            epoch: SystemTime::now(),
             duration: setup.duration,
+            namespace: setup.namespace,
         }
+    }
+
+    fn targets(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
+        self.targets.lock().expect("no test panics with the lock")
+    }
+
+    /// Adds a process to the targets, and returns its metrics.
+    pub(crate) fn add_target(&self, id: NodeId) -> Metrics {
+        self.targets().insert(id);
+        self.processes.metrics(id)
+    }
+
+    pub(crate) fn drop_target(&self, id: NodeId) {
+        self.targets().remove(&id);
     }
 
     pub(crate) fn node(&self, id: NodeId) -> NumberedNode {
@@ -215,19 +255,52 @@ impl Site {
         every(2 * SECOND, move || leader.call(Request::default()));
     }
 
-    /// Scrapes all running processes, until the scenario's duration is over.
+    /// Scrapes all targets, until the scenario's duration is over.
     pub(crate) async fn scrape(&self) -> Vec<Scrape> {
         let end = Instant::now() + self.duration;
         let mut ticks = interval(SCRAPE_INTERVAL);
         let mut scrapes = Vec::new();
         while ticks.tick().await <= end {
-            let processes = self.processes.lock();
-            let samples = processes
-                .iter()
-                .flat_map(|(id, process)| scrape(*id, process));
+            let targets = self.targets();
+            let samples = targets.iter().flat_map(|&id| self.scrape_target(id));
             scrapes.push(samples.collect());
         }
         scrapes
+    }
+
+    /// Returns `up` and the series that the rules use, with the labels that Prometheus would add.
+    fn scrape_target(&self, id: NodeId) -> Scrape {
+        let namespace = self.namespace;
+        let target = format!(r#"job="{JOB}",namespace="{namespace}",instance="{id}""#);
+        let up = format!("up{{{target}}}");
+
+        let Some(text) = self.processes.lock().get(&id).map(Process::export) else {
+            return Scrape::from([(up, "0".to_owned())]);
+        };
+
+        let mut samples = Scrape::from([(up, "1".to_owned())]);
+        for line in text.lines().filter(|line| !line.starts_with('#')) {
+            let (series, value) = line.rsplit_once(' ').expect("a value");
+            let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
+            if !RULES.contains(name) {
+                continue;
+            }
+
+            let value = if name.ends_with("_timestamp_seconds") {
+                self.since_epoch(value)
+            } else {
+                value.to_owned()
+            };
+            samples.insert(format!("{name}{{{target},{labels}"), value);
+        }
+        samples
+    }
+
+    /// Converts a Unix time to promtool's clock.
+    fn since_epoch(&self, unix_time: &str) -> String {
+        let unix_time: f64 = unix_time.parse().expect("a number");
+        let epoch = self.epoch.duration_since(UNIX_EPOCH).expect("after 1970");
+        (unix_time - epoch.as_secs_f64()).to_string()
     }
 }
 
@@ -243,23 +316,4 @@ where
             sleep(period).await;
         }
     });
-}
-
-/// Returns the series that the rules use, with the label `instance` that Prometheus would add.
-fn scrape(id: NodeId, process: &Process) -> Scrape {
-    let mut registry = Registry::default();
-    registry.register_collector(Box::new(process.metrics.clone()));
-    let mut text = String::new();
-    encode(&mut text, &registry).expect("a string has room");
-
-    let mut samples = Scrape::new();
-    for line in text.lines().filter(|line| !line.starts_with('#')) {
-        let (series, value) = line.rsplit_once(' ').expect("a value");
-        let (name, labels) = series.split_once('{').unwrap_or((series, "}"));
-        if RULES.contains(name) {
-            let series = format!("{name}{{instance=\"{id}\",{labels}");
-            samples.insert(series, value.to_owned());
-        }
-    }
-    samples
 }
