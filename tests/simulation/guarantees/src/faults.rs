@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 
 use crate::checks::{Exception, Guarantee};
 use crate::connection::Connection;
+use crate::dns::Outage;
 use crate::history::{Call, Cause, Disruption, Silence};
 use crate::network::Host;
 use crate::plan::Kind;
@@ -25,6 +27,8 @@ const FAULTS: &[Feature] = &[
     Feature::ConnectionResets,
     Feature::SilentConnections,
     Feature::PowerCuts,
+    Feature::DnsOutages,
+    Feature::MovedNames,
 ];
 
 /// Injects one of the scenario's faults, and returns when it is repaired.
@@ -123,6 +127,27 @@ pub(crate) async fn inject(world: Arc<World>) {
                 }
             }
         }
+        Feature::MovedNames => {
+            let relocate = || {
+                let mut network = world.network();
+                let old = network.move_host(server);
+                // A delayed attempt can dial long after a fresh answer, and then rightly waits for
+                // its whole timeout.
+                if !world.has(Feature::TaskDelays) {
+                    network.silent_addresses.insert(old);
+                }
+            };
+            if restart(world, &[server], rng.bool(), relocate).await {
+                sleep(world.duration(4000)).await;
+                world.network().update_dns(server);
+                record(Cause::AddressChange, server, None);
+            }
+        }
+        Feature::DnsOutages => {
+            for (host, server) in interrupt_dns(world, rng.bool()).await {
+                record(Cause::DnsOutage, host, Some(server));
+            }
+        }
         Feature::MembershipChanges => {
             if let Some(process) = world.process(other) {
                 process.remove_node(world, node);
@@ -150,6 +175,44 @@ pub(crate) async fn restart_soon(world: Arc<World>, host: Host) {
             ended,
         });
     }
+}
+
+/// Makes DNS fail for a while, unless it does already. Returns each host and server between which
+/// that may fail calls: with stale addresses, only if the host's last answer is missing or wrong.
+async fn interrupt_dns(world: &World, is_silent: bool) -> Vec<(Host, Host)> {
+    let started = world.now();
+    let ended = CancellationToken::new();
+    {
+        let outage = &mut world.network().dns.outage;
+        if outage.is_some() {
+            return Vec::new();
+        }
+        *outage = Some(match is_silent {
+            true => Outage::Silence(ended.clone()),
+            false => Outage::Failure,
+        });
+    }
+    sleep(world.duration(world.scenario.max_pause_millis())).await;
+
+    let mut affected = Vec::new();
+    let history = world.history();
+    let mut network = world.network();
+    for (process, lifetime) in history.processes.iter().enumerate() {
+        if lifetime.exit.is_some_and(|exit| exit.ended < started) {
+            continue;
+        }
+        for server in 1..=world.scenario.servers {
+            let is_bridged =
+                world.has(Feature::StaleAddresses) && network.knows_address(process, server);
+            if !is_bridged && lifetime.host != Host::Server(server) {
+                affected.push((lifetime.host, Host::Server(server)));
+            }
+        }
+    }
+
+    network.dns.outage = None;
+    ended.cancel();
+    affected
 }
 
 /// Silences `connections` for good. The operating system gives up on those whose silence the

@@ -135,6 +135,7 @@ pub(crate) enum Cause {
     ConnectionSilence,
     AddressChange,
     StaleDns,
+    DnsOutage,
     NodeRemoval,
 }
 

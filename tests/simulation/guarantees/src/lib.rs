@@ -23,6 +23,7 @@ mod caller;
 mod checks;
 mod connection;
 mod delays;
+mod dns;
 mod fairness;
 mod faults;
 mod function;

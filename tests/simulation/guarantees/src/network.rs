@@ -1,7 +1,7 @@
 //! Names, addresses and links. The addresses exist only here: on real sockets, each connection is a
 //! loopback pair.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use gorums_runtime::testing::Link;
 use tokio::net::TcpStream;
 
 use crate::connection::{Connection, Io, Socket};
+use crate::dns::Dns;
 use crate::scenario::{Feature, Mode, Scenario, log_uniform};
 
 /// The longest time that a message takes on a working link, queueing included.
@@ -39,7 +40,9 @@ pub(crate) struct Network {
     names: BTreeMap<Host, String>,
     addresses: BTreeMap<Host, SocketAddr>,
     assigned_addresses: u8,
-    dns: BTreeMap<String, SocketAddr>,
+    /// The addresses at which a connection attempt gets no response.
+    pub(crate) silent_addresses: BTreeSet<SocketAddr>,
+    pub(crate) dns: Dns,
     listeners: BTreeMap<SocketAddr, (Host, UnboundedSender<io::Result<Socket>>)>,
     pub(crate) connections: Vec<Arc<Connection>>,
 }
@@ -80,13 +83,27 @@ impl Network {
 
     /// Gives `host` a new name and IP address.
     pub(crate) fn assign_address(&mut self, host: Host) {
-        self.assigned_addresses += 1;
-        let number = self.assigned_addresses;
+        let number = self.assign_ip_address(host);
         self.names
             .insert(host, format!("host-{number}.sim.test:4000"));
+        self.update_dns(host);
+    }
+
+    /// Gives `host` a new IP address, and removes its name from DNS. Returns the old address.
+    pub(crate) fn move_host(&mut self, host: Host) -> SocketAddr {
+        let old = self.addresses[&host];
+        self.assign_ip_address(host);
+        self.dns.records.remove(&self.names[&host]);
+        old
+    }
+
+    /// Returns the last byte of the new address.
+    fn assign_ip_address(&mut self, host: Host) -> u8 {
+        self.assigned_addresses += 1;
+        let number = self.assigned_addresses;
         self.addresses
             .insert(host, ([192, 0, 2, number], 4000).into());
-        self.update_dns(host);
+        number
     }
 
     /// Swaps two IP addresses, and leaves DNS as it is.
@@ -97,14 +114,20 @@ impl Network {
 
     pub(crate) fn update_dns(&mut self, host: Host) {
         let address = self.addresses[&host];
-        self.dns.insert(self.names[&host].clone(), address);
+        self.dns.records.insert(self.names[&host].clone(), address);
         if host == Host::Server(1) {
-            self.dns.insert(ALIAS_NAME.to_owned(), address);
+            self.dns.records.insert(ALIAS_NAME.to_owned(), address);
         }
     }
 
-    pub(crate) fn resolve(&self, name: &str) -> SocketAddr {
-        self.dns[name]
+    /// Returns whether the last answer that `process` has got for `server` is still right.
+    pub(crate) fn knows_address(&self, process: usize, server: u32) -> bool {
+        let answer = self.dns.answers.get(&(process, self.name(server)));
+        answer == Some(&self.addresses[&Host::Server(server)])
+    }
+
+    pub(crate) fn forget_address(&mut self, process: usize, server: u32) {
+        self.dns.answers.remove(&(process, self.name(server)));
     }
 
     pub(crate) fn listen(&mut self, host: Host) -> Listener {

@@ -1,7 +1,7 @@
 //! Configures, starts and stops clients, servers and systems.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::ready;
+use std::future::{pending, ready};
 use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -27,8 +27,8 @@ use crate::proto::sim_gorums::SimReplicaServer;
 use crate::quorum::Quorum;
 use crate::replica::{Disk, Replica};
 use crate::scenario::{Feature, log_uniform};
-use crate::tls;
 use crate::world::World;
+use crate::{dns, tls};
 
 pub(crate) const MAX_BACKOFF: Duration = Duration::from_millis(400);
 
@@ -164,6 +164,7 @@ impl Process {
             Role::System(system) => drop(system.remove_member(server)),
             Role::Server(_) => {}
         }
+        world.network().forget_address(self.id, server);
     }
 
     /// Shuts down or crashes. Tasks of a crashed process may continue, but are cut off from the
@@ -275,7 +276,7 @@ impl Setup<'_> {
     }
 
     fn manager(&self, builder: ManagerBuilder) -> ManagerBuilder {
-        let (dns, world, id, host) = (
+        let (resolver_world, world, id, host) = (
             Arc::clone(self.world),
             Arc::clone(self.world),
             self.id,
@@ -284,7 +285,7 @@ impl Setup<'_> {
         let mut builder = self
             .call_options(builder)
             .backoff(Backoff::new(MAX_BACKOFF / 8, MAX_BACKOFF))
-            .resolver(move |name| ready(Ok(vec![dns.network().resolve(&name)])))
+            .resolver(move |name| dns::look_up(Arc::clone(&resolver_world), id, name))
             .connector(move |address| {
                 let world = Arc::clone(&world);
                 async move {
@@ -292,6 +293,9 @@ impl Setup<'_> {
                     let exit = world.history().processes[id].exit;
                     if exit.is_some_and(|exit| exit.ended <= world.now()) {
                         return Err(io::ErrorKind::NetworkDown.into());
+                    }
+                    if world.network().silent_addresses.contains(&address) {
+                        return pending().await;
                     }
                     let (mode, gate) =
                         (world.scenario.mode, world.delays.gate("server connection"));

@@ -145,6 +145,10 @@ features! {
     FoundAgreement: 50,
     /// Managers keep the last answers of DNS, so their lookups run in background tasks.
     StaleAddresses: 30,
+    /// All lookups fail, or get no answer, for a while.
+    DnsOutages: 25,
+    /// A server restarts at a new IP address, and its name is missing meanwhile.
+    MovedNames: 25,
 }
 
 impl Feature {
