@@ -107,6 +107,14 @@ impl Program {
         Some(serve.peers.iter().map(|peer| peer.id.into()).collect())
     }
 
+    /// Returns the `--cluster` of `client`, or `None` in the other modes.
+    pub fn client_cluster(&self) -> Option<String> {
+        let Some(Mode::Client { cluster, .. }) = &self.mode else {
+            return None;
+        };
+        cluster.clone()
+    }
+
     /// Sets the client's limit on the size of messages. The replicas' routers have their own.
     pub fn max_message_size(mut self, bytes: usize) -> Self {
         self.max_message_size = bytes;

@@ -1,5 +1,6 @@
 //! The command-line interface.
 
+mod preview;
 mod prompt;
 
 use std::process::ExitCode;
@@ -45,5 +46,9 @@ fn main() -> ExitCode {
         };
         replica.map(Replica::services)
     };
-    program.run(protocol, replica, prompt::run)
+
+    let cluster = program.client_cluster();
+    program.run(protocol, replica, |runtime, manager, timeout| {
+        prompt::run(runtime, manager, timeout, cluster)
+    })
 }

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::{Manager, NodeId};
-use harness::prompt::{self, Answering, Called, CommandError, PromptError};
+use harness::prompt::{self, Answering, Called, CommandError, PromptError, Terminal};
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Client, ClientError, Members};
 use tokio::runtime::Runtime;
+
+use crate::preview::Preview;
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -27,7 +29,7 @@ const COMMANDS: [(&str, &str); 7] = [
     ("remove KEY", "remove a key"),
     (
         "members ID=HOST:PORT ...",
-        "set the cluster's members; an ID alone is enough for a server in --peers",
+        "set the cluster's members; an ID alone stores its address in this client's --peers",
     ),
     ("status", "print each server's role, term and log position"),
     ("help", "print this list"),
@@ -53,19 +55,55 @@ impl prompt::Failure for Failure {
 }
 
 /// Runs the commands on standard input, with the servers of `manager`. Each operation takes at most
-/// `timeout`.
+/// `timeout`. `cluster` is the name that the manager expects of the servers.
 pub(crate) fn run(
     runtime: &Runtime,
     manager: &Manager,
     timeout: Duration,
+    cluster: Option<String>,
 ) -> Result<ExitCode, PromptError> {
     let servers = ClientsConfiguration::new(manager.configuration());
     let client = Client::new(servers, timeout);
     let welcome = format!("{} servers", manager.configuration().size());
     let called = Called::new(manager, "server");
+    let preview = Preview { cluster, timeout };
+
     prompt::run(runtime, &called, &welcome, &COMMANDS, async |words, out| {
+        if let ["members", listed @ ..] = words
+            && !listed.is_empty()
+            && let Some(terminal) = out.terminal()
+        {
+            let lines = preview
+                .describe(&client, &members(manager, listed)?)
+                .await?;
+            if !confirm_addresses(&lines, &terminal, out)? {
+                return Ok(writeln!(out, "nothing changed")?);
+            }
+        }
         answer(&client, manager, words, out).await
     })
+}
+
+/// Prints the `lines` that describe new addresses, if there are any, and asks whether to go on.
+fn confirm_addresses(
+    lines: &[String],
+    terminal: &Terminal,
+    out: &mut impl Write,
+) -> io::Result<bool> {
+    if lines.is_empty() {
+        return Ok(true);
+    }
+
+    for line in lines {
+        writeln!(out, "{line}")?;
+    }
+    writeln!(
+        out,
+        "The servers must reach each other at these addresses. If a majority cannot, the cluster stops for good."
+    )?;
+    out.flush()?;
+
+    terminal.confirm("Change the members?")
 }
 
 async fn answer(
@@ -91,11 +129,7 @@ async fn answer(
         }
         ["remove", key] => writeln!(out, "{}", done(client.remove(key).await?))?,
         ["members", words @ ..] if !words.is_empty() => {
-            // Also accept commas, as `--peers` does.
-            let words = words.iter().flat_map(|word| word.split_terminator(','));
-            let members = words.map(|word| member(manager, word));
-            let members = members.collect::<Result<Vec<_>, _>>()?;
-            client.change_members(&Members::new(members)).await?;
+            client.change_members(&members(manager, words)?).await?;
             writeln!(out, "{}", done(true))?;
         }
         ["status"] => {
@@ -109,6 +143,14 @@ async fn answer(
         words => return Err(CommandError::of(words, &COMMANDS).into()),
     }
     Ok(())
+}
+
+fn members(manager: &Manager, words: &[&str]) -> Result<Members, Failure> {
+    // Also accept commas, as `--peers` does.
+    let words = words.iter().flat_map(|word| word.split_terminator(','));
+    let members = words.map(|word| member(manager, word));
+    let members = members.collect::<Result<Vec<_>, _>>()?;
+    Ok(Members::new(members))
 }
 
 fn member(manager: &Manager, word: &str) -> Result<(NodeId, String), Failure> {

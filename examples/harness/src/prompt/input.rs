@@ -1,7 +1,9 @@
 //! Line input from a terminal or a script.
 
 use std::borrow::Cow;
+use std::fmt;
 use std::io::{self, BufRead, IsTerminal, Lines, StdinLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use anstyle::AnsiColor;
 use rustyline::completion::Completer;
@@ -16,9 +18,38 @@ use super::completion::Completion;
 use super::{PromptError, notices};
 
 pub(super) enum Input {
-    /// Interactive input with editing, history and completion.
-    Terminal(Box<Editor<Completion, MemHistory>>),
+    Terminal(Terminal),
     Script(Lines<StdinLock<'static>>),
+}
+
+/// Interactive input with editing, history and completion. Clones share one editor, because it
+/// buffers the keys that were typed ahead.
+#[derive(Clone)]
+pub struct Terminal(Arc<Mutex<Editor<Completion, MemHistory>>>);
+
+impl Terminal {
+    /// Asks `question`, and blocks until the user answers. Returns `true` only for `y` or `yes`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the terminal cannot be read.
+    pub fn confirm(&self, question: &str) -> io::Result<bool> {
+        match self.editor().readline(&format!("{question} [y/N] ")) {
+            Ok(answer) => Ok(matches!(&*answer.trim().to_lowercase(), "y" | "yes")),
+            Err(ReadlineError::Interrupted | ReadlineError::Eof) => Ok(false),
+            Err(error) => Err(io::Error::other(error)),
+        }
+    }
+
+    fn editor(&self) -> MutexGuard<'_, Editor<Completion, MemHistory>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for Terminal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Terminal").finish_non_exhaustive()
+    }
 }
 
 impl Input {
@@ -41,13 +72,20 @@ impl Input {
         if let Ok(printer) = editor.create_external_printer() {
             notices::set_printer(printer);
         }
-        Ok(Self::Terminal(Box::new(editor)))
+        Ok(Self::Terminal(Terminal(Arc::new(Mutex::new(editor)))))
+    }
+
+    pub(super) fn terminal(&self) -> Option<Terminal> {
+        match self {
+            Self::Terminal(terminal) => Some(terminal.clone()),
+            Self::Script(_) => None,
+        }
     }
 
     /// Reads a line. Returns `None` at the end of the input.
     pub(super) fn next(&mut self) -> Result<Option<String>, PromptError> {
-        let editor = match self {
-            Self::Terminal(editor) => editor,
+        let mut editor = match self {
+            Self::Terminal(terminal) => terminal.editor(),
             Self::Script(lines) => return Ok(lines.next().map(script_line).transpose()?),
         };
         loop {

@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 pub use called::{Answering, Called};
 use completion::Completion;
 use input::Input;
+pub use input::Terminal;
 pub use notices::notice;
 
 /// The usage and description of the built-in `exit` command.
@@ -100,8 +101,11 @@ pub fn run<E: Failure>(
     mut answer: impl AsyncFnMut(&[&str], &mut Output) -> Result<(), E>,
 ) -> Result<ExitCode, PromptError> {
     let mut input = Input::new(Completion::of(commands))?;
-    let mut out = Output::default();
-    let is_terminal = matches!(input, Input::Terminal(_));
+    let mut out = Output {
+        terminal: input.terminal(),
+        ..Output::default()
+    };
+    let is_terminal = out.terminal.is_some();
     runtime.block_on(called.first_attempts());
     // Dropped with the prompt, so that closing the client is not reported as a lost connection.
     let mut reporter = JoinSet::new();
@@ -194,6 +198,7 @@ pub fn help(commands: &[(&str, &str)], out: &mut impl Write) -> io::Result<()> {
 pub struct Output {
     stdout: anstream::Stdout,
     failure: Option<io::Error>,
+    terminal: Option<Terminal>,
 }
 
 impl Default for Output {
@@ -201,11 +206,17 @@ impl Default for Output {
         Self {
             stdout: anstream::stdout(),
             failure: None,
+            terminal: None,
         }
     }
 }
 
 impl Output {
+    /// Returns the terminal from which the commands come, or `None` if they come from a script.
+    pub fn terminal(&self) -> Option<Terminal> {
+        self.terminal.clone()
+    }
+
     fn check(&mut self) -> io::Result<()> {
         let flushed = self.flush();
         self.failure.take().map_or(flushed, Err)

@@ -15,3 +15,5 @@ mod registers;
 mod scenarios;
 mod simulation;
 mod state_machines;
+#[cfg(target_os = "linux")]
+mod terminal;
