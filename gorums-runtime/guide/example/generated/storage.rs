@@ -1520,6 +1520,14 @@ pub mod watch_gorums {
             self.0.nodes().map(WatchNode)
         }
 
+        /// Calls `storage.Watch/Write` on every node; the caller chooses how to aggregate the replies.
+        pub fn write(
+            &self,
+            request: super::Entry,
+        ) -> gorums_runtime::AggregateCall<methods::Write> {
+            gorums_runtime::AggregateCall::new(&self.0, request)
+        }
+
         /// Calls `storage.Watch/Follow` on every node; the caller chooses how to aggregate the replies.
         pub fn follow(
             &self,
@@ -1591,6 +1599,14 @@ pub mod watch_gorums {
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
+
+        /// Calls `storage.Watch/Write` on the node.
+        pub fn write(
+            &self,
+            request: super::Entry,
+        ) -> gorums_runtime::NodeCall<methods::Write> {
+            gorums_runtime::NodeCall::new(&self.0.0, request)
+        }
     }
 
     impl std::ops::Deref for each_::WatchHandle {
@@ -1629,6 +1645,20 @@ pub mod watch_gorums {
             gorums_runtime::codegen::not_mocked("WatchCalls::with_options")
         }
 
+        /// Calls [`WatchConfiguration::write`] and collects replies until `aggregation` is satisfied.
+        fn write(
+            &self,
+            request: super::Entry,
+            aggregation: gorums_runtime::calls::Aggregation,
+        ) -> impl std::future::Future<
+            Output = Result<
+                gorums_runtime::Replies<super::Ack>,
+                gorums_runtime::errors::QuorumCallError,
+            >,
+        > + Send {
+            gorums_runtime::codegen::not_mocked_future("WatchCalls::write")
+        }
+
         /// Calls [`WatchConfiguration::follow`] and collects replies until `aggregation` is satisfied.
         fn follow(
             &self,
@@ -1649,6 +1679,19 @@ pub mod watch_gorums {
             Self::with_options(self, options)
         }
 
+        fn write(
+            &self,
+            request: super::Entry,
+            aggregation: gorums_runtime::calls::Aggregation,
+        ) -> impl std::future::Future<
+            Output = Result<
+                gorums_runtime::Replies<super::Ack>,
+                gorums_runtime::errors::QuorumCallError,
+            >,
+        > + Send {
+            Self::write(self, request).replies(aggregation)
+        }
+
         fn follow(
             &self,
             request: super::Subscription,
@@ -1667,6 +1710,15 @@ pub mod watch_gorums {
     ///
     /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait WatchReplica: Send + Sync + 'static {
+        /// Handles `storage.Watch/Write`.
+        fn write(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::Entry,
+        ) -> impl std::future::Future<
+            Output = Result<super::Ack, gorums_runtime::tonic::Status>,
+        > + Send;
+
         /// Handles `storage.Watch/Follow`.
         ///
         /// The reply stream ends once the handler has returned and `replies` is dropped.
@@ -1690,7 +1742,9 @@ pub mod watch_gorums {
 
     impl<T: WatchReplica> gorums_runtime::codegen::Serve<T> for WatchService {
         fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
-            handlers.server_streaming(methods::Follow, T::follow);
+            handlers
+                .unary(methods::Write, T::write)
+                .server_streaming(methods::Follow, T::follow);
         }
     }
 
@@ -1699,9 +1753,19 @@ pub mod watch_gorums {
 
     /// Marker types for the service's methods.
     pub mod methods {
+        /// `storage.Watch/Write`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Write;
+
         /// `storage.Watch/Follow`
         #[derive(Clone, Copy, Debug)]
         pub struct Follow;
+    }
+
+    impl gorums_runtime::Method for methods::Write {
+        type Request = super::Entry;
+        type Reply = super::Ack;
+        const PATH: &'static str = "/storage.Watch/Write";
     }
 
     impl gorums_runtime::Method for methods::Follow {
@@ -1817,6 +1881,25 @@ pub mod watch_client {
         pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
+        }
+
+        pub async fn write(
+            &mut self,
+            request: impl tonic::IntoRequest<super::Entry>,
+        ) -> std::result::Result<tonic::Response<super::Ack>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/storage.Watch/Write");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("storage.Watch", "Write"));
+            self.inner.unary(req, path, codec).await
         }
 
         pub async fn follow(

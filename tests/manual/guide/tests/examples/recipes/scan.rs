@@ -29,13 +29,16 @@ fn name(number: usize) -> String {
 /// Returns a replica that lacks every third key. Replica 0 sends its keys in 2 s, and the others
 /// in 4 s.
 fn replica(index: usize) -> (Server, Link) {
-    let store = Store::default();
+    let disk = Disk::in_memory();
     for number in (0..KEYS).filter(|number| number % 3 != index) {
-        store.put(Entry {
+        let stored = Entry {
             key: name(number),
             ..entry("value", 1)
-        });
+        };
+        // A commit in memory is complete at once.
+        drop(disk.commit(Batch::new().put(name(number), stored.encode_to_vec())));
     }
+    let store = Store::open(disk).expect("valid entries");
 
     let bits_per_second = if index == 0 { 800_000 } else { 400_000 };
     let link = Link::new().with_rate(bits_per_second).with_buffer(4096);

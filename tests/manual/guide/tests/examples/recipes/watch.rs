@@ -2,6 +2,7 @@
 
 use gorums_runtime::Transport;
 use gorums_runtime::testing::Systems;
+use gorums_store::{Backend, Completion, DiskError, Pair};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -37,7 +38,7 @@ fn index(id: NodeId) -> usize {
 
 impl Cluster {
     async fn start(transport: Transport) -> crate::Result<Self> {
-        let stores = Vec::from_iter((0..REPLICAS).map(|_| Store::default()));
+        let stores = Vec::from_iter((0..REPLICAS).map(|_| Store::open(Disk::in_memory()).expect("an empty disk")));
         let disks = stores.clone();
         let systems = testing::systems(REPLICAS, move |system: &System| {
             let store = disks[index(system.id())].clone();
@@ -75,9 +76,11 @@ impl Cluster {
         Watcher { task, reports }
     }
 
-    fn write(&self, nodes: &[NodeId], version: u64) {
+    /// Writes to the stores directly, so that a write also reaches a replica that is down.
+    async fn write(&self, nodes: &[NodeId], version: u64) {
         for node in nodes {
-            self.stores[index(*node)].put(entry("value", version));
+            let written = self.stores[index(*node)].put(entry("value", version)).await;
+            written.expect("a working disk");
         }
     }
 
@@ -109,7 +112,7 @@ async fn healthy_watch_reports_each_write_and_no_error(cluster: Cluster) -> crat
     let mut watcher = cluster.watch();
     for version in (1..=300).map(|number| number << 30) {
         let start = Instant::now();
-        cluster.write(&MEMBERS, version);
+        cluster.write(&MEMBERS, version).await;
         assert_eq!(watcher.next_report().await, Ok(version));
         assert!(start.elapsed() < 10 * MS);
     }
@@ -119,7 +122,7 @@ async fn healthy_watch_reports_each_write_and_no_error(cluster: Cluster) -> crat
     for node in cluster.manager.configuration().nodes() {
         assert!(node.last_error().is_none(), "{:?}", node.last_error());
         assert!(node.latency().is_none_or(|latency| latency < 10 * MS));
-        assert_eq!(cluster.stores[index(node.id())].0.receiver_count(), 1);
+        assert_eq!(cluster.stores[index(node.id())].entries.receiver_count(), 1);
     }
 
     cluster.manager.close();
@@ -134,8 +137,8 @@ async fn watch_ends_at_the_version_that_a_majority_has_reached(cluster: Cluster)
     for (placement, delays) in (0..27).flat_map(|placement| ORDERS.map(|order| (placement, order))) {
         let mut versions = [placement % 3, placement / 3 % 3, placement / 9];
         for (position, node) in MEMBERS.into_iter().enumerate() {
-            cluster.stores[position].0.send_modify(BTreeMap::clear);
-            cluster.write(&[node], versions[position]);
+            cluster.stores[position].entries.send_modify(BTreeMap::clear);
+            cluster.write(&[node], versions[position]).await;
             cluster.systems.slow(CLIENT, node, delays[position] * MS);
         }
 
@@ -155,6 +158,20 @@ async fn watch_ends_at_the_version_that_a_majority_has_reached(cluster: Cluster)
     Ok(())
 }
 
+async fn write_is_reported_unless_it_is_late(cluster: Cluster) -> crate::Result {
+    let mut watcher = cluster.watch();
+    let replicas = WatchConfiguration::new(cluster.manager.configuration());
+
+    for (version, is_new) in [(2, true), (1, false), (2, false), (3, true)] {
+        let acks = replicas.write(entry("value", version)).all().await?;
+        assert!(acks.messages().all(|ack| ack.new == is_new), "{version}");
+        if is_new {
+            assert_eq!(watcher.next_report().await, Ok(version));
+        }
+    }
+    Ok(())
+}
+
 async fn watch_survives_rolling_restarts(cluster: Cluster) -> crate::Result {
     let mut watcher = cluster.watch();
     for (version, node) in (1..).zip(MEMBERS.repeat(2)) {
@@ -165,10 +182,10 @@ async fn watch_survives_rolling_restarts(cluster: Cluster) -> crate::Result {
         // The current subscription may have no stream from the restarted replica.
         let next = MEMBERS[(index(node) + 1) % MEMBERS.len()];
         let start = Instant::now();
-        cluster.write(&[node, next], version);
+        cluster.write(&[node, next], version).await;
         assert_eq!(watcher.next_report().await, Ok(version));
         assert!(start.elapsed() <= RENEWAL);
-        assert_eq!(cluster.stores[index(node)].get("k").version, version);
+        assert_eq!(cluster.stores[index(node)].entries.borrow()["k"].version, version);
     }
     Ok(())
 }
@@ -181,7 +198,7 @@ async fn watch_survives_a_frozen_replica(cluster: Cluster) -> crate::Result {
     for version in 1..=20 {
         sleep(version as u32 * 700 * MS).await;
         let start = Instant::now();
-        cluster.write(&MEMBERS[1..], version);
+        cluster.write(&MEMBERS[1..], version).await;
         assert_eq!(watcher.next_report().await, Ok(version));
         assert!(start.elapsed() < 10 * MS);
     }
@@ -190,17 +207,17 @@ async fn watch_survives_a_frozen_replica(cluster: Cluster) -> crate::Result {
 
 async fn watch_follows_a_change_of_members(cluster: Cluster) -> crate::Result {
     let mut watcher = cluster.watch();
-    cluster.write(&MEMBERS, 1);
+    cluster.write(&MEMBERS, 1).await;
     assert_eq!(watcher.next_report().await, Ok(1));
 
     let members = [3, 4, 5].map(NodeId::new);
-    cluster.write(&members, 1);
+    cluster.write(&members, 1).await;
     sleep(100 * MS).await;
     cluster.set_members(members)?;
 
     // The former members no longer count.
-    cluster.write(&MEMBERS[..2], 3);
-    cluster.write(&members[1..], 2);
+    cluster.write(&MEMBERS[..2], 3).await;
+    cluster.write(&members[1..], 2).await;
     assert_eq!(watcher.next_version().await, 2);
     Ok(())
 }
@@ -214,21 +231,21 @@ async fn lost_majority_is_reported(cluster: Cluster) -> crate::Result {
     let report = watcher.reports.try_recv();
     assert_eq!(report, Ok(Err(QuorumCallErrorKind::Incomplete)));
 
-    cluster.write(&MEMBERS, 1);
+    cluster.write(&MEMBERS, 1).await;
     cluster.systems.start(MEMBERS[0]).await?;
     assert_eq!(watcher.next_version().await, 1);
 
     cluster.systems.cut(MEMBERS[0], CLIENT);
     assert!(watcher.next_report().await.is_err());
 
-    cluster.write(&MEMBERS, 2);
+    cluster.write(&MEMBERS, 2).await;
     cluster.systems.heal();
     assert_eq!(watcher.next_version().await, 2);
     Ok(())
 }
 
 async fn idle_subscription_does_not_repeat_the_value(cluster: Cluster) -> crate::Result {
-    cluster.write(&MEMBERS, 1);
+    cluster.write(&MEMBERS, 1).await;
     let subscription = Subscription {
         key: key().name,
         after: 1,
@@ -247,9 +264,77 @@ async fn watches_at_the_handler_limit_do_not_delay_reads(cluster: Cluster) -> cr
     let read = majority_of(&cluster.manager.configuration()).read(key());
     read.with_timeout(10 * MS).await?;
 
-    cluster.write(&MEMBERS, 1);
+    cluster.write(&MEMBERS, 1).await;
     for watcher in &mut watchers {
         assert_eq!(watcher.next_report().await, Ok(1));
+    }
+    Ok(())
+}
+
+/// A disk that writes its batches in order, and takes a random time for each.
+#[derive(Debug)]
+struct SlowDisk {
+    table: Disk,
+    queue: mpsc::UnboundedSender<(Batch, Completion)>,
+}
+
+impl SlowDisk {
+    fn start(mut rng: fastrand::Rng) -> Disk {
+        let table = Disk::in_memory();
+        let (queue, mut commits) = mpsc::unbounded_channel::<(Batch, Completion)>();
+
+        let written = table.clone();
+        tokio::spawn(async move {
+            while let Some((batch, completion)) = commits.recv().await {
+                sleep(rng.u32(1..10) * MS).await;
+                written.commit(batch).await.expect("memory does not fail");
+                completion.succeed();
+            }
+        });
+        Disk::new(Arc::new(Self { table, queue }))
+    }
+}
+
+impl Backend for SlowDisk {
+    fn load(&self) -> Result<Vec<Pair>, DiskError> {
+        self.table.load()
+    }
+
+    fn commit(&self, batch: Batch, completion: Completion) {
+        self.queue.send((batch, completion)).expect("the disk runs");
+    }
+}
+
+/// Races writers, and cancels some of them. A restart at any time must keep the highest version that
+/// was acknowledged or published.
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn restart_keeps_the_newest_of_racing_writes() -> crate::Result {
+    for seed in 0..200 {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let disk = SlowDisk::start(rng.fork());
+        let store = Store::open(disk.clone())?;
+        let acknowledged = std::cell::Cell::new(0);
+
+        let plans = Vec::from_iter((1..=4).map(|version| (version, rng.u32(..10) * MS, rng.u32(1..40) * MS)));
+        let writes = plans.into_iter().map(async |(version, delay, limit)| {
+            sleep(delay).await;
+            if let Ok(written) = timeout(limit, store.put(entry("value", version))).await {
+                written.expect("a working disk");
+                acknowledged.set(acknowledged.get().max(version));
+            }
+        });
+
+        let restarts = async {
+            for _ in 0..100 {
+                let restarted = Store::open(disk.clone()).expect("valid entries");
+                let stored = version_of(&restarted.entries.borrow(), "k");
+                let published = version_of(&store.entries.borrow(), "k");
+                assert!(stored >= published, "seed {seed}");
+                assert!(published >= acknowledged.get(), "seed {seed}");
+                sleep(MS).await;
+            }
+        };
+        tokio::join!(futures::future::join_all(writes), restarts);
     }
     Ok(())
 }
@@ -266,8 +351,10 @@ fn run(test: impl AsyncFn(Cluster) -> crate::Result) -> crate::Result {
 }
 
 fn test() -> crate::Result {
+    restart_keeps_the_newest_of_racing_writes()?;
     run(healthy_watch_reports_each_write_and_no_error)?;
     run(watch_ends_at_the_version_that_a_majority_has_reached)?;
+    run(write_is_reported_unless_it_is_late)?;
     run(watch_survives_rolling_restarts)?;
     run(watch_survives_a_frozen_replica)?;
     run(watch_follows_a_change_of_members)?;
