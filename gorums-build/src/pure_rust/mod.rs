@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use miette::Diagnostic;
 use protox::file::{
     ChainFileResolver, File, FileResolver, GoogleFileResolver, IncludeFileResolver,
 };
@@ -76,7 +77,8 @@ fn run(
     Ok(compiler.open_files(protos)?.encode_file_descriptor_set())
 }
 
-/// Converts an error in the file `name`, and points out any feature that protox lacks.
+/// Converts an error in the file `name`, with its help, and points out any feature that protox
+/// lacks.
 fn explain(error: &protox::Error, name: &str, source: &[u8]) -> Error {
     if error.is_parse() && declares_edition(source) {
         return Error::EditionNeedsProtoc {
@@ -86,6 +88,9 @@ fn explain(error: &protox::Error, name: &str, source: &[u8]) -> Error {
 
     // Only the `Debug` output has the line and column.
     let mut message = format!("{error:?}");
+    if let Some(help) = error.help() {
+        message += &format!("\nhelp: {help}");
+    }
     if let Some(line) = preprocess::find_option_value(source, b"nan") {
         message += &format!(
             "\n{name}:{line}: protox does not support `nan` as an option value; install protoc and its include files"

@@ -52,6 +52,18 @@ fn other_undefined_option_gets_no_hint() {
     }
 }
 
+#[test]
+fn error_of_protox_includes_its_help() {
+    for (source, help) in [
+        ("import './b.proto';", "'.' or '..' components"),
+        ("message M { int32 n = 99999999999; }", "must be between"),
+    ] {
+        let builder = gorums_build::configure().compiler(gorums_build::Compiler::Protox);
+        let project = Project::new().proto("a.proto", source).proto("b.proto", "");
+        project.assert_error(builder, help);
+    }
+}
+
 #[cfg(unix)]
 mod old_protoc {
     use std::path::Path;
