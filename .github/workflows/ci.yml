@@ -1,0 +1,76 @@
+# Installs the tools, and calls the steps of `.ci/run`. CONTRIBUTING.md describes them.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 4 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  linux:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v6
+      # Pinned, because warnings are errors, and each release of clippy has new ones.
+      - run: |
+          rustup toolchain install "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)" --profile minimal
+          rustup toolchain install 1.95 --profile default --target aarch64-apple-darwin,x86_64-pc-windows-msvc
+          rustup default 1.95
+      # The step `proxies` installs these only as root in a container.
+      - run: |
+          sudo apt-get update
+          sudo apt-get install --yes --no-install-recommends nginx haproxy prometheus
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: examples/go/go.mod
+          cache-dependency-path: examples/go/go.sum
+      - uses: taiki-e/install-action@cargo-deny
+      - uses: Swatinem/rust-cache@v2
+      - run: .ci/run --no-skips
+
+  other-systems:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+      - run: |
+          rustup toolchain install stable --profile minimal --no-self-update
+          rustup default stable
+      - uses: Swatinem/rust-cache@v2
+      - run: .ci/run systems
+
+  # These can start to fail without a change to the code, so they do not block a pull request.
+  weekly:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+      - run: |
+          rustup toolchain install stable --profile minimal
+          rustup default stable
+      - uses: taiki-e/install-action@cargo-deny
+      - run: .ci/run advisories
+      - if: ${{ !cancelled() }}
+        run: .ci/run updated
+      - if: ${{ !cancelled() }}
+        run: .ci/run lowest
