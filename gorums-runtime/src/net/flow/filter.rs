@@ -500,3 +500,6 @@ fn frames<'a>(
         Some((start, header))
     })
 }
+
+#[cfg(test)]
+mod tests;

@@ -23,9 +23,11 @@
 //! For example, a client uploads over a link of 100 MB/s with a round trip of 100 ms. The server
 //! grants 1 MiB and receives it within one round trip, so it grants 3 MiB, then 9, then 27. The
 //! link is now the limit, and the window stays at three times its 10 MB per round trip. If the
-//! handler stops reading, the request's window of 20 MiB closes. If enough such requests use up the
-//! connection's share of the memory, the server throttles it: streams start with 1 KiB, and get
-//! more only while they are read.
+//! handler stops reading, `ReadAhead` first buffers requests up to the backlog limit, and then the
+//! request's window of 20 MiB closes. If enough such requests use up the connection's share of the
+//! memory, the server throttles it: streams start with 1 KiB, and get more only while they are read.
+//!
+//! The tables in `filter/tests.rs` show these steps frame by frame.
 
 mod body;
 mod connection;
