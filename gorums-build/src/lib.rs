@@ -49,6 +49,9 @@
 //! To generate code outside a build script, set [`Builder::out_dir`]. [`Parameters::gen_crate`]
 //! writes a complete crate with one cargo feature per package.
 
+// docs.rs shows which feature an item needs.
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
 mod builder;
 mod encoding;
 mod error;

@@ -39,7 +39,7 @@ pub enum SystemError {
     },
     /// The credentials lack a certificate or a CA, or their certificate cannot replace the current
     /// one.
-    #[cfg(feature = "_tls-any")]
+    #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     #[error("{}", refused(.0))]
     Credentials(#[from] CredentialsError),
     /// The system does not use TLS, so it has no credentials to replace.
