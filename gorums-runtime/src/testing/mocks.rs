@@ -8,7 +8,7 @@ use tonic::Status;
 
 use super::network::address;
 use crate::client::call::{
-    Correctable, Correction, MulticastError, Progress, QuorumCallError, QuorumCallErrorKind,
+    Correctable, Correction, MulticastError, Published, QuorumCallError, QuorumCallErrorKind,
     Replies,
 };
 use crate::client::node_state::NodeError;
@@ -117,7 +117,7 @@ pub fn multicast_error<M: Method>(
 /// # });
 /// ```
 pub fn correctable<T>() -> (Levels<T>, Correctable<T>) {
-    let progress = watch::Sender::new(Progress::start());
+    let progress = watch::Sender::new(Published::start());
     let correctable = Correctable::watching("testing.correctable", progress.subscribe());
     (Levels(progress), correctable)
 }
@@ -125,7 +125,7 @@ pub fn correctable<T>() -> (Levels<T>, Correctable<T>) {
 /// The handle that controls a mock correctable, created by [`correctable`].
 ///
 /// If it is dropped before the last level, the correctable ends with the error `Closed`.
-pub struct Levels<T>(watch::Sender<Progress<T>>);
+pub struct Levels<T>(watch::Sender<Published<T>>);
 
 impl<T> Levels<T> {
     /// Publishes a correction, as a quorum function would return it. Has no effect after the last

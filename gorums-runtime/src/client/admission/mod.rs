@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use self::queue::{Queue, Ticket};
+use self::queue::{AdmissionTicket, Queue};
 use crate::rpc::{ConfigurationId, NodeId};
 use crate::util::Mutex;
 
@@ -62,7 +62,7 @@ impl Admission {
 
     /// Returns the ticket of the latest call that had to wait, if any.
     #[inline]
-    pub(crate) fn last_ticket(&self) -> Option<Ticket> {
+    pub(crate) fn last_ticket(&self) -> Option<AdmissionTicket> {
         let ticket = self.last_ticket.load(Ordering::Relaxed);
         (ticket > 0).then_some(ticket)
     }

@@ -16,13 +16,13 @@ use crate::util::Mutex;
 const MAX_WAITING_CALLS: usize = 4096;
 
 /// The position of a waiting call among all those of its manager. The first is 1.
-pub(crate) type Ticket = u64;
+pub(crate) type AdmissionTicket = u64;
 
 /// A limit, and the calls that wait for it.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     limiter: Limiter,
-    waiting: BTreeMap<Ticket, Option<Waker>>,
+    waiting: BTreeMap<AdmissionTicket, Option<Waker>>,
     /// The number of [`Place`]s, including those that have left `waiting`.
     places: usize,
 }
@@ -48,7 +48,7 @@ pub(crate) struct Permit {
 /// the requests are sent.
 pub(crate) struct Place {
     queue: Arc<Mutex<Queue>>,
-    ticket: Ticket,
+    ticket: AdmissionTicket,
     timeout: Duration,
     max_wait: DeadlineTimer,
 }
@@ -59,7 +59,7 @@ impl Queue {
         queue: Arc<Mutex<Self>>,
         now: Instant,
         timeout: Duration,
-        draw_ticket: impl FnOnce() -> Ticket,
+        draw_ticket: impl FnOnce() -> AdmissionTicket,
     ) -> Verdict {
         let mut state = queue.lock();
         if state.waiting.is_empty() {
@@ -102,7 +102,7 @@ impl Queue {
 }
 
 impl Place {
-    pub(crate) fn ticket(&self) -> Ticket {
+    pub(crate) fn ticket(&self) -> AdmissionTicket {
         self.ticket
     }
 

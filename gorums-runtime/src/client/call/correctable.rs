@@ -30,7 +30,7 @@ use crate::util::{catch_panic_async, debug_fields};
 #[must_use = "dropping a correctable cancels its call; use `detach` to keep it running"]
 pub struct Correctable<T> {
     method: &'static str,
-    progress: watch::Receiver<Progress<T>>,
+    progress: watch::Receiver<Published<T>>,
     task: CallTask<()>,
 }
 
@@ -41,7 +41,7 @@ not_awaitable!(HasOneResult for &Correctable<T>, T);
 type Leveled<T> = (Arc<T>, i32);
 
 /// The state that a call publishes to its [`Correctable`].
-pub(crate) struct Progress<T> {
+pub(crate) struct Published<T> {
     latest: Option<Leveled<T>>,
     /// The number of values published so far.
     version: u64,
@@ -50,7 +50,7 @@ pub(crate) struct Progress<T> {
 
 impl<T> Correctable<T> {
     /// Creates a correctable that follows `progress` without running a call, for mocks.
-    pub(crate) fn watching(method: &'static str, progress: watch::Receiver<Progress<T>>) -> Self {
+    pub(crate) fn watching(method: &'static str, progress: watch::Receiver<Published<T>>) -> Self {
         Self {
             method,
             progress,
@@ -164,7 +164,7 @@ impl<T> Correctable<T> {
     }
 }
 
-impl<T> Progress<T> {
+impl<T> Published<T> {
     pub(crate) fn start() -> Self {
         Self {
             latest: None,
@@ -230,7 +230,7 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
 
     /// Creates a call that is decided by `spec`.
     pub(crate) fn of(args: CallArgs<M::Request>, spec: Arc<Q>) -> Self {
-        let progress = watch::Sender::new(Progress::start());
+        let progress = watch::Sender::new(Published::start());
         let spec = Arc::new(Publisher { spec, progress });
         Self(QuorumCall { args, spec })
     }
@@ -274,7 +274,7 @@ impl<M: Method> Method for Corrected<M> {
 /// A quorum spec wrapper that publishes each intermediate value.
 struct Publisher<Q, T> {
     spec: Arc<Q>,
-    progress: watch::Sender<Progress<T>>,
+    progress: watch::Sender<Published<T>>,
 }
 
 impl<M: Correct<Q>, Q> Decide<Publisher<Q, M::Output>> for Corrected<M> {

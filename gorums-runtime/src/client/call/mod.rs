@@ -14,8 +14,9 @@
 //! | [`MulticastCall`], [`Unicast`] | a [`Multicast`] | a [`PendingSend`](one_way_send::PendingSend) for each node, and no `FanOut` |
 //!
 //! An awaited call runs in its caller's task. A started two-way call runs in a
-//! [`CallTask`](task::CallTask), but its first poll happens inside `start`, so that a later call
-//! cannot overtake it.
+//! [`CallTask`](task::CallTask), whereas `NodeCall::send` returns a future without a task. The first
+//! poll happens inside `start` or `send`, so that a later call cannot overtake the call on a node
+//! stream. That order holds neither over plain gRPC nor for the steps of `each`.
 //!
 //! # The path of a quorum call
 //!
@@ -25,8 +26,8 @@
 //!
 //! 1. The first poll creates a `CallScope`, which has the deadline, span and metrics.
 //!    `CallScope::admit` runs the interceptors and admission control, and the call may have to wait
-//!    there. A one-way call takes this step when it is created, and `each` leaves both to the calls
-//!    of its steps.
+//!    there. A one-way call passes only the interceptors, when it is created. `each` leaves the
+//!    interceptors and admission control to the calls of its steps.
 //! 2. `RunningCall::start` has the fan-out send the request. That is encoded once, unless a
 //!    per-node function derives one for each node. A thrifty call sends as it selects its nodes.
 //! 3. The fan-out decodes each reply, and records it in the node's `Health`. `RunningCall::poll`
@@ -75,7 +76,7 @@ mod stub;
 mod task;
 
 pub use aggregate::{AggregateCall, Aggregated, Aggregation, AsyncCall};
-pub(crate) use correctable::Progress;
+pub(crate) use correctable::Published;
 pub use correctable::{Correct, Correctable, CorrectableCall, Correction};
 pub use decide::{Decide, Decided, Outstanding, Tally};
 pub use each::{Each, EachCall, EachQuorumCall};

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
-use super::in_flight::Arrival;
+use super::in_flight::ReplyArrival;
 use super::slot::AnyReply;
 use super::target::Target;
 use crate::client::node::{Node, Steps};
@@ -47,7 +47,7 @@ pub(super) enum Stage {
     /// The verification of the result of the steps.
     VerifyResult,
     /// The verification of the node's reply to a request.
-    VerifyReply(Arrival),
+    VerifyReply(ReplyArrival),
 }
 
 struct NodeFuture {

@@ -5,7 +5,7 @@
 //! | Type | Owns | Runs in |
 //! |---|---|---|
 //! | [`StreamState`](state::StreamState) | the send queue, the credit and every unanswered [`Request`], and no I/O | any task, under the lock of [`SharedState`](shared_state::SharedState) |
-//! | [`Driver`] | that state, the [`Opener`], and the back-off in [`Failures`](failures::Failures) | callers' tasks; it spawns a task for each HTTP/2 stream |
+//! | [`Driver`] | that state, the [`Opener`], and the back-off in [`Failures`](failures::Failures) | callers' tasks, to enqueue; the task of each HTTP/2 stream, to open it, deliver its replies and fail its requests |
 //! | [`Reader`](reader::Reader) | the response body and the keepalives of one HTTP/2 stream | that stream's task |
 //! | [`ReplyChannel`] | the unread events of one call, from all its nodes | readers' tasks, which push, and the call's task |
 //!
@@ -52,10 +52,12 @@
 //! `is_started` is set. Earlier streams may still be [`draining`] beside it.
 //!
 //! * An **opening** stream already sends requests, because Go servers send their headers only with
-//!   the first reply. Cancellations wait for the headers, which tell what the node supports.
+//!   the first reply. Cancellations wait for the headers, which tell what the node supports. A named
+//!   lane holds its requests while the node's support for lanes is unknown; see [`lane_fallback`].
 //! * A **draining** stream has passed its unsent messages to the next one, and
 //!   [`DrainMode`](draining::DrainMode) keeps the two in order. The client half-closes it after its
-//!   last call, and the node then ends it. If the node supports neither mode, streams do not drain.
+//!   last call, or at once with `legacy_protocol`, and the node then ends it. If the node supports
+//!   neither mode, streams do not drain.
 //! * When a stream has **ended**, its requests fail, whether sent or queued. If it was the current
 //!   one, the next stream takes its place and the parked messages. The end may start a back-off,
 //!   during which new messages fail at once.
@@ -109,7 +111,7 @@ use tonic::Status;
 
 use self::driver::Driver;
 use self::open::{LaneSupport, Opener};
-use self::request::Arrival;
+use self::request::BatchArrival;
 use crate::client::nested::BlockingCall;
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::Channels;
@@ -190,7 +192,7 @@ impl NodeStream {
         }
 
         let at = Instant::now();
-        let arrival = Arrival {
+        let arrival = BatchArrival {
             opened: opened.unwrap_or(at),
             at,
             is_first: true,

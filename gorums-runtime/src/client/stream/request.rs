@@ -76,7 +76,7 @@ impl Request {
     pub(super) fn answer(
         &self,
         message: &StreamMessage<'_>,
-        arrival: &Arrival,
+        arrival: &BatchArrival,
         woken: &mut Vec<Waker>,
     ) {
         let Some((channel, index)) = &self.channel else {
@@ -144,7 +144,7 @@ impl Origin {
 
 /// The timing and source of a batch of received messages.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Arrival {
+pub(crate) struct BatchArrival {
     /// When the stream started sending requests.
     pub(crate) opened: Instant,
     pub(crate) at: Instant,
@@ -157,7 +157,7 @@ pub(crate) struct Arrival {
     pub(crate) server: Option<ServerId>,
 }
 
-impl Arrival {
+impl BatchArrival {
     /// Returns the latency of a request sent at `sent`, if it is needed. It excludes the wait for
     /// the stream to open.
     #[inline]

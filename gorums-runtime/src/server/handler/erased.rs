@@ -10,7 +10,7 @@ use tonic::Status;
 
 use super::context::Context;
 use super::future::{HandlerFuture, erase, failed};
-use super::interceptor::{Interceptors, Rejection, ServerCall, wrong_type};
+use super::interceptor::{Interceptors, RequestRejection, ServerCall, wrong_type};
 use super::per_identity::acquire;
 use super::semaphore::Semaphore;
 use crate::rpc::{AnyMessage, MethodDescriptor};
@@ -92,10 +92,14 @@ impl<S: Send + 'static> AnyHandler<S> {
         })
     }
 
-    fn decode(&self, request: Payload<'_>, context: &Context) -> Result<AnyMessage, Rejection> {
+    fn decode(
+        &self,
+        request: Payload<'_>,
+        context: &Context,
+    ) -> Result<AnyMessage, RequestRejection> {
         self.decode_message(context.method(), request)
             .inspect_err(|status| context.timer().refuse(status))
-            .map_err(Rejection::from)
+            .map_err(RequestRejection::from)
     }
 
     /// Decodes a request, and records no failure in the metrics.
@@ -111,7 +115,7 @@ impl<S: Send + 'static> AnyHandler<S> {
         self: &Arc<Self>,
         interceptors: Option<&Interceptors>,
         context: Context,
-        request: Result<AnyMessage, Rejection>,
+        request: Result<AnyMessage, RequestRejection>,
         sink: S,
     ) -> HandlerFuture {
         let Some(interceptors) = interceptors.cloned() else {
@@ -137,7 +141,7 @@ impl AnyHandler {
         self: Arc<Self>,
         interceptors: Option<Interceptors>,
         context: Context,
-        request: Result<AnyMessage, Rejection>,
+        request: Result<AnyMessage, RequestRejection>,
     ) -> Result<AnyMessage, Status> {
         let interceptors = interceptors.as_ref();
         let _permit = match interceptors.and_then(|chain| chain.semaphore(&context)) {
@@ -169,7 +173,7 @@ pub(crate) fn run_streaming(
         let permit = match (admitted, interceptors.semaphore(&context)) {
             (Ok(()), Some(semaphore)) => {
                 let acquired = acquire(semaphore, &context).await;
-                acquired.map(Some).map_err(Rejection::from)
+                acquired.map(Some).map_err(RequestRejection::from)
             }
             (Ok(()), None) => Ok(None),
             (Err(rejection), _) => Err(rejection),

@@ -153,13 +153,13 @@ pub(crate) static UNKNOWN: MethodDescriptor = MethodDescriptor::new("/unknown/Un
 
 /// The reason why a call has no request for its handler.
 #[derive(Clone, Debug)]
-pub(crate) struct Rejection {
+pub(crate) struct RequestRejection {
     pub(crate) status: Status,
     /// The position of the interceptor whose `admit` has refused the call, if one has.
     refused_by: Option<usize>,
 }
 
-impl From<Status> for Rejection {
+impl From<Status> for RequestRejection {
     fn from(status: Status) -> Self {
         Self {
             status,
@@ -271,7 +271,7 @@ impl Interceptors {
     }
 
     /// Asks the chain, if there is one, whether the request of a call may be decoded.
-    pub(crate) fn admit(chain: Option<&Self>, context: &Context) -> Result<(), Rejection> {
+    pub(crate) fn admit(chain: Option<&Self>, context: &Context) -> Result<(), RequestRejection> {
         match chain {
             Some(chain) => chain.ask_all(context, |interceptor| interceptor.admit(context)),
             None => Ok(()),
@@ -289,7 +289,7 @@ impl Interceptors {
         &self,
         context: &Context,
         ask: impl Fn(&dyn DynInterceptor) -> Result<(), Status>,
-    ) -> Result<(), Rejection> {
+    ) -> Result<(), RequestRejection> {
         for (position, interceptor) in self.0.interceptors.iter().enumerate() {
             let status = match catch_panic(|| ask(&**interceptor)) {
                 Ok(Ok(())) => continue,
@@ -298,7 +298,7 @@ impl Interceptors {
             };
 
             let refused_by = Some(position);
-            return Err(Rejection { status, refused_by });
+            return Err(RequestRejection { status, refused_by });
         }
         Ok(())
     }
@@ -435,11 +435,14 @@ pub struct ServerCall {
     method: Option<&'static MethodDescriptor>,
     /// `None` for a request stream. An error if the method is unknown, or the request is refused or
     /// cannot be decoded.
-    request: Result<Option<AnyMessage>, Rejection>,
+    request: Result<Option<AnyMessage>, RequestRejection>,
 }
 
 impl ServerCall {
-    pub(super) fn new(context: Context, request: Result<Option<AnyMessage>, Rejection>) -> Self {
+    pub(super) fn new(
+        context: Context,
+        request: Result<Option<AnyMessage>, RequestRejection>,
+    ) -> Self {
         let method = context.method();
         Self {
             context,

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use super::context::Context;
-use crate::server::overload::{OverloadRule, Turn, Waiter};
+use crate::server::overload::{OverloadRule, SkippableRequest, Turn};
 use crate::util::{Mutex, debug_fields};
 
 /// A fair semaphore for a resource that handlers share, such as a disk, which stays useful under
@@ -126,7 +126,7 @@ impl Semaphore {
         }
 
         let time_limit = context.time_limit().filter(|_| !context.is_one_way());
-        let waiter = time_limit.map(|(deadline, timeout)| Waiter {
+        let waiter = time_limit.map(|(deadline, timeout)| SkippableRequest {
             queued_at: Instant::now(),
             deadline,
             timeout,
@@ -164,7 +164,7 @@ impl Semaphore {
     }
 
     /// Records that a call was cancelled in the queue, and returns its status.
-    fn abandon(&self, context: &Context, waiter: Option<Waiter>) -> Status {
+    fn abandon(&self, context: &Context, waiter: Option<SkippableRequest>) -> Status {
         let now = Instant::now();
         if let Some(waiter) = waiter
             && waiter.deadline <= now

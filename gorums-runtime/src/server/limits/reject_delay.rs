@@ -15,10 +15,10 @@ const MAX_DELAY: Duration = Duration::from_secs(2);
 /// The rejection back-off of one connection. Some clients retry without back-off, such as a Go
 /// client whose id was taken by a newer process.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RejectDelay(Arc<Mutex<Option<Rejection>>>);
+pub(crate) struct RejectDelay(Arc<Mutex<Option<LastRejection>>>);
 
 #[derive(Clone, Copy, Debug)]
-struct Rejection {
+struct LastRejection {
     delay: Duration,
     /// When the rejection is sent.
     send_at: Instant,
@@ -40,7 +40,7 @@ impl RejectDelay {
         };
 
         let send_at = now + delay;
-        *last = Some(Rejection { delay, send_at });
+        *last = Some(LastRejection { delay, send_at });
         send_at
     }
 }

@@ -33,7 +33,7 @@ const MAX_OVERLOAD_TIMEOUTS: u32 = 64;
 
 /// A queued request that has a deadline and expects a reply. No other request is ever skipped.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Waiter {
+pub(crate) struct SkippableRequest {
     pub(crate) queued_at: Instant,
     pub(crate) deadline: Instant,
     /// The time from the request's arrival to its deadline.
@@ -43,7 +43,7 @@ pub(crate) struct Waiter {
 /// A queued request's use of the resource that the queue leads to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Turn {
-    waiter: Waiter,
+    waiter: SkippableRequest,
     started_at: Instant,
     /// Whether the reply was sent before the resource was released. Such a request has not expired,
     /// however long it keeps the resource.
@@ -54,7 +54,7 @@ pub(crate) struct Turn {
 pub(crate) struct OverloadRule {
     /// The time at which the latest request left the head of the queue.
     advanced_at: Option<Instant>,
-    /// The state of each [class](Waiter::class) in which requests expire. A queue can be too long
+    /// The state of each [class](SkippableRequest::class) in which requests expire. A queue can be too long
     /// for one class only.
     classes: BTreeMap<u32, State>,
 }
@@ -86,7 +86,7 @@ struct Period {
     overdue_before: Duration,
 }
 
-impl Waiter {
+impl SkippableRequest {
     /// Returns a number that is equal only for timeouts within a factor of two.
     fn class(&self) -> u32 {
         self.timeout.as_micros().max(1).ilog2()
@@ -100,7 +100,7 @@ impl Waiter {
 }
 
 impl Turn {
-    pub(crate) fn new(waiter: Waiter, started_at: Instant) -> Self {
+    pub(crate) fn new(waiter: SkippableRequest, started_at: Instant) -> Self {
         Self {
             waiter,
             started_at,
@@ -146,7 +146,7 @@ impl Period {
 impl OverloadRule {
     /// Admits the request at the head of the queue to the resource, or returns the error with which
     /// it is skipped.
-    pub(crate) fn admit(&mut self, waiter: Waiter, now: Instant) -> Result<Turn, Status> {
+    pub(crate) fn admit(&mut self, waiter: SkippableRequest, now: Instant) -> Result<Turn, Status> {
         // If this request arrived after its predecessor had left, the queue was empty in between.
         let predecessor_left_at = self.advanced_at.replace(now);
         if predecessor_left_at.is_none_or(|left_at| left_at < waiter.queued_at) {
@@ -265,7 +265,7 @@ mod tests {
         fn serve(&mut self, waited_ms: impl IntoIterator<Item = u32>) -> usize {
             let served = waited_ms.into_iter().map_while(|waited_ms| {
                 let queued_at = self.now - waited_ms * MS;
-                let waiter = Waiter {
+                let waiter = SkippableRequest {
                     queued_at,
                     deadline: queued_at + self.timeout,
                     timeout: self.timeout,
@@ -331,7 +331,7 @@ mod tests {
     #[test]
     fn time_spent_elsewhere_is_not_blamed_on_the_queue() {
         let now = Instant::now();
-        let waiter = Waiter {
+        let waiter = SkippableRequest {
             queued_at: now,
             deadline: now,
             timeout: 1000 * MS,

@@ -12,7 +12,7 @@ use tonic::Status;
 use crate::rpc::status::{is_about_credentials, never_ok, sendable};
 use crate::rpc::{AnyMessage, Deadline, DeadlineTimer};
 use crate::server::handler::{
-    AnyHandler, Context, HandlerFuture, HandlerTimeout, Interceptors, Rejection, ReplySink,
+    AnyHandler, Context, HandlerFuture, HandlerTimeout, Interceptors, ReplySink, RequestRejection,
     ServerShared, guarded,
 };
 use crate::server::request::RequestStream;
@@ -99,12 +99,12 @@ impl MessageStream {
         Ok(())
     }
 
-    fn admit(&self, context: &Context) -> Result<(), Rejection> {
+    fn admit(&self, context: &Context) -> Result<(), RequestRejection> {
         Interceptors::admit(self.shared.interceptors.as_ref(), context)
     }
 
     /// Shows the stream's refusal to the interceptors as one call, and returns its final status.
-    async fn refuse(&self, rejection: Rejection) -> Status {
+    async fn refuse(&self, rejection: RequestRejection) -> Status {
         let refusal = rejection.status.clone();
         let refused = self.start(self.context.clone(), Err(rejection));
         refused.await.err().unwrap_or(refusal)
@@ -114,7 +114,7 @@ impl MessageStream {
     async fn handle(
         &self,
         context: Context,
-        request: Result<AnyMessage, Rejection>,
+        request: Result<AnyMessage, RequestRejection>,
         reports: &mut Reports,
     ) {
         let mut timer = self.timeout.map(HandlerTimeout::new);
@@ -140,7 +140,11 @@ impl MessageStream {
         }
     }
 
-    fn start(&self, context: Context, request: Result<AnyMessage, Rejection>) -> HandlerFuture {
+    fn start(
+        &self,
+        context: Context,
+        request: Result<AnyMessage, RequestRejection>,
+    ) -> HandlerFuture {
         let method = context.method();
         let interceptors = self.shared.interceptors.clone();
         let handling = Arc::clone(&self.handler).run_decoded(interceptors, context, request);

@@ -15,7 +15,7 @@ use tonic::Status;
 use crate::rpc::Encode;
 use crate::server::handler::{
     AnyHandler, AnySink, Context, HandlerFuture, HandlerTimeout, Interceptors, ReplyEncoder,
-    StreamEnd, StreamSink, failed, panicked,
+    ReplyStreamEnd, StreamSink, failed, panicked,
 };
 use crate::server::request::undecodable;
 use crate::util::catch_panic;
@@ -149,7 +149,7 @@ impl HandlerSlot {
         let context = call.context.clone();
         let queue = Arc::clone(call.queue);
         let encoder = *call.encoder;
-        let (sink_end, call_end) = StreamEnd::pair(context.clone());
+        let (sink_end, call_end) = ReplyStreamEnd::pair(context.clone());
         let sink = AnySink::Stream(StreamSink::new(sink_end, encoder, Arc::clone(&queue)));
         let future = handler.run(call.interceptors, call.context, call.request, sink);
 

@@ -46,9 +46,9 @@ fn now() -> Instant {
     Instant::now()
 }
 
-fn arrival() -> Arrival {
+fn arrival() -> BatchArrival {
     let at = now();
-    Arrival {
+    BatchArrival {
         opened: at,
         at,
         is_first: true,

@@ -16,7 +16,7 @@ use crate::util::{Flag, Panicked};
 
 /// One of the two handles to the end of a reply stream: the sink's, or the call's. Dropping either
 /// closes the stream to further replies.
-pub(crate) struct StreamEnd(Arc<Shared>);
+pub(crate) struct ReplyStreamEnd(Arc<Shared>);
 
 struct Shared {
     context: Context,
@@ -39,7 +39,7 @@ pub(super) enum Cause {
     Failed(Status),
 }
 
-impl StreamEnd {
+impl ReplyStreamEnd {
     pub(crate) fn pair(context: Context) -> (Self, Self) {
         let shared = Arc::new(Shared {
             context,
@@ -126,7 +126,7 @@ impl StreamEnd {
     }
 }
 
-impl Drop for StreamEnd {
+impl Drop for ReplyStreamEnd {
     fn drop(&mut self) {
         if self.0.closed.is_set() {
             return;

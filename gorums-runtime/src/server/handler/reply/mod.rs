@@ -7,7 +7,7 @@ mod sink;
 mod stream_sink;
 
 pub(crate) use encoder::{ReplyEncoder, failure};
-pub(crate) use end::StreamEnd;
+pub(crate) use end::ReplyStreamEnd;
 pub(crate) use response_sink::{ReplyStream, ResponseSink};
 pub(crate) use sink::AnySink;
 pub use sink::ReplySink;

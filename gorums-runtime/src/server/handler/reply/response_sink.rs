@@ -10,7 +10,7 @@ use futures::{FutureExt, Stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tonic::Status;
 
-use super::end::{Cause, StreamEnd, refuse_reply};
+use super::end::{Cause, ReplyStreamEnd, refuse_reply};
 use crate::rpc::status::sendable;
 use crate::rpc::{AnyMessage, MessageSize, PREFIX_BYTES};
 use crate::server::handler::buffer_limit::BufferLimit;
@@ -38,7 +38,7 @@ pub(crate) struct ResponseSink {
     /// The call's part of the budget.
     unread: Arc<ByteBudget>,
     max: MessageSize,
-    pub(super) end: StreamEnd,
+    pub(super) end: ReplyStreamEnd,
 }
 
 impl ResponseSink {
@@ -177,7 +177,7 @@ impl ReplyStream {
         let budget = Arc::clone(&quota.replies);
         let unread = budget.for_call(SINK_BUFFER_BYTES);
 
-        let (sink_end, call_end) = StreamEnd::pair(context.clone());
+        let (sink_end, call_end) = ReplyStreamEnd::pair(context.clone());
         let handler = handle(ResponseSink {
             replies: sender.clone(),
             slots: Arc::new(Semaphore::new(SLOTS)),

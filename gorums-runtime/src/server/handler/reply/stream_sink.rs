@@ -8,7 +8,7 @@ use futures::poll;
 use tonic::Status;
 
 use super::encoder::ReplyEncoder;
-use super::end::{Cause, StreamEnd, refuse_reply};
+use super::end::{Cause, ReplyStreamEnd, refuse_reply};
 use crate::rpc::Encode;
 use crate::server::handler::buffer_limit::BufferLimit;
 use crate::server::handler::run::panicked;
@@ -20,11 +20,11 @@ pub(crate) struct StreamSink {
     queue: Arc<Queue>,
     encoder: ReplyEncoder,
     prepaid_bytes: PrepaidBytes,
-    pub(super) end: StreamEnd,
+    pub(super) end: ReplyStreamEnd,
 }
 
 impl StreamSink {
-    pub(crate) fn new(end: StreamEnd, encoder: ReplyEncoder, queue: Arc<Queue>) -> Self {
+    pub(crate) fn new(end: ReplyStreamEnd, encoder: ReplyEncoder, queue: Arc<Queue>) -> Self {
         Self {
             queue,
             encoder,
