@@ -1,9 +1,10 @@
-//! Describes the addresses that a change of members would store.
+//! Describes a change of members before it is made.
 //!
-//! A server uses a configuration before it is committed. So a wrong address can leave the servers
-//! without a majority, and no later command can then correct it.
+//! A server uses a configuration before it is committed. So a wrong address or a dead member can
+//! leave the servers without a majority, and no later command can then correct it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -20,7 +21,7 @@ pub(crate) struct Preview {
 }
 
 impl Preview {
-    /// Returns a line for each address in `next` that is new to a current member.
+    /// Returns a line for each member of `next` that is new, has a new address, or does not answer.
     pub(crate) async fn describe(
         &self,
         client: &Client,
@@ -30,25 +31,31 @@ impl Preview {
         let lists = current_lists(client).await;
 
         let lines = next.addresses().into_iter().map(async |(id, address)| {
-            let change = describe_change(&lists, id, &address)?;
-            Some(match self.probe(id, &address).await {
-                Ok(()) => format!("{change}: it answers there"),
-                Err(error) => format!("{change}: it does NOT answer there: {error}"),
-            })
+            let change = Change::of(&lists, id, &address);
+            let state = match (self.probe(id, &address).await, &change) {
+                (Err(error), _) => format!("it does NOT answer there: {error}"),
+                (Ok(_), Change::Keep) => return None,
+                (Ok(members), Change::Add) if !members.is_empty() => {
+                    "it answers there, but already has members; a new server needs --join"
+                        .to_owned()
+                }
+                (Ok(_), _) => "it answers there".to_owned(),
+            };
+            Some(format!("{}: {state}", change.describe(id, &address)))
         });
         Ok(join_all(lines).await.into_iter().flatten().collect())
     }
 
-    /// Checks that server `id`, and no other, answers at `address`.
-    async fn probe(&self, id: NodeId, address: &str) -> Result<(), Box<dyn std::error::Error>> {
+    /// Checks that server `id`, and no other, answers at `address`. Returns the members that it has.
+    async fn probe(&self, id: NodeId, address: &str) -> Result<Members, Box<dyn Error>> {
         let mut builder = Manager::builder().node(id, address).check_node_ids();
         if let Some(name) = &self.cluster {
             builder = builder.cluster(name);
         }
         let manager = builder.default_timeout(self.timeout).connect_lazy().await?;
 
-        ClientsNode::new(manager.node(id)?).inspect(()).await?;
-        Ok(())
+        let server = ClientsNode::new(manager.node(id)?).inspect(()).await?;
+        Ok(server.configuration.unwrap_or_default().into())
     }
 }
 
@@ -75,22 +82,41 @@ async fn current_lists(client: &Client) -> Vec<Addresses> {
     current.map(|(.., members)| members.addresses()).collect()
 }
 
-/// Describes what storing `address` changes, or returns `None` if all `lists` have it already.
-fn describe_change(lists: &[Addresses], id: NodeId, address: &str) -> Option<String> {
-    if lists.is_empty() {
-        return Some(format!("store {address} for server {id}"));
+/// The effect of storing a server's address.
+enum Change {
+    Add,
+    /// The addresses that it replaces.
+    Move(Vec<String>),
+    Keep,
+    /// No member has told its list.
+    Unknown,
+}
+
+impl Change {
+    fn of(lists: &[Addresses], id: NodeId, address: &str) -> Self {
+        if lists.is_empty() {
+            return Self::Unknown;
+        }
+
+        let known = lists.iter().filter_map(|list| list.get(&id));
+        let mut others: BTreeSet<String> = known.cloned().collect();
+        let is_known = others.remove(address);
+
+        if !others.is_empty() {
+            Self::Move(others.into_iter().collect())
+        } else if is_known {
+            Self::Keep
+        } else {
+            Self::Add
+        }
     }
 
-    let known = lists.iter().filter_map(|list| list.get(&id));
-    let mut others: BTreeSet<&str> = known.map(String::as_str).collect();
-    let is_known = others.remove(address);
-
-    if !others.is_empty() {
-        let others = Vec::from_iter(others).join(" and ");
-        Some(format!("move server {id} from {others} to {address}"))
-    } else if is_known {
-        None
-    } else {
-        Some(format!("add server {id} at {address}"))
+    fn describe(&self, id: NodeId, address: &str) -> String {
+        match self {
+            Self::Add => format!("add server {id} at {address}"),
+            Self::Move(old) => format!("move server {id} from {} to {address}", old.join(" and ")),
+            Self::Keep => format!("keep server {id} at {address}"),
+            Self::Unknown => format!("store {address} for server {id}"),
+        }
     }
 }

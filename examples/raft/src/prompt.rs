@@ -84,7 +84,7 @@ pub(crate) fn run(
     })
 }
 
-/// Prints the `lines` that describe new addresses, if there are any, and asks whether to go on.
+/// Prints the `lines` of a preview, if there are any, and asks whether to go on.
 fn confirm_addresses(
     lines: &[String],
     terminal: &Terminal,

@@ -91,3 +91,29 @@ fn yes_adds_a_server_and_a_removal_asks_nothing() {
     assert_shows(&screen, QUESTION, 0);
     assert_shows(&screen, "done", 2);
 }
+
+#[test]
+fn dead_member_is_shown_although_its_address_stays() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut servers = Processes::start(RAFT, dir.path(), 3).expect("they serve");
+    servers.kill(2).expect("it runs");
+    let address = &servers.peers()[2].address;
+    let peers = peer::argument(servers.peers());
+
+    let screen = type_at_client(&peers, "put k v\nmembers 1 3\nn\nput k w\n");
+    let line = format!("keep server 3 at {address}: it does NOT answer");
+    assert_shows(&screen, &line, 1);
+    assert_shows(&screen, "done", 2);
+}
+
+#[test]
+fn new_server_that_has_founded_its_own_cluster_is_shown() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut servers = Processes::start(RAFT, dir.path(), 3).expect("they serve");
+    let founders = peer::argument(servers.peers());
+    let new = servers.add(&[]).expect("it serves");
+    let address = &servers.peers()[new].address;
+
+    let screen = type_at_client(&founders, &format!("put k v\nmembers 1 4={address}\nn\n"));
+    assert_shows(&screen, "a new server needs --join", 1);
+}
