@@ -114,7 +114,9 @@ impl Drop for Process {
 #[test]
 fn a_killed_replica_shows_within_five_seconds_and_calls_go_on() {
     let (mut replicas, addresses): (Vec<_>, Vec<_>) = (0..3).map(|_| Process::replica()).unzip();
-    let mut client = Process::start(&["client", "--addrs", &addresses.join(",")]);
+    // Windows takes 2 s to refuse a connection, which would race with the default timeout.
+    let list = addresses.join(",");
+    let mut client = Process::start(&["client", "--timeout", "5000", "--addrs", &list]);
     let connected = "gorums_client_node_connected";
     client.await_sum(connected, &[], |sum| sum == 3.0);
 
