@@ -27,7 +27,7 @@
 //! request's window of 20 MiB closes. If enough such requests use up the connection's share of the
 //! memory, the server throttles it: streams start with 1 KiB, and get more only while they are read.
 //!
-//! The tables in `filter/tests.rs` show these steps frame by frame.
+//! The tables in `filter/tests.rs` show the three steps frame by frame, and the start of a throttle.
 
 mod body;
 mod connection;
