@@ -14,6 +14,11 @@ use raft::{Client, ClientError, Members};
 
 type Addresses = BTreeMap<NodeId, String>;
 
+/// The state of a server that is added, and is not waiting to join. `--join` affects only an empty
+/// directory.
+const HAS_MEMBERS: &str = "it answers there, and already has members; unless it was a member of this \
+                           cluster before, delete its file and start it with --join";
+
 /// The settings for trying an address.
 pub(crate) struct Preview {
     pub(crate) cluster: Option<String>,
@@ -22,6 +27,7 @@ pub(crate) struct Preview {
 
 impl Preview {
     /// Returns a line for each member of `next` that is new, has a new address, or does not answer.
+    /// If there is such a line, also returns one for each member that leaves.
     pub(crate) async fn describe(
         &self,
         client: &Client,
@@ -30,20 +36,24 @@ impl Preview {
         Manager::check_nodes(next.addresses())?;
         let lists = current_lists(client).await;
 
-        let lines = next.addresses().into_iter().map(async |(id, address)| {
+        let probes = next.addresses().into_iter().map(async |(id, address)| {
             let change = Change::of(&lists, id, &address);
             let state = match (self.probe(id, &address).await, &change) {
                 (Err(error), _) => format!("it does NOT answer there: {error}"),
                 (Ok(_), Change::Keep) => return None,
-                (Ok(members), Change::Add) if !members.is_empty() => {
-                    "it answers there, but already has members; a new server needs --join"
-                        .to_owned()
-                }
+                (Ok(members), Change::Add) if !members.is_empty() => HAS_MEMBERS.to_owned(),
                 (Ok(_), _) => "it answers there".to_owned(),
             };
             Some(format!("{}: {state}", change.describe(id, &address)))
         });
-        Ok(join_all(lines).await.into_iter().flatten().collect())
+        let mut lines: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
+
+        if !lines.is_empty() {
+            let current: BTreeSet<&NodeId> = lists.iter().flat_map(Addresses::keys).collect();
+            let leaving = current.into_iter().filter(|id| !next.contains(**id));
+            lines.extend(leaving.map(|id| format!("remove server {id}")));
+        }
+        Ok(lines)
     }
 
     /// Checks that server `id`, and no other, answers at `address`. Returns the members that it has.

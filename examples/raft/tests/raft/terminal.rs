@@ -115,5 +115,7 @@ fn new_server_that_has_founded_its_own_cluster_is_shown() {
     let address = &servers.peers()[new].address;
 
     let screen = type_at_client(&founders, &format!("put k v\nmembers 1 4={address}\nn\n"));
-    assert_shows(&screen, "a new server needs --join", 1);
+    assert_shows(&screen, "delete its file and start it with --join", 1);
+    assert_shows(&screen, "remove server 2", 1);
+    assert_shows(&screen, "remove server 3", 1);
 }
