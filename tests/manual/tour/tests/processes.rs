@@ -101,8 +101,10 @@ fn client_needs_a_majority_that_has_the_last_write() {
 
     replicas[2].kill();
     let error = String::from_utf8(run_client(&replicas).stderr).expect("text");
-    // Windows takes 2 s to refuse a connection, so the call ends at its deadline there.
     assert!(error.contains("replied, which did not decide the call"), "{error}");
+
+    // Windows takes 2 s to refuse a connection, so the call can end at its deadline there.
+    assert!(cfg!(windows) || error.contains("incomplete call"), "{error}");
 
     write(&replicas[..2], "again", 3);
     assert_client_prints(&replicas, "again");
