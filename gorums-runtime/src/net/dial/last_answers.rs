@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDrop;
 
-use super::lookup::{Source, within};
+use super::lookup::{LookupFn, within};
 use crate::util::{Mutex, Tasks};
 
 /// The time for which an attempt waits for a lookup, if the name has a last answer.
@@ -33,14 +33,14 @@ type Outcome = Shared<oneshot::Receiver<Result<Vec<SocketAddr>, Arc<io::Error>>>
 #[derive(Clone, Debug)]
 pub(super) struct LastAnswers {
     names: Arc<Mutex<HashMap<String, Arc<Name>>>>,
-    source: Source,
+    source: LookupFn,
     tasks: Tasks,
     connect_timeout: Duration,
 }
 
 /// The addresses of a node.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct Resolved {
     pub(super) addresses: Vec<SocketAddr>,
     /// Set if the addresses are from an earlier lookup.
     pub(super) renewal: Option<Renewal>,
@@ -71,7 +71,7 @@ struct Refresh {
 }
 
 impl LastAnswers {
-    pub(super) fn new(source: Source, tasks: Tasks, connect_timeout: Duration) -> Self {
+    pub(super) fn new(source: LookupFn, tasks: Tasks, connect_timeout: Duration) -> Self {
         Self {
             names: Arc::default(),
             source,
@@ -81,11 +81,11 @@ impl LastAnswers {
     }
 
     /// Looks up `name`, and returns its last answer if the lookup fails or is slow.
-    pub(super) async fn resolve(&self, name: &str) -> io::Result<Answer> {
+    pub(super) async fn resolve(&self, name: &str) -> io::Result<Resolved> {
         let name = self.entry(name);
         let answers = name.addresses.subscribe();
         if answers.borrow().is_empty() {
-            return self.look_up_first(&name).await.map(Answer::fresh);
+            return self.look_up_first(&name).await.map(Resolved::fresh);
         }
 
         // The attempt needs the rest of its time to connect.
@@ -101,7 +101,7 @@ impl LastAnswers {
             name,
             answers,
         });
-        Ok(Answer { addresses, renewal })
+        Ok(Resolved { addresses, renewal })
     }
 
     /// Returns the state of the name `text`, which is empty for a new name.
@@ -182,7 +182,7 @@ impl LastAnswers {
     }
 }
 
-impl Answer {
+impl Resolved {
     pub(super) fn fresh(addresses: Vec<SocketAddr>) -> Self {
         Self {
             addresses,

@@ -20,12 +20,12 @@ type Lookup = BoxFuture<'static, io::Result<Vec<SocketAddr>>>;
 
 /// A function that looks up host names.
 #[derive(Clone)]
-pub(super) struct Source {
+pub(super) struct LookupFn {
     look_up: Arc<dyn Fn(String) -> Lookup + Send + Sync>,
     is_system: bool,
 }
 
-impl Source {
+impl LookupFn {
     /// Returns the operating system's resolver.
     pub(super) fn system() -> Self {
         let look_up = |name: String| {
@@ -93,7 +93,7 @@ impl Source {
     }
 }
 
-debug_fields!(Source, |source| { is_system: source.is_system });
+debug_fields!(LookupFn, |source| { is_system: source.is_system });
 
 /// Fails `lookup` after `limit`.
 pub(super) async fn within<T>(

@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::last_answers::{Answer, LastAnswers};
-use super::lookup::{Source, within};
+use super::last_answers::{LastAnswers, Resolved};
+use super::lookup::{LookupFn, within};
 use crate::rpc::{Address, NodeAddress};
 use crate::util::{Tasks, debug_fields};
 
@@ -17,7 +17,7 @@ const PLACEHOLDER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED
 /// The resolver of a manager's addresses: the system's by default, or supplied by the user.
 #[derive(Clone)]
 pub(crate) struct Resolver {
-    source: Source,
+    source: LookupFn,
     /// Set if the manager uses stale addresses.
     last_answers: Option<LastAnswers>,
 }
@@ -26,7 +26,7 @@ impl Resolver {
     /// Returns the operating system's resolver.
     pub(crate) fn system() -> Self {
         Self {
-            source: Source::system(),
+            source: LookupFn::system(),
             last_answers: None,
         }
     }
@@ -43,7 +43,7 @@ impl Resolver {
         Fut: Future<Output = io::Result<Vec<SocketAddr>>> + Send + 'static,
     {
         Self {
-            source: Source::user(resolve),
+            source: LookupFn::user(resolve),
             last_answers: None,
         }
     }
@@ -79,21 +79,21 @@ impl Resolver {
     }
 
     /// Resolves `address` to at least one IP address, in order of preference.
-    pub(super) async fn resolve(&self, address: &Address) -> io::Result<Answer> {
+    pub(super) async fn resolve(&self, address: &Address) -> io::Result<Resolved> {
         let name = match address {
-            Address::Socket(socket) => return Ok(Answer::fresh(vec![*socket])),
+            Address::Socket(socket) => return Ok(Resolved::fresh(vec![*socket])),
             Address::Name { name, .. } => name,
             Address::Unusable(why) => {
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, &**why));
             }
             // The Unix connector ignores the IP address.
             #[cfg(unix)]
-            Address::Unix(_) => return Ok(Answer::fresh(vec![PLACEHOLDER])),
+            Address::Unix(_) => return Ok(Resolved::fresh(vec![PLACEHOLDER])),
         };
 
         let resolved = match &self.last_answers {
             Some(last_answers) => last_answers.resolve(name).await,
-            None => self.source.look_up(name).await.map(Answer::fresh),
+            None => self.source.look_up(name).await.map(Resolved::fresh),
         };
 
         let answer = resolved.map_err(|error| {

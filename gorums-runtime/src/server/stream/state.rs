@@ -47,7 +47,7 @@ pub(super) enum Event {
     /// The server shuts down, or the connection has aged.
     StopAccepting,
     /// A request was rejected on arrival.
-    RequestRejection,
+    Rejection,
     NoReplyRoom,
     ReplyRoom,
 }
@@ -62,7 +62,7 @@ impl SessionState {
             (Event::HalfClose, ..) => self.is_half_closed = true,
             (Event::StopAccepting, ..) => self.is_rejecting = true,
             (Event::NoReplyRoom, _, Replies::Open) => self.replies = Replies::Full,
-            (Event::RequestRejection, _, Replies::Full) => self.replies = Replies::Overflowing,
+            (Event::Rejection, _, Replies::Full) => self.replies = Replies::Overflowing,
             (Event::ReplyRoom, ..) => self.replies = Replies::Open,
             _ => {}
         }
@@ -121,7 +121,7 @@ mod tests {
         LastRequest,
         HalfClose,
         StopAccepting,
-        RequestRejection,
+        Rejection,
         NoReplyRoom,
         ReplyRoom,
     ];
@@ -154,7 +154,7 @@ mod tests {
                     has(LastRequest) || is_flushed,
                     has(LastRequest) || is_flushed || has(HalfClose),
                     while_full.peek().is_none(),
-                    while_full.all(|event| *event != RequestRejection),
+                    while_full.all(|event| *event != Rejection),
                 ];
 
                 let actual = [

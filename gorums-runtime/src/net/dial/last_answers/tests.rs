@@ -37,12 +37,12 @@ impl Dns {
 
         let current = Arc::clone(&reply);
         let started = Arc::clone(&lookups);
-        let mock = Source::user(move |_| {
+        let mock = LookupFn::user(move |_| {
             started.fetch_add(1, Ordering::Relaxed);
             look_up(*current.lock())
         });
 
-        let source = Source::system_with(mock);
+        let source = LookupFn::system_with(mock);
         Self {
             last_answers: LastAnswers::new(source, Tasks::new(), connect_timeout),
             reply,
