@@ -56,7 +56,7 @@ impl Preview {
         Ok(lines)
     }
 
-    /// Checks that server `id`, and no other, answers at `address`. Returns the members that it has.
+    /// Checks that server `id`, and no other, answers at `address`. Returns its members.
     async fn probe(&self, id: NodeId, address: &str) -> Result<Members, Box<dyn Error>> {
         let mut builder = Manager::builder().node(id, address).check_node_ids();
         if let Some(name) = &self.cluster {

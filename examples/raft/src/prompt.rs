@@ -29,7 +29,7 @@ const COMMANDS: [(&str, &str); 7] = [
     ("remove KEY", "remove a key"),
     (
         "members ID=HOST:PORT ...",
-        "set the cluster's members; an ID alone stores its address in this client's --peers",
+        "set the cluster's members; an ID alone takes its address from this client's --peers",
     ),
     ("status", "print each server's role, term and log position"),
     ("help", "print this list"),

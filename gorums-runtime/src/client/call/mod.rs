@@ -14,9 +14,9 @@
 //! | [`MulticastCall`], [`Unicast`] | a [`Multicast`] | a [`PendingSend`](one_way_send::PendingSend) for each node, and no `FanOut` |
 //!
 //! An awaited call runs in its caller's task. A started two-way call runs in a
-//! [`CallTask`](task::CallTask), whereas `NodeCall::send` returns a future without a task. The first
-//! poll happens inside `start` or `send`, so that a later call cannot overtake the call on a node
-//! stream. That order holds neither over plain gRPC nor for the steps of `each`.
+//! [`CallTask`](task::CallTask), whereas `NodeCall::send` returns a future without a task. The
+//! first poll happens inside `start` or `send`, so that a later call cannot overtake the call on a
+//! node stream. That order holds neither over plain gRPC nor for the steps of `each`.
 //!
 //! # The path of a quorum call
 //!

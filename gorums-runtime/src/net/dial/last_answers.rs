@@ -92,10 +92,11 @@ impl LastAnswers {
         let wait = MAX_LOOKUP_WAIT.min(self.connect_timeout / 2);
         let _ = timeout(wait, self.refresh(&name)).await;
 
-        let (addresses, is_fresh) = {
-            let last = answers.borrow();
-            (last.clone(), last.has_changed())
-        };
+        let last = answers.borrow();
+        let addresses = last.clone();
+        let is_fresh = last.has_changed();
+        drop(last);
+
         let renewal = (!is_fresh).then(|| Renewal {
             last_answers: self.clone(),
             name,
@@ -212,7 +213,8 @@ impl Renewal {
 impl Name {
     /// Returns whether the name has neither an address nor a running lookup.
     fn is_blank(&self) -> bool {
-        let is_refreshing = (self.refresh.lock().as_ref()).is_some_and(Refresh::is_running);
+        let refresh = self.refresh.lock();
+        let is_refreshing = refresh.as_ref().is_some_and(Refresh::is_running);
         !is_refreshing && self.addresses.borrow().is_empty()
     }
 }

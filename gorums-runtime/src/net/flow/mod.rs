@@ -25,9 +25,10 @@
 //! link is now the limit, and the window stays at three times its 10 MB per round trip. If the
 //! handler stops reading, `ReadAhead` first buffers requests up to the backlog limit, and then the
 //! request's window of 20 MiB closes. If enough such requests use up the connection's share of the
-//! memory, the server throttles it: streams start with 1 KiB, and get more only while they are read.
+//! memory, the server throttles it: streams start with 1 KiB, and get more only while they are
+//! read.
 //!
-//! The tables in `filter/tests.rs` show the three steps frame by frame, and the start of a throttle.
+//! The tables in `filter/tests.rs` show the three steps, and the start of a throttle.
 
 mod body;
 mod connection;

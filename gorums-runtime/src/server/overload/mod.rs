@@ -54,8 +54,8 @@ pub(crate) struct Turn {
 pub(crate) struct OverloadRule {
     /// The time at which the latest request left the head of the queue.
     advanced_at: Option<Instant>,
-    /// The state of each [class](SkippableRequest::class) in which requests expire. A queue can be too long
-    /// for one class only.
+    /// The state of each [class](SkippableRequest::class) in which requests expire. A queue can
+    /// be too long for one class only.
     classes: BTreeMap<u32, State>,
 }
 

@@ -283,7 +283,8 @@ impl Frame {
         let mut frames = Vec::new();
         while !bytes.is_empty() {
             let len = word(bytes) >> 8;
-            let (kind, flags) = (bytes[3], bytes[4]);
+            let kind = bytes[3];
+            let flags = bytes[4];
             let stream = word(&bytes[5..]);
             let (payload, rest) = bytes[9..].split_at(len as usize);
 

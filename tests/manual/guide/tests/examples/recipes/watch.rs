@@ -305,8 +305,8 @@ impl Backend for SlowDisk {
     }
 }
 
-/// Races writers, and cancels some of them. A restart at any time must keep the highest version that
-/// was acknowledged or published.
+/// Races writers, and cancels some of them. A restart at any time must keep the highest version
+/// that was acknowledged or published.
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn restart_keeps_the_newest_of_racing_writes() -> crate::Result {
     for seed in 0..200 {
