@@ -1,3 +1,0 @@
-fn main() -> Result<(), gorums_build::Error> {
-    gorums_build::compile_protos("proto/register.proto")
-}

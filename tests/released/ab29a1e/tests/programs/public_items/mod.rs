@@ -1,4 +1,0 @@
-//! The public items of the crates whose API grew. That it compiles is the test.
-
-mod gorums_faults;
-mod gorums_runtime;
