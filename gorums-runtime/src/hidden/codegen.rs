@@ -6,9 +6,10 @@ pub use futures::Stream;
 pub use tonic_prost::ProstCodec;
 
 pub use crate::client::call::{
-    AllowsGrace, Caller, Correct, CorrectableCall, HasEnding, HasOneResult, MulticastCall,
-    NodeCaller, Started, WithoutEnding,
+    Caller, Correct, CorrectableCall, HasEnding, HasOneResult, MulticastCall, NodeCaller, Started,
+    WithoutEnding,
 };
+pub use crate::client::decide::AllowsGrace;
 pub use crate::server::service::{Handlers, Serve};
 
 /// A marker that generated code refers to, so that the compile error with an older runtime names

@@ -13,7 +13,7 @@ use super::error::SystemError;
 use super::tls::SystemTls;
 use super::{System, SystemParts, Unserved};
 use crate::client::manager::{Manager, ManagerBuilder};
-use crate::client::stream::ReverseService;
+use crate::client::node_stream::ReverseService;
 use crate::net::dial::Connector;
 use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]

@@ -23,7 +23,7 @@ use crate::client::configuration::{Configuration, ConfigurationError, Membership
 use crate::client::manager::{Addresses, Manager, ManagerError};
 use crate::client::node::Node;
 use crate::client::node_state::Connectivity;
-use crate::client::stream::ReverseService;
+use crate::client::node_stream::ReverseService;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::Credentials;
 use crate::observe::telemetry;

@@ -9,7 +9,7 @@ use tokio_util::task::AbortOnDrop;
 use super::error::SystemError;
 use crate::client::manager::Manager;
 use crate::client::node_state::{ConnectivityEvent, ConnectivityEvents};
-use crate::client::stream::ReverseService;
+use crate::client::node_stream::ReverseService;
 use crate::observe::telemetry;
 use crate::rpc::NodeId;
 use crate::server::accept::Incoming;

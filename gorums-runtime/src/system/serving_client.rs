@@ -1,7 +1,7 @@
 //! Managers that accept calls from their nodes.
 
 use crate::client::manager::ManagerBuilder;
-use crate::client::stream::ReverseService;
+use crate::client::node_stream::ReverseService;
 use crate::server::service::{Router, Servable};
 
 /// # Reverse calls

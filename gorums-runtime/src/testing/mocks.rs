@@ -9,8 +9,8 @@ use tonic::Status;
 use super::network::address;
 use crate::client::call::{
     Correctable, Correction, MulticastError, Published, QuorumCallError, QuorumCallErrorKind,
-    Replies,
 };
+use crate::client::decide::Replies;
 use crate::client::node_state::NodeError;
 use crate::rpc::{Method, NodeId};
 

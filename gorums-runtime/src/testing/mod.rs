@@ -84,7 +84,7 @@ pub use replicas::{Replicas, replicas};
 pub use servers::Servers;
 pub use systems::{Systems, systems, systems_on, systems_with};
 
-use crate::client::call::Replies;
+use crate::client::decide::Replies;
 use crate::rpc::NodeId;
 
 /// Wraps `messages` as replies from the nodes 1, 2, 3 and so on, for testing a quorum function.

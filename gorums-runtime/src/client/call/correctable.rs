@@ -6,12 +6,12 @@ use std::sync::Arc;
 use futures::{Stream, StreamExt};
 use tokio::sync::watch;
 
-use super::decide::{Decide, Tally};
 use super::error::{QuorumCallError, QuorumCallErrorKind};
 use super::not_a_future::not_awaitable;
 use super::quorum::QuorumCall;
 use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
+use crate::client::decide::{Decide, Tally};
 use crate::rpc::{Method, MethodDescriptor, NodeId};
 use crate::util::{catch_panic_async, debug_fields};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use gorums_quorum::{NodeSet, QuorumSystem};
 use tonic::Status;
 
-use super::replies::{Replies, Shortage};
+use crate::client::decide::{Replies, Shortage};
 use crate::client::fan_out::{CallKind, Rejection};
 use crate::client::node_state::{Listed, NodeError};
 use crate::rpc::{CallOutcome, NodeId};

@@ -6,9 +6,9 @@
 //! 1. The fan-out decodes the bytes into the [`Slot`], through [`AnySlot`]. Verification and
 //!    interceptors may still reject the reply there.
 //! 2. [`AnyInbox::push`] moves it from the slot to the [`Replies`]. The [`Inbox`] holds both.
-//! 3. [`Plan::decide`] passes the replies to [`Decide`](super::Decide). Generated code implements
+//! 3. [`Plan::decide`] passes the replies to [`Decide`](crate::calls::Decide). Generated code implements
 //!    that trait by calling the user's quorum function. For `majority` and the other built-in
-//!    rules, it forwards to an [`Ending`](super::ending::Ending), which `each` uses directly.
+//!    rules, it forwards to an [`Ending`](crate::client::decide::Ending), which `each` uses directly.
 //! 4. If there is a result, the plan keeps it and returns `true`. The typed future takes it from
 //!    there when `RunningCall` has ended the call.
 //!
@@ -16,21 +16,17 @@
 //! the call. During a grace period, step 3 is postponed, so that later replies join the result.
 //!
 //! A user's function can also give up, or ask to run again later. Those requests reach the call
-//! through its [`FunctionState`](super::function_state::FunctionState).
+//! through its [`FunctionState`](crate::client::decide::FunctionState).
 
 use std::sync::Arc;
 
-use super::buffer_usage::ReplyLimitExceeded;
-use super::decide::Outstanding;
 use super::error::QuorumCallError;
-use super::losses::Losses;
-use super::outage::Outage;
-use super::replies::Replies;
+use crate::client::decide::{Losses, Outage, Outstanding, Replies, ReplyLimitExceeded};
 use crate::client::fan_out::{AnySlot, Slot};
 use crate::rpc::{DynMessage, NodeId};
 use crate::wire::Capacity;
 
-/// The request, replies and quorum function of a call. [`Decide`](super::Decide) describes the last
+/// The request, replies and quorum function of a call. [`Decide`](crate::calls::Decide) describes the last
 /// four methods.
 pub(super) trait Plan {
     /// Returns the request, or `None` if the call runs a user's steps instead.

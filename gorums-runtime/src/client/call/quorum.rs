@@ -4,14 +4,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use super::decide::{Decide, Decided};
 use super::error::{QuorumCallError, QuorumCallErrorKind, Undecided};
-use super::grace::AllowsGrace;
 use super::not_a_future::not_a_future;
 use super::quorum_future::{FutureState, QuorumCallFuture, WithNodeIdsFuture};
 use super::rest::Rest;
 use super::stub::{CallArgs, Caller};
 use super::task::{CallTask, TaskError};
+use crate::client::decide::{AllowsGrace, Decide, Decided};
 use crate::client::nested::Waiter;
 use crate::client::options::option_methods;
 use crate::rpc::{MethodDescriptor, NodeId};

@@ -11,7 +11,7 @@ use tonic::Status;
 use crate::client::grpc::{EncodedReply, EncodedRequest, Failure};
 use crate::client::node::Node;
 use crate::client::node_state::{Attempt, DrainToken, Latency, Scrutiny};
-use crate::client::stream::{Event, Reply};
+use crate::client::node_stream::{Event, Reply};
 use crate::rpc::{Deadline, MethodDescriptor, Transport};
 use crate::util::{Panicked, catch_panic, poll_unconstrained};
 

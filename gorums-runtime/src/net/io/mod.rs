@@ -7,7 +7,7 @@
 //! | [`Watchdog`] | connection, either end | nothing; hyper sends the pings | the peer, if a ping or a write waits and nothing arrives |
 //! | [`Heartbeat`] | connection, the end that receives | an ignored frame while data keeps arriving | never; it feeds the sender's `Watchdog` |
 //! | [`Probe`] | connection, client | an empty SETTINGS frame after two silent intervals | the server, after the third |
-//! | `KeepAlive` in `server/stream` | node stream, server | a keepalive after an idle interval | never; it feeds the next |
+//! | `KeepAlive` in `server/node_stream` | node stream, server | a keepalive after an idle interval | never; it feeds the next |
 //! | `KeepaliveMonitor` | node stream, client | nothing | the server, after three silent intervals |
 //! | `KeepaliveSender` | node stream behind a proxy, client | a keepalive at each interval | never; it feeds the next |
 //! | `MonitoredBody` | node stream behind a proxy, server | nothing | the client, after three silent intervals |

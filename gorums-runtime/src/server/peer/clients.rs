@@ -8,7 +8,7 @@ use crate::client::configuration::{Configuration, Membership};
 use crate::client::manager::{Manager, ManagerBuilder};
 use crate::client::node::{Node, Shared};
 use crate::client::node_state::{Connections, Connectivity, DISCONNECTED};
-use crate::client::stream::{CallIds, ReverseStream};
+use crate::client::node_stream::{CallIds, ReverseStream};
 use crate::net::channel::Endpoint;
 use crate::net::dial::{ConnectionOptions, Connector};
 use crate::observe::telemetry;

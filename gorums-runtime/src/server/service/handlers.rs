@@ -12,7 +12,7 @@ use crate::observe::telemetry::handler_failed;
 use crate::rpc::{AnyMessage, Method};
 use crate::server::grpc::PlainHandler;
 use crate::server::handler::{AnyHandler, AnySink, Context, ReplySink, erase, run_streaming};
-use crate::server::stream::UnaryHandler;
+use crate::server::node_stream::UnaryHandler;
 use crate::util::debug_fields;
 use crate::wire::Receipt;
 

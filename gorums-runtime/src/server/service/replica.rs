@@ -21,8 +21,8 @@ use crate::observe::metrics::HandlerMeter;
 use crate::rpc::{MessageSize, MethodDescriptor, status};
 use crate::server::grpc::{ServiceOptions, limit_response};
 use crate::server::handler::{Context, Interceptors, ServerShared, UNKNOWN};
+use crate::server::node_stream::StreamHandler;
 use crate::server::peer::address;
-use crate::server::stream::StreamHandler;
 use crate::util::debug_fields;
 use crate::wire::Algorithm;
 

@@ -27,7 +27,7 @@ use super::proxied::Proxied;
 use super::response_body::{Outgoing, StreamResponse};
 use super::session::Session;
 use super::slot::StreamHandler;
-use crate::client::stream::{ReverseServer, ReverseSession, ReverseStream};
+use crate::client::node_stream::{ReverseServer, ReverseSession, ReverseStream};
 use crate::net::flow::LinkInfo;
 #[cfg(feature = "metrics")]
 use crate::observe::metrics::{

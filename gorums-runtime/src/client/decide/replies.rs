@@ -142,7 +142,7 @@ impl<T> Replies<T> {
 
     /// Creates the collection of a call in which each of `nodes` nodes replies at most once.
     #[inline]
-    pub(super) fn for_call(nodes: usize) -> Self {
+    pub(in crate::client) fn for_call(nodes: usize) -> Self {
         Self {
             has_distinct_senders: true,
             ..Self::of(nodes)
@@ -150,24 +150,27 @@ impl<T> Replies<T> {
     }
 
     /// Lets each node reply more than once, and buffer replies up to `limit`.
-    pub(super) fn allow_streams(&mut self, limit: Capacity) {
+    pub(in crate::client) fn allow_streams(&mut self, limit: Capacity) {
         self.buffer_usage = Some(BufferUsage::new(limit));
         self.streams_replies = true;
         self.has_distinct_senders = false;
     }
 
     /// Records that the call starts during `outage`.
-    pub(super) fn set_outage(&mut self, outage: Arc<Outage>) {
+    pub(in crate::client) fn set_outage(&mut self, outage: Arc<Outage>) {
         self.outage = Some(outage);
     }
 
-    pub(super) fn set_losses(&mut self, losses: Losses) {
+    pub(in crate::client) fn set_losses(&mut self, losses: Losses) {
         self.losses = losses;
     }
 
     /// Tells the call's outage, if any, that the replies form a quorum of `system`.
     #[inline]
-    pub(super) fn assess_outage(&self, system: &(impl QuorumSystem<Node = NodeId> + ?Sized)) {
+    pub(in crate::client) fn assess_outage(
+        &self,
+        system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
+    ) {
         if let Some(outage) = &self.outage {
             outage.assess(system);
         }
@@ -351,12 +354,12 @@ impl<T> Replies<T> {
     }
 
     /// Records that no quorum agrees on any of this many `keys`, or with `None`, that one does.
-    pub(super) fn set_disagreement(&mut self, keys: Option<usize>) {
+    pub(in crate::client) fn set_disagreement(&mut self, keys: Option<usize>) {
         self.shortage = keys.map(Shortage::Agreement);
     }
 
     /// Removes and returns the replies of the nodes that are `selected`. The method must be unary.
-    pub(super) fn take_from(&mut self, selected: impl Fn(NodeId) -> bool) -> Self {
+    pub(in crate::client) fn take_from(&mut self, selected: impl Fn(NodeId) -> bool) -> Self {
         let mut taken = std::mem::take(self);
         taken.senders = None;
         self.extend(taken.replies.extract_if(.., |(node, _)| !selected(*node)));

@@ -14,7 +14,7 @@ use crate::rpc::NodeId;
 /// A call shares its losses with its [`Replies`](super::Replies), which a quorum function may keep
 /// or drop. Clones are therefore cheap, and a change copies the lists only if they are shared.
 #[derive(Clone, Debug)]
-pub(super) struct Losses(Option<Arc<Lists>>);
+pub(in crate::client) struct Losses(Option<Arc<Lists>>);
 
 #[derive(Clone, Debug, Default)]
 struct Lists {
@@ -29,26 +29,31 @@ impl UnwindSafe for Losses {}
 impl RefUnwindSafe for Losses {}
 
 impl Losses {
-    pub(super) const NONE: Self = Self(None);
+    pub(in crate::client) const NONE: Self = Self(None);
 
     /// Returns the nodes that failed, were skipped or ended their reply stream.
     #[inline]
-    pub(super) fn nodes(&self) -> &[NodeId] {
+    pub(in crate::client) fn nodes(&self) -> &[NodeId] {
         self.0.as_ref().map_or(&[], |lists| &lists.nodes)
     }
 
     /// Returns the lost nodes that had streamed at least one reply.
-    pub(super) fn replied(&self) -> &[NodeId] {
+    pub(in crate::client) fn replied(&self) -> &[NodeId] {
         self.0.as_ref().map_or(&[], |lists| &lists.replied)
     }
 
     /// Returns the errors, in order of failure.
-    pub(super) fn errors(&self) -> &[NodeError] {
+    pub(in crate::client) fn errors(&self) -> &[NodeError] {
         self.0.as_ref().map_or(&[], |lists| &lists.errors)
     }
 
     /// Records that `node` will send no more replies.
-    pub(super) fn add(&mut self, node: NodeId, has_replied: bool, error: Option<NodeError>) {
+    pub(in crate::client) fn add(
+        &mut self,
+        node: NodeId,
+        has_replied: bool,
+        error: Option<NodeError>,
+    ) {
         let lists = Arc::make_mut(self.0.get_or_insert_default());
         lists.nodes.push(node);
         if has_replied {
@@ -60,7 +65,7 @@ impl Losses {
 
 /// Returns whether a quorum of `system` can form without the `lost` nodes, in a call that does not
 /// go to the `absent` ones.
-pub(super) fn is_within_reach(
+pub(in crate::client) fn is_within_reach(
     system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
     mut lost: NodeSet,
     absent: &NodeSet,
@@ -73,7 +78,7 @@ pub(super) fn is_within_reach(
 }
 
 /// Returns the positions of the nodes of `system` that are not among `nodes`.
-pub(super) fn absent(
+pub(in crate::client) fn absent(
     system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
     nodes: &Configuration,
 ) -> NodeSet {
@@ -83,7 +88,7 @@ pub(super) fn absent(
 }
 
 /// Returns the positions of those `nodes` that belong to `system`.
-pub(super) fn positions(
+pub(in crate::client) fn positions(
     system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
     nodes: impl Iterator<Item = NodeId>,
 ) -> NodeSet {

@@ -14,7 +14,7 @@ use crate::rpc::NodeId;
 /// lost would fail the calls in flight at that moment. They cannot be sent again, because later
 /// calls may have overtaken them.
 #[derive(Debug)]
-pub(super) struct Outage {
+pub(in crate::client) struct Outage {
     nodes: Vec<NodeId>,
     is_assessed: AtomicBool,
     is_critical: AtomicBool,
@@ -23,7 +23,7 @@ pub(super) struct Outage {
 impl Outage {
     /// Returns the outage among `nodes`, if there is one.
     #[inline]
-    pub(super) fn among(nodes: &[Node]) -> Option<Arc<Self>> {
+    pub(in crate::client) fn among(nodes: &[Node]) -> Option<Arc<Self>> {
         let mut demoted = nodes
             .iter()
             .filter(|node| node.health().is_demoted())
@@ -39,7 +39,7 @@ impl Outage {
 
     /// Assesses the outage against a `system` in which the call's quorum function found a quorum.
     #[cold]
-    pub(super) fn assess(&self, system: &(impl QuorumSystem<Node = NodeId> + ?Sized)) {
+    pub(in crate::client) fn assess(&self, system: &(impl QuorumSystem<Node = NodeId> + ?Sized)) {
         let universe = system.universe();
         let positions = self.nodes.iter().filter_map(|node| universe.position(node));
         let down: NodeSet = positions.collect();
@@ -58,7 +58,7 @@ impl Outage {
     /// by `replies` of them. If the quorum system is unknown, any set of that many nodes counts as
     /// a quorum.
     #[cold]
-    pub(super) fn expedite_if_critical(&self, nodes: &[Node], replies: usize) {
+    pub(in crate::client) fn expedite_if_critical(&self, nodes: &[Node], replies: usize) {
         let is_critical = if self.is_assessed.load(Ordering::Relaxed) {
             self.is_critical.load(Ordering::Relaxed)
         } else {
@@ -72,7 +72,7 @@ impl Outage {
 
 /// Shortens the back-off of those `nodes` that cannot be reached.
 #[cold]
-pub(super) fn expedite(nodes: &[Node]) {
+pub(in crate::client) fn expedite(nodes: &[Node]) {
     for node in nodes.iter().filter(|node| node.health().is_demoted()) {
         node.channels().expedite();
     }

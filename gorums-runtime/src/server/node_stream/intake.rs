@@ -156,7 +156,7 @@ mod tests {
     use crate::observe::metrics::WaitTimer;
     use crate::rpc::Deadline;
     use crate::server::limits::StreamLimits;
-    use crate::server::stream::backlog::{QueuedRequest, Request};
+    use crate::server::node_stream::backlog::{QueuedRequest, Request};
     use crate::wire::{INITIAL_CREDIT_BYTES, Payload, RawMetadata, Usage, Waiting};
 
     const MIB: usize = 1 << 20;

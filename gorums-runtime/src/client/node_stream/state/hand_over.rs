@@ -9,7 +9,7 @@ use crate::rpc::Deadline;
 use crate::wire::{GrpcFrame, StreamNumber};
 
 /// A message that was taken from its stream before it was sent.
-pub(in crate::client::stream) struct Unsent {
+pub(in crate::client::node_stream) struct Unsent {
     frame: GrpcFrame,
     origin: Origin,
     kind: Kind,
@@ -23,18 +23,21 @@ enum Kind {
 
 impl StreamState {
     /// Returns `true` if the current stream has been opened, or is being opened.
-    pub(in crate::client::stream) fn is_started(&self) -> bool {
+    pub(in crate::client::node_stream) fn is_started(&self) -> bool {
         self.is_started
     }
 
     /// Returns `true` if no stream is open, so that no message is queued or in flight.
-    pub(in crate::client::stream) fn is_idle(&self) -> bool {
+    pub(in crate::client::node_stream) fn is_idle(&self) -> bool {
         !self.is_started && !self.has_draining()
     }
 
     /// Ends the current stream, which must not have sent anything, and returns its messages in
     /// order.
-    pub(in crate::client::stream) fn take_unsent(&mut self, next: StreamNumber) -> Vec<Unsent> {
+    pub(in crate::client::node_stream) fn take_unsent(
+        &mut self,
+        next: StreamNumber,
+    ) -> Vec<Unsent> {
         let times: HashMap<_, _> = self.stragglers.times().collect();
         let mut unsent = Vec::new();
         for (frame, call_id, notifier) in self.queue.take_unsent(next) {
@@ -71,7 +74,10 @@ impl StreamState {
 
     /// Enqueues a message from another lane. One that was already admitted there may exceed the
     /// capacity.
-    pub(in crate::client::stream) fn adopt(&mut self, unsent: Unsent) -> (NeedsOpen, TimerChange) {
+    pub(in crate::client::node_stream) fn adopt(
+        &mut self,
+        unsent: Unsent,
+    ) -> (NeedsOpen, TimerChange) {
         let Unsent {
             frame,
             origin,

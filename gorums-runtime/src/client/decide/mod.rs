@@ -1,6 +1,39 @@
-//! The interface of a quorum function: its inputs and its result.
+//! Quorum functions, which turn the replies of a call into its result.
+//!
+//! A call adds each reply to its [`Replies`], and passes them to [`Decide::decide`]. That runs
+//! either the user's quorum function or a built-in [`Ending`], such as `majority()`. This module
+//! sends nothing; [`call`](super::call) drives it.
+//!
+//! | Question | Module |
+//! |---|---|
+//! | What has arrived, and do the replies agree? | [`replies`] |
+//! | When does a built-in ending succeed? | [`ending`] |
+//! | Is a quorum still within reach? | [`losses`] |
+//! | How does a function give up or wait? | [`function_state`], [`patience`] |
+//! | How does a decided call collect further replies? | [`grace`] |
+//! | When does a node that is down become urgent? | [`outage`] |
+//! | How many streamed replies may a call hold? | [`buffer_usage`] |
 
-use super::replies::Replies;
+mod buffer_usage;
+mod ending;
+mod function_state;
+mod grace;
+mod losses;
+mod outage;
+mod patience;
+mod replies;
+
+pub(super) use buffer_usage::ReplyLimitExceeded;
+pub(super) use ending::Ending;
+pub use ending::{AllReplies, Decision, FirstReply, MatchingReplies, QuorumOf, Threshold};
+pub(super) use function_state::{CallFacts, FunctionState};
+pub use grace::AllowsGrace;
+pub(super) use grace::{Grace, KnownOutcome};
+pub(super) use losses::Losses;
+pub(super) use outage::{Outage, expedite};
+pub use replies::Replies;
+pub(super) use replies::Shortage;
+
 use crate::rpc::{Method, NodeId};
 use crate::util::debug_fields;
 

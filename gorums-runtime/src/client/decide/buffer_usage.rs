@@ -8,7 +8,7 @@ use crate::wire::Capacity;
 
 /// The buffer accounting for streamed replies.
 #[derive(Clone, Debug)]
-pub(super) struct BufferUsage {
+pub(in crate::client) struct BufferUsage {
     limit: Capacity,
     /// The size of each reply in bytes, in arrival order.
     sizes: VecDeque<usize>,
@@ -21,7 +21,7 @@ pub(super) struct BufferUsage {
 pub(crate) struct ReplyLimitExceeded(pub(crate) Capacity);
 
 impl BufferUsage {
-    pub(super) fn new(limit: Capacity) -> Box<Self> {
+    pub(in crate::client) fn new(limit: Capacity) -> Box<Self> {
         Box::new(Self {
             limit,
             sizes: VecDeque::new(),
@@ -31,12 +31,16 @@ impl BufferUsage {
 
     /// Returns the number of nodes that have replied, including those whose replies were removed.
     #[inline]
-    pub(super) fn replied(&self) -> usize {
+    pub(in crate::client) fn replied(&self) -> usize {
         self.nodes.len()
     }
 
     /// Counts a reply of `bytes` bytes. Returns whether it is the node's first reply.
-    pub(super) fn add(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded> {
+    pub(in crate::client) fn add(
+        &mut self,
+        node: NodeId,
+        bytes: usize,
+    ) -> Result<bool, ReplyLimitExceeded> {
         let replied_before = self.replied();
         let held = self.nodes.entry(node).or_default();
         if !held.has_capacity(self.limit, bytes) {
@@ -49,7 +53,7 @@ impl BufferUsage {
     }
 
     /// Releases the reply at `index`, which `node` has sent.
-    pub(super) fn remove(&mut self, node: NodeId, index: usize) {
+    pub(in crate::client) fn remove(&mut self, node: NodeId, index: usize) {
         let Some(bytes) = self.sizes.remove(index) else {
             return;
         };
@@ -59,7 +63,7 @@ impl BufferUsage {
     }
 
     /// Releases all replies.
-    pub(super) fn remove_all(&mut self) {
+    pub(in crate::client) fn remove_all(&mut self) {
         self.sizes.clear();
         for held in self.nodes.values_mut() {
             *held = BufferedReplies::default();

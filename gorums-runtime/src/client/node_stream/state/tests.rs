@@ -6,9 +6,9 @@ use bytes::Bytes;
 use fastrand::Rng;
 
 use super::*;
+use crate::client::node_stream::call_ids::CallIds;
+use crate::client::node_stream::reply_channel::{EventBatch, ReplyChannel};
 use crate::client::options::DEFAULT_REPLY_LIMIT;
-use crate::client::stream::call_ids::CallIds;
-use crate::client::stream::reply_channel::{EventBatch, ReplyChannel};
 use crate::rpc::MethodDescriptor;
 use crate::wire::{Deframer, MessageHeader, MethodName, Received, RpcStatus};
 

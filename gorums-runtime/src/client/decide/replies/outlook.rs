@@ -6,8 +6,8 @@ use std::time::Duration;
 use gorums_quorum::{NodeSet, QuorumSystem};
 
 use super::Replies;
-use crate::client::call::function_state;
-use crate::client::call::losses::{absent, is_within_reach, positions};
+use crate::client::decide::function_state;
+use crate::client::decide::losses::{absent, is_within_reach, positions};
 use crate::client::node_state::NodeError;
 use crate::rpc::NodeId;
 

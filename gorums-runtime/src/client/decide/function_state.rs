@@ -22,29 +22,29 @@ thread_local! {
 }
 
 /// A call's facts for its quorum function, and the function's requests to the call.
-pub(super) struct FunctionState {
+pub(in crate::client) struct FunctionState {
     /// `None` only in the thread-local, while no function is running.
     call: Option<CallFacts>,
-    pub(super) losses: Losses,
+    pub(in crate::client) losses: Losses,
     /// Whether the function also runs after each failure.
-    pub(super) observes_failures: bool,
-    pub(super) has_given_up: bool,
+    pub(in crate::client) observes_failures: bool,
+    pub(in crate::client) has_given_up: bool,
     /// `None` until the function calls `done_waiting`.
-    pub(super) patience: Option<Box<Patience>>,
+    pub(in crate::client) patience: Option<Box<Patience>>,
 }
 
 /// The properties of a call that never change.
 #[derive(Clone)]
-pub(super) struct CallFacts {
-    pub(super) configuration: Configuration,
+pub(in crate::client) struct CallFacts {
+    pub(in crate::client) configuration: Configuration,
     admitted_at: Instant,
-    pub(super) streams_replies: bool,
+    pub(in crate::client) streams_replies: bool,
 }
 
 impl CallFacts {
     /// Describes a call that its `scope` has just admitted.
     #[inline]
-    pub(super) fn new(
+    pub(in crate::client) fn new(
         method: &MethodDescriptor,
         configuration: Configuration,
         scope: &CallScope,
@@ -67,7 +67,7 @@ impl FunctionState {
     };
 
     #[inline]
-    pub(super) fn new(call: CallFacts) -> Self {
+    pub(in crate::client) fn new(call: CallFacts) -> Self {
         Self {
             call: Some(call),
             ..Self::NONE
@@ -76,21 +76,24 @@ impl FunctionState {
 
     /// Runs `function`, with this state in the thread-local.
     #[inline(always)]
-    pub(super) fn run(&mut self, function: impl FnOnce() -> bool) -> Result<bool, Panicked> {
+    pub(in crate::client) fn run(
+        &mut self,
+        function: impl FnOnce() -> bool,
+    ) -> Result<bool, Panicked> {
         let _scope = ThreadScope::enter(&CURRENT, self);
         catch_panic(function)
     }
 
     /// Returns whether the function must run again, even without a further response.
     #[inline]
-    pub(super) fn is_waiting(&self) -> bool {
+    pub(in crate::client) fn is_waiting(&self) -> bool {
         self.patience.as_deref().is_some_and(Patience::has_limits) && !self.has_given_up
     }
 }
 
 /// Returns the losses of the running function's call, and makes the function run after later
 /// failures. Returns `None` outside a quorum function.
-pub(super) fn observe_losses() -> Option<Losses> {
+pub(in crate::client) fn observe_losses() -> Option<Losses> {
     with_current(|state| {
         state.call.as_ref()?;
         state.observes_failures = true;
@@ -99,12 +102,12 @@ pub(super) fn observe_losses() -> Option<Losses> {
 }
 
 /// Returns the running function's call, if there is one.
-pub(super) fn current_call() -> Option<CallFacts> {
+pub(in crate::client) fn current_call() -> Option<CallFacts> {
     with_current(|state| state.call.clone())
 }
 
 /// Records that the running function, if there is one, has given up.
-pub(super) fn give_up() {
+pub(in crate::client) fn give_up() {
     with_current(|state| {
         state.call.as_ref()?;
         state.has_given_up = true;
@@ -114,7 +117,7 @@ pub(super) fn give_up() {
 
 /// Returns whether the running function's wait for `limit` is over. If not, schedules another run.
 /// Returns `None` outside a quorum function.
-pub(super) fn done_waiting(limit: Duration) -> Option<bool> {
+pub(in crate::client) fn done_waiting(limit: Duration) -> Option<bool> {
     with_current(|state| {
         let admitted_at = state.call.as_ref()?.admitted_at;
         let patience = state

@@ -2,7 +2,7 @@
 
 use gorums_quorum::{Matching, NodeSet, QuorumSystem, Verdict};
 
-use super::decide::Outstanding;
+use super::Outstanding;
 use super::losses::{absent, is_within_reach, positions};
 use super::replies::Replies;
 use crate::client::configuration::Configuration;
@@ -10,7 +10,7 @@ use crate::rpc::NodeId;
 use crate::util::{Mutex, catch_panic, debug_fields};
 
 /// A rule that ends a call with replies of type `R`. [`Decide`](super::Decide) describes its items.
-pub(super) trait Ending<R> {
+pub(in crate::client) trait Ending<R> {
     type Output;
 
     fn decide(&self, replies: &mut Replies<R>) -> Option<Self::Output>;
@@ -52,14 +52,14 @@ impl<R> Ending<R> for FirstReply {
 /// The aggregation of [`AggregateCall::threshold`](crate::AggregateCall::threshold) and
 /// [`AggregateCall::majority`](crate::AggregateCall::majority).
 #[derive(Clone, Copy, Debug)]
-pub struct Threshold(pub(super) usize);
+pub struct Threshold(pub(in crate::client) usize);
 
 impl Threshold {
-    pub(super) fn of(replies: usize) -> Self {
+    pub(in crate::client) fn of(replies: usize) -> Self {
         Self(replies.max(1))
     }
 
-    pub(super) fn majority(nodes: &Configuration) -> Self {
+    pub(in crate::client) fn majority(nodes: &Configuration) -> Self {
         Self(nodes.size() / 2 + 1)
     }
 }
@@ -110,7 +110,7 @@ pub struct QuorumOf<S> {
 }
 
 impl<S: QuorumSystem<Node = NodeId> + Clone> QuorumOf<S> {
-    pub(super) fn new(system: &S, nodes: &Configuration) -> Self {
+    pub(in crate::client) fn new(system: &S, nodes: &Configuration) -> Self {
         Self {
             system: system.clone(),
             absent: absent(system, nodes),
@@ -139,7 +139,7 @@ impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
 
 /// The aggregation of [`AggregateCall::quorum`](crate::AggregateCall::quorum).
 #[derive(Clone)]
-pub struct Decision<F>(pub(super) F);
+pub struct Decision<F>(pub(in crate::client) F);
 
 debug_fields!([F] Decision<F>, |_| {});
 
@@ -185,7 +185,7 @@ impl<S: QuorumSystem<Node = NodeId>, K: PartialEq, F> MatchingState<S, K, F> {
 debug_fields!([S, K, F] MatchingReplies<S, K, F>, |_| {});
 
 impl<S: QuorumSystem<Node = NodeId> + Clone, K: PartialEq, F> MatchingReplies<S, K, F> {
-    pub(super) fn new(system: &S, key: F, nodes: &Configuration) -> Self {
+    pub(in crate::client) fn new(system: &S, key: F, nodes: &Configuration) -> Self {
         Self {
             system: system.clone(),
             state: Mutex::new(MatchingState {

@@ -6,7 +6,7 @@ use crate::wire::{CallId, Control, GrpcFrame, StreamNumber};
 impl StreamState {
     /// Starts to drain `stream` in [`DrainMode::Marker`]. Unsent messages move to the stream
     /// `next`, which the caller must open.
-    pub(in crate::client::stream) fn start_drain(
+    pub(in crate::client::node_stream) fn start_drain(
         &mut self,
         stream: StreamNumber,
         next: StreamNumber,
@@ -22,7 +22,7 @@ impl StreamState {
 
     /// Starts to drain `stream` in [`DrainMode::Barrier`]. The caller must open the stream `next`
     /// once `barrier` has ended.
-    pub(in crate::client::stream) fn start_drain_with_barrier(
+    pub(in crate::client::node_stream) fn start_drain_with_barrier(
         &mut self,
         stream: StreamNumber,
         next: StreamNumber,

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::rpc::{Deadline, DeadlineTimer};
 
 /// The limits for which a quorum function waits. Each is a duration since the call's admission.
-pub(super) struct Patience {
+pub(in crate::client) struct Patience {
     admitted_at: Instant,
     /// Limits up to this one count as passed, whatever the clock says.
     passed: Duration,
@@ -21,7 +21,7 @@ pub(super) struct Patience {
 }
 
 impl Patience {
-    pub(super) fn new(admitted_at: Instant) -> Box<Self> {
+    pub(in crate::client) fn new(admitted_at: Instant) -> Box<Self> {
         Box::new(Self {
             admitted_at,
             passed: Duration::ZERO,
@@ -30,12 +30,12 @@ impl Patience {
         })
     }
 
-    pub(super) fn has_limits(&self) -> bool {
+    pub(in crate::client) fn has_limits(&self) -> bool {
         !self.limits.is_empty()
     }
 
     /// Returns whether `limit` has passed. If not, adds it to the limits.
-    pub(super) fn check(&mut self, limit: Duration) -> bool {
+    pub(in crate::client) fn check(&mut self, limit: Duration) -> bool {
         if limit <= self.passed || limit <= self.admitted_at.elapsed() {
             return true;
         }
@@ -48,7 +48,7 @@ impl Patience {
     }
 
     /// Polls for the first limit, and removes all that have passed by then.
-    pub(super) fn poll_limit(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    pub(in crate::client) fn poll_limit(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         ready!(self.timer.poll_unpin(cx));
 
         let first = self.limits.first().copied().unwrap_or_default();
@@ -57,7 +57,7 @@ impl Patience {
     }
 
     /// Makes every limit count as passed, because the call cannot wait any longer.
-    pub(super) fn expire(&mut self) {
+    pub(in crate::client) fn expire(&mut self) {
         self.pass(Duration::MAX);
     }
 

@@ -114,7 +114,7 @@ impl Unacked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::stream::small_frames::SMALL_FRAME_BYTES;
+    use crate::client::node_stream::small_frames::SMALL_FRAME_BYTES;
 
     fn send(unacked: &mut Unacked, messages: usize) {
         (0..messages).for_each(|_| unacked.one_way.add_message());

@@ -22,7 +22,7 @@ pub trait AllowsGrace<Output> {}
 impl<R> AllowsGrace<Replies<R>> for R {}
 
 /// A grace period that may not have begun.
-pub(super) struct Grace {
+pub(in crate::client) struct Grace {
     length: GraceLength,
     timer: DeadlineTimer,
     /// `None` until the period begins.
@@ -31,13 +31,13 @@ pub(super) struct Grace {
 
 /// The outcome that a call will have at the end of its grace period.
 #[derive(Clone, Copy)]
-pub(super) enum KnownOutcome {
+pub(in crate::client) enum KnownOutcome {
     Success,
     Failure,
 }
 
 impl Grace {
-    pub(super) fn new(length: GraceLength) -> Box<Self> {
+    pub(in crate::client) fn new(length: GraceLength) -> Box<Self> {
         Box::new(Self {
             length,
             timer: DeadlineTimer::Never,
@@ -45,17 +45,17 @@ impl Grace {
         })
     }
 
-    pub(super) fn has_begun(&self) -> bool {
+    pub(in crate::client) fn has_begun(&self) -> bool {
         self.outcome.is_some()
     }
 
     /// Returns the outcome of the call, once the period has begun.
-    pub(super) fn outcome(&self) -> Option<KnownOutcome> {
+    pub(in crate::client) fn outcome(&self) -> Option<KnownOutcome> {
         self.outcome
     }
 
     /// Begins the period of a call that started at `started_at`.
-    pub(super) fn begin(
+    pub(in crate::client) fn begin(
         &mut self,
         outcome: KnownOutcome,
         started_at: Instant,
@@ -66,7 +66,7 @@ impl Grace {
         Ok(())
     }
 
-    pub(super) fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    pub(in crate::client) fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         self.timer.poll_unpin(cx)
     }
 }
