@@ -86,7 +86,7 @@ pub struct Member {
 /// that lacks a recorded run id is older than that run, or unrelated to it.
 pub mod members_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_1_1_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
 
     /// A client that calls the `store.Members` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -5,10 +5,11 @@ use quote::format_ident;
 
 /// The oldest runtime with which generated code compiles.
 ///
-/// This is independent of the generator's version, so that a release alone does not outdate
-/// checked-in code. Raise it only when generated code uses something that this version lacks, and
-/// add the new [`marker`] to the runtime's `codegen` module.
-pub(crate) const MIN_RUNTIME_VERSION: &str = "0.1.1";
+/// This is independent of the generator's version, so that a patch release does not outdate
+/// checked-in code. Raise it when generated code uses something that this version lacks, and with
+/// each minor version, because a generated crate's manifest requires it. Add the new [`marker`] to
+/// the runtime's `codegen` module.
+pub(crate) const MIN_RUNTIME_VERSION: &str = "0.2.0";
 
 /// Returns the name of the constant that older runtimes lack.
 pub(crate) fn marker() -> Ident {

@@ -163,11 +163,11 @@ fn code_for_a_newer_runtime_fails_with_the_required_version() {
             "error[E0425]: cannot find value `NEEDS_GORUMS_RUNTIME_{version}_OR_LATER` in module `gorums_runtime::codegen`"
         )
     };
-    assert!(TROUBLESHOOTING.contains(&error("0_1_1")));
+    assert!(TROUBLESHOOTING.contains(&error("0_2_0")));
 
     // A newer generator also implements methods that this runtime's traits lack.
     let code = include_str!("../../../golden/register.rs")
-        .replace("_RUNTIME_0_1_1_", "_RUNTIME_99_0_0_")
+        .replace("_RUNTIME_0_2_0_", "_RUNTIME_99_0_0_")
         .replace("fn observes_progress(", "fn later_method(");
     let code = format!(
         "extern crate self as gorums_runtime; pub use tests::gorums_runtime::*; mod generated {{ {code} }}"
