@@ -25,6 +25,10 @@ use crate::util::debug_fields;
 /// `concurrent`. Otherwise, the client's next request on a node stream waits until the sink is
 /// dropped or fails, even if the call is cancelled or the client reconnects.
 ///
+/// **Stop a spawned task when its `send` fails**, or await the task in the handler. Once the call
+/// is cancelled, the limits on handlers do not cover the task, and a shutdown does not wait for it.
+/// On a node stream, this applies only after `release`, or to a `concurrent` method.
+///
 /// An interrupted call fails even if its handler returns `Ok`, and so does the next `send`:
 ///
 /// | Cause | The caller's error |
