@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quote::ToTokens;
-use syn::{Fields, ImplItem, Item, TraitItem, Type, Visibility};
+use syn::{Attribute, Fields, ImplItem, Item, TraitItem, Type, Visibility};
 
 use crate::module_graph::crate_modules::flatten;
 use crate::module_graph::references::paths;
@@ -28,6 +28,15 @@ fn is_public(visibility: &Visibility) -> bool {
     matches!(visibility, Visibility::Public(_))
 }
 
+/// Returns whether a function is `pub`, and the API reference shows it.
+fn is_shown(visibility: &Visibility, attributes: &[Attribute]) -> bool {
+    let is_hidden = attributes.iter().any(|attribute| {
+        let list = attribute.meta.require_list();
+        list.is_ok_and(|list| list.path.is_ident("doc") && list.tokens.to_string() == "hidden")
+    });
+    is_public(visibility) && !is_hidden
+}
+
 /// Returns the parts of an item's public signature that can name types.
 fn public_parts(item: &Item, types: &BTreeSet<String>) -> Vec<proc_macro2::TokenStream> {
     let mut parts = Vec::new();
@@ -36,7 +45,9 @@ fn public_parts(item: &Item, types: &BTreeSet<String>) -> Vec<proc_macro2::Token
         fields.map(|field| field.ty.to_token_stream()).collect()
     };
     match item {
-        Item::Fn(item) if is_public(&item.vis) => parts.push(item.sig.to_token_stream()),
+        Item::Fn(item) if is_shown(&item.vis, &item.attrs) => {
+            parts.push(item.sig.to_token_stream());
+        }
         Item::Type(item) if is_public(&item.vis) => parts.push(item.ty.to_token_stream()),
         Item::Struct(item) if is_public(&item.vis) => {
             parts.push(item.generics.to_token_stream());
@@ -64,7 +75,7 @@ fn public_parts(item: &Item, types: &BTreeSet<String>) -> Vec<proc_macro2::Token
             );
             let is_trait = item.trait_.is_some();
             parts.extend(item.items.iter().filter_map(|item| match item {
-                ImplItem::Fn(item) if is_trait || is_public(&item.vis) => {
+                ImplItem::Fn(item) if is_trait || is_shown(&item.vis, &item.attrs) => {
                     Some(item.sig.to_token_stream())
                 }
                 ImplItem::Type(item) => Some(item.ty.to_token_stream()),
