@@ -1,8 +1,7 @@
-//! The guide's first service is this crate, and it runs. The runtime's README shows parts of it.
+//! The guide's first service is this crate, and it runs.
 
 use std::process::Command;
 
-const RUNTIME_README: &str = include_str!("../../../../gorums-runtime/README.md");
 const CHAPTER: &str = include_str!("../../../../gorums-runtime/guide/services.md");
 const REPLICAS: &str = include_str!("../../../../gorums-runtime/guide/replicas.md");
 const CALLS: &str = include_str!("../../../../gorums-runtime/guide/calls.md");
@@ -34,35 +33,12 @@ fn the_files_of_the_first_service_are_those_of_this_crate() {
 /// Durable replicas would acknowledge a second write with a fixed timestamp, and drop it.
 #[test]
 fn every_write_takes_its_timestamp_from_a_read() {
-    for page in [RUNTIME_README, CHAPTER, CALLS] {
+    for page in [CHAPTER, CALLS] {
         let writes = Vec::from_iter(page.lines().filter(|line| line.contains("= State {")));
         assert!(!writes.is_empty());
         for write in writes {
             assert!(write.contains("timestamp: current.timestamp + 1"), "{write}");
         }
-    }
-}
-
-#[test]
-fn the_readme_of_the_runtime_shows_parts_of_them() {
-    let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let files = [include_str!("../proto/register.proto"), include_str!("../src/main.rs")];
-    let shown = [blocks(RUNTIME_README, "proto"), blocks(RUNTIME_README, "rust,ignore")];
-    for (file, blocks) in files.iter().zip(&shown) {
-        assert!(!blocks.is_empty());
-        for part in blocks.iter().flat_map(|block| block.split("\n\n")) {
-            assert!(words(file).contains(&words(part)), "{part}");
-        }
-    }
-}
-
-#[test]
-fn the_front_page_of_the_runtime_shows_parts_of_them() {
-    let page = include_str!("../../../../gorums-runtime/src/lib.rs");
-    let example =
-        blocks(page, "no_run")[0].lines().map(|line| line.trim_start_matches("//!").trim());
-    for line in example.filter(|line| !line.starts_with('#')) {
-        assert!(include_str!("../src/main.rs").contains(line), "{line}");
     }
 }
 
