@@ -7,7 +7,7 @@ use crate::configuration::Members;
 use crate::proto::Snapshot;
 
 /// The start of the data in a snapshot of the initial configuration: the reserved field 3 of
-/// `State`, set to `true`. Earlier releases skip the field, but store and forward it with the data.
+/// `State`, set to `true`. A stored snapshot without this mark keeps its own addresses.
 pub(crate) const INITIAL_MEMBERS_MARK: [u8; 2] = [3 << 3, 1];
 
 impl Snapshot {

@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_keep_their_released_bytes_and_round_trip() {
+    fn messages_have_their_specified_bytes_and_round_trip() {
         let usage = |waiting| Control::Usage(Usage { used: 7, waiting });
         for (control, key, value) in [
             (Control::Cancel(0), "gorums-cancel", ""),

@@ -112,7 +112,7 @@ impl Service<http::Request<Body>> for Versioned {
 }
 
 #[tokio::test(start_paused = true)]
-async fn old_server_gets_a_second_stream_only_from_clients_without_a_node_id() {
+async fn server_without_lanes_gets_a_second_stream_only_from_clients_without_a_node_id() {
     for (sends_id, streams) in [(false, 2), (true, 1)] {
         let cluster = Cluster::start(0);
         let (server, mut builder) = Versioned::start(&cluster, false);
@@ -145,7 +145,7 @@ async fn lane_stays_ordered_when_it_leaves_the_default_stream() {
     node.unicast(wish(1, Wish::Wait)).detach();
     node.unicast(request(2)).detach();
     sleep(SECOND).await;
-    // The server is upgraded, and retires its connections.
+    // The server gains lanes, and retires its connections.
     server.has_lanes.store(true, SeqCst);
     sleep(CONNECTION_AGE).await;
     let last = node.call(request(3)).start();
@@ -194,7 +194,7 @@ async fn lane_that_was_used_during_an_outage_does_not_wait_for_the_default_lane(
 }
 
 #[tokio::test(start_paused = true)]
-async fn requests_that_wait_for_an_old_servers_answer_keep_their_order_and_state() {
+async fn requests_that_wait_for_a_server_without_lanes_keep_their_order_and_state() {
     for queue_limit in [3, 100] {
         let mut cluster = Cluster::start(0);
         let (server, builder) = Versioned::start(&cluster, false);
@@ -203,7 +203,7 @@ async fn requests_that_wait_for_an_old_servers_answer_keep_their_order_and_state
         let (manager, node) = connect(builder.queue_limit(queue_limit, 1 << 20)).await;
         let node = node.with_options(bulk());
         let all = NumberedConfiguration::new(manager.configuration());
-        // The nearby node decides the call. Its straggler at the old server must still expire.
+        // The nearby node decides the call. Its straggler at the other server must still expire.
         let all = all.with_options(bulk().with_timeout(SECOND));
         let start = Instant::now();
         let call = all.aggregate(wish(1, Wish::Wait));

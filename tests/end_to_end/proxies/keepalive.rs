@@ -37,7 +37,7 @@ async fn vanished_client_is_noticed_within_the_servers_keepalive_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn idle_client_of_an_earlier_release_keeps_its_stream() {
+async fn idle_client_without_the_proxy_extension_keeps_its_stream() {
     let cluster = Cluster::start(0);
     let proxy = Proxy {
         hides_extension: true,

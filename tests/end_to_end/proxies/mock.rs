@@ -33,7 +33,7 @@ pub(crate) struct Proxy {
     /// Whether a stream is reset if its response ends before its request. Envoy does that, and
     /// drops the data that waits for the client's window.
     pub(crate) resets_open_requests: bool,
-    /// Whether the client looks like one of an earlier release.
+    /// Whether the proxy removes the header `gorums-proxied`, which Go clients do not send.
     pub(crate) hides_extension: bool,
 }
 

@@ -176,7 +176,7 @@ async fn handler_that_passes_on_a_refusal_counts_as_handled() {
         );
     }
 
-    // Like an older release, tonic keeps all of the response's headers in the status.
+    // Unlike a manager, tonic keeps all of the response's headers in the status.
     let network = system.network.clone();
     let connector = service_fn(move |_| {
         let socket = network.connect(0, ([10, 0, 0, 1], 4000).into());

@@ -88,15 +88,15 @@ fn list_does_not_change_the_ids_in_a_snapshot() {
 }
 
 #[test]
-fn stored_addresses_apply_after_a_membership_change_or_an_earlier_release() {
+fn stored_addresses_apply_after_a_membership_change_or_without_the_mark() {
     let change = Payload::Configuration((&members("a")).into());
     let changed = next_snapshot(&mut follower(members("a"), None), Some(change));
-    let released = Snapshot {
+    let unmarked = Snapshot {
         data: Vec::new(),
         ..changed.clone()
     };
 
-    for first in [changed, released] {
+    for first in [changed, unmarked] {
         for mut raft in holders(&first, "b") {
             let second = next_snapshot(&mut raft, None);
             for raft in holders(&second, "c") {

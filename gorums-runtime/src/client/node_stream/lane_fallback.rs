@@ -119,7 +119,7 @@ impl Fallback {
                 let is_default_open = self.default.state.lock().queue().opened().is_some();
                 could_not_connect(status) && is_default_open && self.support() != LaneSupport::Yes
             }
-            // A proxy in front of an old server may allow only the default stream's path.
+            // A proxy in front of a Go server may allow only the default stream's path.
             _ => self.support() != LaneSupport::Yes,
         }
     }

@@ -110,7 +110,7 @@ impl Opener {
         self.lanes.send_replace(support);
     }
 
-    /// Forgets that the node lacks lanes, because the next stream may reach a newer server.
+    /// Forgets that the node lacks lanes, because the next stream may reach another server.
     pub(super) fn recheck_lane_support(&self) {
         let support = *self.lanes.borrow();
         self.set_lane_support(match support {
