@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::lexer::{Token, tokens};
 use crate::option_numbers::{collisions, extensions};
 use crate::proto_file::{ProtoFile, declares_edition};
 
@@ -45,7 +46,7 @@ fn hints(line: &str, files: &[ProtoFile]) -> Vec<String> {
     } else if lacks_include_file(line) {
         Some(NO_INCLUDE_FILES.to_owned())
     } else {
-        edition_hint(line, files)
+        edition_hint(line, files).or_else(|| encoding_hint(line, files))
     };
     Vec::from_iter(hint)
 }
@@ -127,15 +128,32 @@ fn edition_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
         return None;
     }
 
-    let file = files.iter().find(|file| {
-        let name = file.path.file_name().unwrap_or_default().to_string_lossy();
-        line.contains(&*name) && declares_edition(&file.source)
-    })?;
+    let file = named_in(line, files).find(|file| declares_edition(&file.source))?;
     Some(format!(
         "{} declares an edition, which needs protoc 27 or later (for edition 2024: 32 or later); \
          check `protoc --version`",
         file.path.display()
     ))
+}
+
+/// Explains the syntax errors in a file that is not UTF-8, such as one in UTF-16.
+fn encoding_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
+    let is_readable = |token: Token<'_>| {
+        !token.is_significant() || (token.text != b"\0" && str::from_utf8(token.text).is_ok())
+    };
+    let file = named_in(line, files).find(|file| !tokens(&file.source).all(is_readable))?;
+    Some(format!(
+        "{} is not UTF-8; save it as UTF-8",
+        file.path.display()
+    ))
+}
+
+/// Returns the `files` whose names appear in an error `line`.
+fn named_in<'a>(line: &str, files: &'a [ProtoFile]) -> impl Iterator<Item = &'a ProtoFile> {
+    files.iter().filter(|file| {
+        let name = file.path.file_name().unwrap_or_default();
+        line.contains(&*name.to_string_lossy())
+    })
 }
 
 fn contains_any(line: &str, parts: &[&str]) -> bool {

@@ -4,7 +4,7 @@ use prost::{DecodeError, Message};
 
 use super::mirror;
 
-/// Converts the comments in an encoded file descriptor to UTF-8, reading invalid bytes as Latin-1.
+/// Converts the comments in an encoded file descriptor to UTF-8, replacing invalid bytes.
 /// protoc copies comments verbatim, but prost only decodes valid UTF-8.
 pub(crate) fn in_utf8(descriptor: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut file = mirror::RawFile::decode(descriptor)?;
@@ -20,21 +20,11 @@ pub(crate) fn in_utf8(descriptor: &[u8]) -> Result<Vec<u8>, DecodeError> {
             .chain(&mut location.trailing_comments)
             .chain(&mut location.leading_detached_comments);
         for comment in comments {
-            *comment = decode_text(comment).into_bytes();
+            *comment = String::from_utf8_lossy(comment).into_owned().into_bytes();
         }
     }
 
     Ok(file.encode_to_vec())
-}
-
-/// Decodes `bytes` as UTF-8, and its invalid parts as Latin-1.
-fn decode_text(bytes: &[u8]) -> String {
-    let mut text = String::with_capacity(bytes.len());
-    for chunk in bytes.utf8_chunks() {
-        text.push_str(chunk.valid());
-        text.extend(chunk.invalid().iter().copied().map(char::from));
-    }
-    text
 }
 
 #[cfg(test)]
@@ -75,6 +65,9 @@ mod tests {
         assert!(FileDescriptorProto::decode(&*bytes).is_err());
 
         let converted = in_utf8(&bytes).unwrap();
-        assert_eq!(FileDescriptorProto::decode(&*converted), Ok(file("café")));
+        assert_eq!(
+            FileDescriptorProto::decode(&*converted),
+            Ok(file("caf\u{fffd}"))
+        );
     }
 }
