@@ -102,7 +102,6 @@ fn output_of_the_script_is_not_watched() {
     }
 }
 
-/// Several calls can each write other features to the manifest, and so change it in every run.
 #[test]
 fn manifest_that_is_its_own_template_is_not_watched() {
     let test = "manifest_that_is_its_own_template_is_not_watched";
