@@ -15,9 +15,9 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// The content of the TLS files, in PEM.
 #[derive(Clone, PartialEq)]
 pub struct Files {
-    certificate: String,
-    key: String,
-    ca: String,
+    certificate: Vec<u8>,
+    key: Vec<u8>,
+    ca: Vec<u8>,
     /// The directory, if the files are a Secret's.
     secret_dir: Option<PathBuf>,
 }
@@ -101,8 +101,8 @@ impl Files {
     }
 }
 
-fn read(path: &Path) -> Result<String, String> {
-    fs::read_to_string(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
+fn read(path: &Path) -> Result<Vec<u8>, String> {
+    fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
 }
 
 #[cfg(test)]
@@ -110,6 +110,18 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     use super::*;
+
+    #[test]
+    fn file_with_a_latin_1_comment_is_read() -> Result<(), Box<dyn Error>> {
+        let content = b"# Bj\xf8rn\n";
+        let dir = tempfile::tempdir()?;
+        for name in ["node-1.pem", "ca.pem"] {
+            fs::write(dir.path().join(name), content)?;
+        }
+
+        assert_eq!(Files::read(dir.path(), "node-1.pem")?.ca, content);
+        Ok(())
+    }
 
     #[tokio::test(start_paused = true)]
     async fn secret_is_reloaded_once_two_reads_agree() -> Result<(), Box<dyn Error>> {
@@ -126,10 +138,11 @@ mod tests {
         let replaced = Arc::clone(&in_use);
         let files = Files::read(dir.path(), "node-1.pem")?;
         tokio::spawn(files.reload(move |files| {
-            if files.certificate.starts_with("bad") {
-                return Err(files.certificate.clone().into());
+            let certificate = String::from_utf8(files.certificate.clone())?;
+            if certificate.starts_with("bad") {
+                return Err(certificate.into());
             }
-            replaced.lock().unwrap().clone_from(&files.certificate);
+            *replaced.lock().unwrap() = certificate;
             Ok(())
         }));
         sleep(RELOAD_INTERVAL / 2).await;

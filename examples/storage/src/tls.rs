@@ -27,11 +27,11 @@ pub(crate) enum TlsError {
     },
 }
 
-/// The PEM text of a process's certificate and key, and of the CA certificate.
+/// The PEM files of a process's certificate and key, and of the CA certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Files {
-    own: String,
-    ca: String,
+    own: Vec<u8>,
+    ca: Vec<u8>,
 }
 
 impl Files {
@@ -51,8 +51,8 @@ impl Files {
     }
 }
 
-fn read(path: &Path) -> Result<String, TlsError> {
-    fs::read_to_string(path).map_err(|source| TlsError::File {
+fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
+    fs::read(path).map_err(|source| TlsError::File {
         path: path.to_owned(),
         source,
     })

@@ -242,6 +242,74 @@ async fn ca_bundles_tolerate_boms_line_endings_and_concatenation() {
     }
 }
 
+/// Returns `pem` with each way to comment it out.
+fn commented_out(pem: &str) -> [String; 6] {
+    let each_line = |prefix| String::from_iter(pem.lines().map(|line| format!("{prefix}{line}\n")));
+    [
+        format!("#{pem}"),
+        format!("\u{feff} \t# {pem}"),
+        each_line("# "),
+        each_line("#").replace('\n', "\r"),
+        format!("# retired: {pem:?}\n"),
+        format!("\\n# {}\n", pem.replace('\n', r"\n")),
+    ]
+}
+
+#[tokio::test]
+async fn ca_that_is_commented_out_is_not_trusted() {
+    let current = Authority::new();
+    let retired = Authority::named("retired");
+    let replica = CertificateRecorder::default();
+    let current_server = serve(PingerReplicaServer::new(replica.clone()), &current).await;
+    let retired_server = serve(PingerReplicaServer::new(replica.clone()), &retired).await;
+
+    for comment in commented_out(&retired.pem()) {
+        for file in [comment.clone() + &current.pem(), current.pem() + &comment] {
+            let call = async |authority: &Authority, server| {
+                let (certificate, key) = authority.issue_pem(&["client"]);
+                let credentials = Credentials::from_pem(certificate, key, &file).expect(&file);
+                seen(&replica, Transport::Grpc, server, credentials).await
+            };
+
+            call(&current, current_server).await.expect(&file);
+            let status = call(&retired, retired_server).await.expect_err(&file);
+            assert!(status.message().contains("trusted CA"), "{status}");
+        }
+    }
+}
+
+#[test]
+fn certificate_and_key_that_are_commented_out_are_skipped() {
+    let authority = Authority::new();
+    let (retired_certificate, retired_key) = authority.issue_pem(&["retired"]);
+    let (certificate, key) = authority.issue_pem(&["localhost"]);
+    let expected = CertificateDer::from_pem_slice(certificate.as_bytes()).expect("valid");
+
+    let comments = commented_out(&retired_certificate).into_iter();
+    for (first, second) in comments.zip(commented_out(&retired_key)) {
+        let text = [first, second, certificate.clone(), key.clone()].concat();
+        let file = [b"# Bj\xf8rn\n", text.as_bytes()].concat();
+
+        let credentials = Credentials::from_pem(&file, &file, authority.pem()).expect(&text);
+        assert_eq!(credentials.certificate().expect("one").der(), &expected);
+    }
+}
+
+#[test]
+fn ca_behind_another_kind_of_comment_is_refused() {
+    let current = Authority::new().pem();
+    let retired = Authority::named("retired").pem();
+    for file in [
+        format!("{current}// {retired}"),
+        format!("{current};{retired}"),
+        format!("{current}# {retired}").replace('\n', " "),
+    ] {
+        let built = Credentials::builder().authorities(&file).build();
+        let error = built.expect_err(&file).to_string();
+        assert!(error.contains("start the line with `#`"), "{error}");
+    }
+}
+
 #[test]
 fn comments_do_not_make_a_key_look_encrypted() {
     let (certificate, key) = Authority::new().issue_pem(&["localhost"]);

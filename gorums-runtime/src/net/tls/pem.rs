@@ -67,14 +67,42 @@ pub(super) fn public_key(pem: &[u8]) -> Option<SubjectPublicKeyInfoDer<'static>>
         .find_map(|section| section.decode().ok())
 }
 
-/// Removes byte-order marks, and line breaks that are escaped as in JSON.
+/// Removes byte-order marks, comments, and line breaks that are escaped as in JSON.
 fn normalize(pem: &[u8]) -> Result<String, BoxError> {
     if pem.starts_with(UTF_16_LE_MARK) || pem.starts_with(UTF_16_BE_MARK) {
         return Err("it is in UTF-16; save it as UTF-8".into());
     }
 
     let text = String::from_utf8_lossy(pem).replace('\u{feff}', "");
-    Ok(text.replace(r"\r", "").replace(r"\n", ""))
+
+    // A comment ends at a real line break, even if it quotes a whole section with its escapes.
+    let text = without_comments(&text);
+    let text = text.replace(r"\r", "\r").replace(r"\n", "\n");
+    let text = without_comments(&text);
+
+    if has_commented_section(&text) {
+        return Err(
+            "a BEGIN line seems to be commented out; start the line with `#`, or remove the section"
+                .into(),
+        );
+    }
+    Ok(text)
+}
+
+/// Removes the lines that start with `#`.
+fn without_comments(text: &str) -> String {
+    text.split_inclusive(['\r', '\n'])
+        .filter(|line| !line.trim_start().starts_with('#'))
+        .collect()
+}
+
+/// Returns whether a BEGIN marker follows the comment sign of another syntax, or a `#` that has lost
+/// its line break. The user may have retired that section, so it must not be trusted.
+fn has_commented_section(text: &str) -> bool {
+    text.match_indices(BEGIN).any(|(start, _)| {
+        let before = text[..start].trim_end_matches([' ', '\t']);
+        before.ends_with(['#', ';']) || before.ends_with("//")
+    })
 }
 
 /// Finds sections by their markers alone. rustls silently skips a section that does not start a
