@@ -36,8 +36,7 @@ enum State {
     /// The process was killed, or has not been started.
     Down,
     Running(Child),
-    /// The process exited by itself, and stays down until it is killed and started. An earlier
-    /// restart could fail, and so turn the warning into an error.
+    /// The process exited by itself, and stays down until it is killed and started.
     Exited,
 }
 
@@ -144,10 +143,11 @@ impl Process {
 
     fn record_exit(&mut self, status: ExitStatus) {
         self.unexpected_exit.get_or_insert(status);
-        watchdog::report(&format!(
-            "warning: a process exited by itself ({status}): {:?}",
-            self.command
-        ));
+        watchdog::report(&format!("warning: {}", self.describe_exit(status)));
+    }
+
+    fn describe_exit(&self, status: ExitStatus) -> String {
+        format!("a process exited by itself ({status}): {:?}", self.command)
     }
 }
 
@@ -169,18 +169,15 @@ fn first_line(child: &mut Child) -> io::Result<String> {
 /// Kills, pauses and restarts processes at random for `duration`, and then ends those faults. Pass
 /// the future to [`Clients::run`](crate::Clients::run).
 ///
-/// A process that exits by itself causes only a warning, and may stay down. To fail a test on such
-/// an exit, check [`Process::unexpected_exit`] after the run.
-///
 /// # Errors
 ///
-/// If a process does not start.
+/// If a process does not start, or has [exited by itself](Process::unexpected_exit).
 pub async fn unrest(processes: &mut [Process], duration: Duration) -> io::Result<()> {
     let mut rng = Rng::new();
     let start = Instant::now();
     while start.elapsed() < duration {
         sleep(Duration::from_millis(rng.u64(INTERVAL_MILLIS))).await;
-        processes.iter_mut().for_each(Process::detect_exit);
+        check_exits(processes)?;
 
         let victim = rng.usize(..processes.len());
         match rng.u32(0..4) {
@@ -198,8 +195,17 @@ pub async fn unrest(processes: &mut [Process], duration: Duration) -> io::Result
         }
     }
 
-    processes.iter_mut().for_each(Process::detect_exit);
-    start_all(processes)
+    start_all(processes)?;
+    check_exits(processes)
+}
+
+fn check_exits(processes: &mut [Process]) -> io::Result<()> {
+    for process in processes {
+        if let Some(status) = process.unexpected_exit() {
+            return Err(io::Error::other(process.describe_exit(status)));
+        }
+    }
+    Ok(())
 }
 
 fn start_all(processes: &mut [Process]) -> io::Result<()> {
@@ -249,7 +255,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn unrest_succeeds_despite_exits() {
+    async fn unrest_fails_after_an_exit() {
         for (seed, (exit, status)) in (0..).zip(EXITS) {
             for duration in [Duration::ZERO, Duration::from_secs(20)] {
                 fastrand::seed(seed);
@@ -259,7 +265,8 @@ mod tests {
                 };
                 child.wait().expect("waiting closes its input");
 
-                unrest(&mut processes, duration).await.expect("no error");
+                let error = unrest(&mut processes, duration).await.expect_err("an exit");
+                assert!(error.to_string().contains(status), "{error}");
                 let recorded = processes[0].unexpected_exit().expect("an exit");
                 assert_eq!(recorded.to_string(), status);
                 assert_eq!(processes[1].unexpected_exit(), None);
@@ -267,10 +274,17 @@ mod tests {
         }
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn unrest_does_not_mistake_its_kills_for_exits() -> io::Result<()> {
+        fastrand::seed(0);
+        let mut processes = [started("exit 1"), started("exit 1")];
+        unrest(&mut processes, Duration::from_secs(20)).await
+    }
+
     #[test]
     fn each_exit_causes_one_warning() -> io::Result<()> {
         let output = Command::new(std::env::current_exe()?)
-            .args(["unrest_succeeds_despite_exits", "early_exit_is_an_error"])
+            .args(["unrest_fails_after_an_exit", "early_exit_is_an_error"])
             .output()?;
 
         let warnings = String::from_utf8_lossy(&output.stderr);

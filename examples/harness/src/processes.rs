@@ -182,7 +182,7 @@ impl Processes {
         let seed = fastrand::u64(..);
         let history = clients.run(seed, manager, faults, RECOVERY_TIMEOUT).await?;
 
-        // To the clients, a crash looks like one more fault.
+        // A member may also crash after the faults have ended.
         self.check_exits()?;
 
         let entries = history.entries();
