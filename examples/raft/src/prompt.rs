@@ -31,7 +31,10 @@ const COMMANDS: [(&str, &str); 7] = [
         "members ID=HOST:PORT ...",
         "set the cluster's members; an ID alone takes its address from this client's --peers",
     ),
-    ("status", "print each server's role, term and log position"),
+    (
+        "status",
+        "print each server's role, term and log position; fail if one cannot serve",
+    ),
     ("help", "print this list"),
 ];
 
@@ -44,6 +47,8 @@ enum Failure {
     Client(#[from] ClientError),
     #[error("{0:?} is neither ID=HOST:PORT nor the id of a known server")]
     Member(String),
+    #[error("not every server can serve")]
+    Unhealthy,
     #[error(transparent)]
     Output(#[from] io::Error),
 }
@@ -134,9 +139,12 @@ async fn answer(
         }
         ["status"] => {
             let (printed, problems) = tokio::join!(status(client, out), problems(manager));
-            printed?;
-            for problem in problems {
+            let all_answered = printed?;
+            for problem in &problems {
                 writeln!(out, "{problem}")?;
+            }
+            if !all_answered || !problems.is_empty() {
+                return Err(Failure::Unhealthy);
             }
         }
         ["help"] => prompt::help(&COMMANDS, out)?,
@@ -168,7 +176,9 @@ fn member(manager: &Manager, word: &str) -> Result<(NodeId, String), Failure> {
     }
 }
 
-async fn status(client: &Client, out: &mut impl Write) -> io::Result<()> {
+/// Prints a line for each server, and returns whether all have answered.
+async fn status(client: &Client, out: &mut impl Write) -> io::Result<bool> {
+    let mut all_answered = true;
     for (id, inspected) in client.inspect().await {
         match inspected {
             Ok(server) => {
@@ -188,10 +198,13 @@ async fn status(client: &Client, out: &mut impl Write) -> io::Result<()> {
                     members.quorums(),
                 )?;
             }
-            Err(error) => writeln!(out, "{id}: {error}")?,
+            Err(error) => {
+                all_answered = false;
+                writeln!(out, "{id}: {error}")?;
+            }
         }
     }
-    Ok(())
+    Ok(all_answered)
 }
 
 /// Returns the reasons why servers cannot serve.
@@ -212,7 +225,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn status_prints_a_problem_and_succeeds() {
+    async fn status_prints_a_problem_and_fails() {
         let systems = testing::systems(1, System::status_service).await.unwrap();
         let system = systems.system(NodeId::new(1));
         let client = Client::new(
@@ -221,9 +234,8 @@ mod tests {
         );
         let _problem = system.report_problem("no disk");
         let mut out = Vec::new();
-        answer(&client, system.manager(), &["status"], &mut out)
-            .await
-            .unwrap();
+        let result = answer(&client, system.manager(), &["status"], &mut out).await;
+        assert!(matches!(result, Err(Failure::Unhealthy)), "{result:?}");
         assert!(out.ends_with(b"1 cannot serve: \"no disk\"\n"));
     }
 }
