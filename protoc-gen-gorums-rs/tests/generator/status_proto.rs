@@ -3,8 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use prost::Message;
-use prost_types::FileDescriptorSet;
 use quote::ToTokens;
 use syn::Item;
 
@@ -61,20 +59,13 @@ fn descriptor_set_matches_the_proto() {
     let output = protoc(folder.path(), arguments);
     assert!(output.status.success(), "{output:?}");
 
-    // Any `json_name` would change the names that grpcurl or `buf curl` prints for scripts.
-    let mut set = FileDescriptorSet::decode(&*fs::read(set).expect("a file")).expect("a set");
-    for message in &mut set.file[0].message_type {
-        for field in &mut message.field {
-            field.json_name = None;
-        }
-    }
-
+    let set = fs::read(set).expect("a file");
     let checked_in = runtime().join("proto/status.binpb");
     if env::var_os("UPDATE_EXPECT").is_some() {
-        fs::write(&checked_in, set.encode_to_vec()).expect("a writable file");
+        fs::write(&checked_in, &set).expect("a writable file");
     }
     assert!(
-        set.encode_to_vec() == fs::read(checked_in).expect("a file"),
+        set == fs::read(checked_in).expect("a file"),
         "status.binpb is outdated; run this test with UPDATE_EXPECT=1"
     );
 }
