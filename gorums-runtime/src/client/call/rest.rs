@@ -77,22 +77,17 @@ impl<R: Send + 'static> Stream for Rest<R> {
     }
 }
 
-impl<R: Send + 'static> Drop for Rest<R> {
-    fn drop(&mut self) {
-        // Tells the task to detach or cancel the stragglers.
-        self.0.responses.close();
-    }
-}
-
 debug_fields!([R: Send + 'static] Rest<R>, |rest| {
     unread: rest.0.ready.len() + rest.0.responses.len(),
 });
 
 /// A [`Rest`] of any type.
 struct AnyRest {
+    /// Dropping this tells the task to detach or cancel the stragglers. It comes first, so that the
+    /// destructors of replies cannot delay that.
+    responses: mpsc::Receiver<Response<AnyReply>>,
     /// The responses that had arrived by the decision.
     ready: VecDeque<Response<AnyReply>>,
-    responses: mpsc::Receiver<Response<AnyReply>>,
     waiter: Waiter,
 }
 
@@ -135,8 +130,8 @@ impl AnyRest {
         }
 
         Self {
-            ready,
             responses,
+            ready,
             waiter,
         }
     }
