@@ -174,10 +174,10 @@ pub enum DiskError {
     Read(BoxError),
 }
 
-/// The error of a commit: a write failed, or the simulator crashed the replica.
+/// The error of a commit: a write failed or timed out, or the simulator crashed the replica.
 ///
 /// The batch may or may not be on the disk. All later commits fail too, because only a restart can
 /// tell which.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the disk has failed; restart the replica")]
+#[error("the disk has failed or a write has timed out; restart the replica")]
 pub struct DiskFailed;

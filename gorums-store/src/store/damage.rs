@@ -12,16 +12,16 @@ use std::sync::{Arc, OnceLock};
 
 use redb::StorageBackend;
 
-use super::StoreError;
+use super::error::{ReadError, StoreError};
 use crate::BoxError;
 
 /// Runs `open` on `storage`, and classifies a failure as [`StoreError::Open`] or
-/// [`StoreError::Damaged`].
+/// [`ReadError::Damaged`].
 pub(super) fn classify<S: StorageBackend, T>(
     path: &Path,
     storage: S,
     open: impl FnOnce(ErrorRecorder<S>) -> Result<T, BoxError>,
-) -> Result<T, StoreError> {
+) -> Result<T, ReadError> {
     let first_error = Arc::new(OnceLock::new());
     let storage = ErrorRecorder {
         storage,
@@ -32,8 +32,8 @@ pub(super) fn classify<S: StorageBackend, T>(
     let result = result.unwrap_or_else(|_| Err("its structure is inconsistent".into()));
 
     match first_error.get() {
-        Some(error) => Err(StoreError::open(path, copy(error))),
-        None => result.map_err(|error| StoreError::damaged(path, error.to_string())),
+        Some(error) => Err(StoreError::open(path, copy(error)).into()),
+        None => result.map_err(|error| ReadError::damaged(path, error.to_string())),
     }
 }
 

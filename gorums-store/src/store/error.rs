@@ -11,6 +11,7 @@ use crate::{BoxError, DiskFailed};
 
 /// An error that prevents a member from using its file.
 #[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum StoreError {
     /// The file cannot be opened, for example because of an I/O error. This does not indicate
     /// damage.
@@ -23,17 +24,22 @@ pub enum StoreError {
     },
     /// The file's content is corrupt.
     ///
-    /// This includes a file that is shorter than its header says. Under an earlier version, a power
-    /// cut while the file grew could cause that, and this version does not repair it.
+    /// This includes a file that is shorter than its header says.
     ///
     /// redb panics on some damage inside a file. `Store::open` then returns this error, but the
     /// panic's message is printed too.
-    #[error("{} is damaged: {reason}", path.display())]
+    #[error(
+        "{} is damaged: {reason}; its state is lost, so keep this member stopped. Then {remedy}",
+        path.display()
+    )]
+    #[non_exhaustive]
     Damaged {
         /// The file's path.
         path: PathBuf,
-        /// A description of the damage, followed by the remedy with [`Owner::replacement`].
+        /// A description of the damage.
         reason: String,
+        /// The instructions in [`Owner::replacement`].
+        remedy: &'static str,
     },
     /// The file has a later format than this version supports.
     #[error(
@@ -103,7 +109,19 @@ impl StoreError {
             source: DiskFailed,
         }
     }
+}
 
+/// The error of reading a file. The remedy for damage depends on whether the file is a member's own
+/// or a backup, so the caller adds it.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReadError {
+    #[error("{} is damaged: {reason}", path.display())]
+    Damaged { path: PathBuf, reason: String },
+    #[error(transparent)]
+    Other(#[from] StoreError),
+}
+
+impl ReadError {
     pub(super) fn damaged(path: &Path, reason: String) -> Self {
         Self::Damaged {
             path: path.to_owned(),
@@ -111,14 +129,16 @@ impl StoreError {
         }
     }
 
-    /// Adds the remedy to [`Damaged`](Self::Damaged). A field for the owner would break the
-    /// programs that match on that variant.
-    pub(super) fn with_remedy(mut self, owner: &Owner) -> Self {
-        if let Self::Damaged { reason, .. } = &mut self {
-            reason.push_str("; its state is lost, so keep this member stopped. Then ");
-            reason.push_str(owner.replacement);
+    /// Converts an error in the file of `owner`.
+    pub(super) fn with_remedy(self, owner: &Owner) -> StoreError {
+        match self {
+            Self::Damaged { path, reason } => StoreError::Damaged {
+                path,
+                reason,
+                remedy: owner.replacement,
+            },
+            Self::Other(error) => error,
         }
-        self
     }
 }
 

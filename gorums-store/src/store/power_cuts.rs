@@ -8,7 +8,7 @@ use std::{env, fs, io, mem};
 use fastrand::Rng;
 use redb::StorageBackend;
 
-use super::StoreError;
+use super::error::ReadError;
 use super::file::File;
 use super::guard::{SLOT_BYTES, SLOTS_OFFSET};
 use crate::{Backend, Batch, Disk, Pair};
@@ -135,7 +135,7 @@ impl Recorder {
         recording.events.push(event);
     }
 
-    fn open(&self) -> Result<File, StoreError> {
+    fn open(&self) -> Result<File, ReadError> {
         File::verify(Path::new("image"), self.clone()).map(|(file, _)| file)
     }
 }
@@ -359,7 +359,7 @@ fn truncated_file_never_opens_with_fewer_commits() {
         match Recorder::new(image).open() {
             // While the file grows or shrinks, its end is unused.
             Ok(file) => assert!(allowed.contains(&Arc::new(file.load().unwrap()))),
-            Err(error) => assert!(matches!(error, StoreError::Damaged { .. }), "{error}"),
+            Err(error) => assert!(matches!(error, ReadError::Damaged { .. }), "{error}"),
         }
     });
 }

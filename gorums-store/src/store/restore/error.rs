@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::outcome::list;
 use crate::StoreError;
+use crate::store::error::ReadError;
 
 /// The error returned by [`restore`](crate::restore).
 #[derive(Debug, thiserror::Error)]
@@ -11,7 +12,7 @@ use crate::StoreError;
 pub enum RestoreError {
     /// A file is missing, in use or too new, or an I/O error occurred.
     #[error(transparent)]
-    Store(StoreError),
+    Store(#[from] StoreError),
     /// A file's content is corrupt.
     #[error("{} is damaged: {reason}; copy it again, use another backup, or leave it out and pass --without ID", path.display())]
     #[non_exhaustive]
@@ -101,12 +102,11 @@ impl RestoreError {
     }
 }
 
-impl From<StoreError> for RestoreError {
-    fn from(error: StoreError) -> Self {
+impl From<ReadError> for RestoreError {
+    fn from(error: ReadError) -> Self {
         match error {
-            // The remedy for a member's own file does not apply to a backup.
-            StoreError::Damaged { path, reason } => Self::Damaged { path, reason },
-            error => Self::Store(error),
+            ReadError::Damaged { path, reason } => Self::Damaged { path, reason },
+            ReadError::Other(error) => Self::Store(error),
         }
     }
 }

@@ -121,7 +121,7 @@ struct Backup {
 
 impl Backup {
     /// Locks and verifies a file without changing it. Returns `None` for format 1.
-    fn read(path: &Path) -> Result<Option<Self>, StoreError> {
+    fn read(path: &Path) -> Result<Option<Self>, RestoreError> {
         let storage =
             file::lock(path, IfMissing::Fail).map_err(|error| StoreError::open(path, error))?;
 
@@ -166,7 +166,7 @@ impl Backup {
     }
 
     /// Rewrites the records that reject any of `others`.
-    fn accept(self, others: &[Label]) -> Result<(), StoreError> {
+    fn accept(self, others: &[Label]) -> Result<(), RestoreError> {
         let mut label = self.label.clone();
         for other in others.iter().filter(|other| self.label.rejects(other)) {
             label.rewind(other);
