@@ -58,12 +58,10 @@ pub struct Label {
     /// earlier incarnations.
     #[prost(uint64, tag = "8")]
     pub incarnation: u64,
-    /// The member that rejected this file while it was new, before any commit had completed, or 0. Version 0.1.0 ignores this
-    /// field, and drops it when it starts.
+    /// The member that rejected this file while it was new, before any commit had completed, or 0.
     #[prost(uint32, tag = "9")]
     pub rejected_by: u32,
-    /// Whether the file was created with `require_witnesses`, and has not served yet. Versions up to 0.1.1 ignore this field, and
-    /// drop it when they start.
+    /// Whether the file was created with `require_witnesses`, and has not served yet.
     #[prost(bool, tag = "10")]
     pub awaits_witnesses: bool,
 }
