@@ -328,7 +328,7 @@ fn a_replica_without_peers_says_how_to_get_some() {
     replica.wait().expect("it ends");
     assert_eq!(output.status.code(), Some(1));
     let (table, error) = (text(output.stdout), text(output.stderr));
-    assert!(table.contains("no peers"), "{table}");
+    assert!(table.contains("no status service"), "{table}");
     assert!(
         error.contains("start it with `storage serve --id ID"),
         "{error}"
