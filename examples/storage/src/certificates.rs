@@ -62,8 +62,8 @@ pub(crate) fn make(options: &Certificates) -> Result<(), CertificatesError> {
     })?;
     let ca = load_or_create_ca(&directory)?;
 
-    let hosts: Vec<String> = options.hosts.iter().cloned().flatten().collect();
-    for id in options.ids.iter().cloned().flatten() {
+    let hosts: Vec<String> = options.hosts.iter().flatten().cloned().collect();
+    for id in options.ids.iter().flatten() {
         let uri = format!("gorums://node/{id}");
         let path = directory.member(id.get());
         issue(&ca, &path, &format!("node {id}"), Some(uri), &hosts)?;
