@@ -11,8 +11,8 @@ const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     read: "read greeting\n",
 };
 
-/// Returns a directory of stored files. Commit 1741eba wrote those of format 1, and ab29a1e those
-/// of format 2.
+/// Returns a directory of stored files. Commit 1741eba wrote `format-1`, and ab29a1e `format-2`.
+/// The others have the name of their release.
 fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/data")
@@ -27,6 +27,11 @@ fn files_of_format_1_are_opened() -> Result<(), Box<dyn Error>> {
 #[test]
 fn files_of_format_2_are_opened() -> Result<(), Box<dyn Error>> {
     CHECKS.opens_format_2(&data("format-2"))
+}
+
+#[test]
+fn files_of_0_1_2_are_opened() -> Result<(), Box<dyn Error>> {
+    CHECKS.opens_format_2(&data("0.1.2"))
 }
 
 #[test]
