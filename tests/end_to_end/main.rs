@@ -18,8 +18,11 @@ mod policies;
 mod proxies;
 mod server;
 mod shutdown;
+#[path = "../process/subscriber.rs"]
+mod subscriber;
 mod system;
 mod test_kit;
 mod tls;
 mod values;
+mod warnings;
 mod wire;

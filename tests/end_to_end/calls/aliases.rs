@@ -21,6 +21,8 @@ use tonic::transport::{Server, ServerTlsConfig};
 
 use tests::reported;
 
+use crate::warnings::Warnings;
+
 /// Sets up three nodes. The name of node 2 resolves to the replica in the returned cell, at first
 /// replica 1.
 fn with_stale_name(cluster: &Cluster) -> (ManagerBuilder, Arc<AtomicU8>) {
@@ -86,6 +88,7 @@ async fn error_of_one_server_counts_once() {
 async fn both_nodes_are_reported_and_recover_with_dns() {
     on_both(async |transport| {
         for order in [[1, 2], [2, 1]] {
+            let warnings = Warnings::record();
             let mut cluster = Cluster::start_on(transport, 3);
             let (builder, record) = with_stale_name(&cluster);
             let service = connect(builder, Count(2)).await;
@@ -101,6 +104,7 @@ async fn both_nodes_are_reported_and_recover_with_dns() {
             assert_eq!(nodes, order.map(Network::id).into());
             tokio::time::sleep(Duration::from_secs(10)).await;
             service.quorum(request(2)).await.expect("two servers");
+            assert_eq!(warnings.count("nodes_share_server"), 2);
 
             record.store(2, Ordering::Relaxed);
             tokio::time::sleep(Duration::from_secs(3)).await;

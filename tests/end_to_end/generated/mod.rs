@@ -8,6 +8,7 @@ mod deprecated;
 mod editions;
 mod first_quorum_function;
 mod keywords;
+mod linked;
 mod messages;
 mod mock;
 mod names;

@@ -20,6 +20,8 @@ use tests::{on_both, settle, soon};
 use tokio::time::Instant;
 use tonic::Code;
 
+use crate::warnings::Warnings;
+
 /// A fake resolver that counts lookups.
 #[derive(Clone, Default)]
 struct Names(Arc<Mutex<HashMap<String, Name>>>);
@@ -341,6 +343,7 @@ async fn members_replace_stale_unix_sockets() {
 #[tokio::test(start_paused = true)]
 async fn connect_lazy_tolerates_an_unresolved_name() {
     on_both(async |transport| {
+        let warnings = Warnings::record();
         let cluster = Cluster::answering(transport, 2);
         let names = Names::default();
         names.set("replica-1:4000", &[1]);
@@ -351,6 +354,7 @@ async fn connect_lazy_tolerates_an_unresolved_name() {
             manager.address("replica-1:4000").address("replica-2:4000")
         };
         let manager = builder().connect_lazy().await.expect("one is known");
+        assert_eq!(warnings.count("node_name_unresolved"), 1);
         let register = RegisterConfiguration::new(manager.configuration()).with_spec(Count(1));
         register.read(ReadRequest {}).await.expect("one is enough");
         names.set("replica-2:4000", &[2]);

@@ -20,6 +20,8 @@ use tests::{SECOND, on_both, settle};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
+use crate::warnings::Warnings;
+
 const GRACE: Duration = Duration::from_secs(10);
 
 /// How long a handler works before its nested call.
@@ -434,6 +436,7 @@ async fn reverse_handler_outlives_the_server_but_not_its_own_manager() {
 #[tokio::test(start_paused = true)]
 async fn orphaned_handlers_beyond_the_limit_are_cancelled() {
     const LIMIT: usize = 16_384;
+    let warnings = Warnings::record();
     let network = Network::new(Transport::NodeStream);
     let relay = Relay::to(&network).await;
     let host = Host::start(Server::new(relay.service()));
@@ -451,6 +454,7 @@ async fn orphaned_handlers_beyond_the_limit_are_cancelled() {
         send_and_leave(1000, for_an_hour()).await;
     }
     assert_eq!(relay.outcomes(), [0, 17_000 - LIMIT, 0]);
+    assert_eq!(warnings.count("orphan_limit_reached"), 1);
     // Handlers that end free their places.
     sleep(3600 * SECOND).await;
     send_and_leave(1000, for_an_hour()).await;

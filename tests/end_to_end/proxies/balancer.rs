@@ -11,6 +11,7 @@ use tonic::Code;
 
 use crate::proxies::connect;
 use crate::proxies::mock::Proxy;
+use crate::warnings::Warnings;
 
 fn servers(cluster: &Cluster, count: u8) -> impl Iterator<Item = Server> {
     (1..=count).map(|number| Server::new(cluster.router(number)))
@@ -28,6 +29,7 @@ fn reports(errors: &mut NodeErrors) -> usize {
 #[tokio::test(start_paused = true)]
 async fn server_that_comes_back_is_reported_once_a_minute() {
     on_both(async |transport| {
+        let warnings = Warnings::record();
         let cluster = Cluster::start(0);
         let proxy = Proxy {
             turns: &[0, 1],
@@ -42,6 +44,7 @@ async fn server_that_comes_back_is_reported_once_a_minute() {
             proxy.back.reset();
             sleep(pause * SECOND).await;
         }
+        assert_eq!(warnings.count("node_has_several_servers"), 2);
     })
     .await;
 }

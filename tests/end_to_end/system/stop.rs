@@ -11,6 +11,8 @@ use tests::{SECOND, on_both};
 use tokio::sync::Notify;
 use tonic::{Code, Status};
 
+use crate::warnings::Warnings;
+
 #[tokio::test(start_paused = true)]
 async fn calls_and_waits_of_a_system_that_has_stopped_fail() {
     on_both(async |transport| {
@@ -123,6 +125,32 @@ async fn a_handler_that_is_running_still_calls_its_peers_while_the_system_stops(
     stopped.expect("it stops");
     let reply = call.await.expect("no panic").expect("the handler ended");
     assert_eq!(reply.value, "done");
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_warns_only_if_it_cuts_off_a_request() {
+    let warnings = Warnings::record();
+    let begun = Arc::new(Notify::new());
+    let signal = Arc::clone(&begun);
+    let systems = testing::systems(3, move |system| {
+        RegisterReplicaServer::new(Slow {
+            begun: Arc::clone(&signal),
+            go: Arc::default(),
+            others: Member::of(system),
+        })
+    });
+    let systems = systems.await.expect("they start");
+    systems.connected().await;
+    let [one, two, three] = [1, 2, 3].map(NodeId::new);
+
+    systems.stop(three).await.expect("it stops");
+    assert_eq!(warnings.count("shutdown_incomplete"), 0);
+
+    let node = register(&systems.system(one)).node(two).expect("a member");
+    let _call = node.read_no_qc(ReadRequest {}).start();
+    begun.notified().await;
+    systems.stop(one).await.expect("it stops");
+    assert_eq!(warnings.count("shutdown_incomplete"), 1);
 }
 
 #[test]
