@@ -41,7 +41,8 @@ fn file_that_has_served_keeps_its_data_and_needs_no_witness() {
         let pairs = run.store(2).disk().load().unwrap();
         assert_eq!(pairs, [(b"key".to_vec(), b"value".to_vec())]);
 
-        timeout(MINUTE, run.serve(2)).await.unwrap().unwrap();
+        timeout(MINUTE, run.meet(2)).await.unwrap().unwrap();
+        run.serve(2).await.unwrap();
     });
 }
 
@@ -70,11 +71,9 @@ fn file_that_awaits_witnesses_serves_only_after_they_answer() {
     let dir = unpack("awaiting", 1);
 
     run([open_with_witnesses(&dir, 1)], async |run| {
-        timeout(MINUTE, run.serve(1)).await.unwrap_err();
+        timeout(MINUTE, run.meet(1)).await.unwrap_err();
     });
 
     let stores = [1, 2, 3].map(|id| open_with_witnesses(&dir, id));
-    run(stores, async |run| {
-        timeout(MINUTE, run.serve(1)).await.unwrap().unwrap();
-    });
+    run(stores, async |run| run.serve(1).await.unwrap());
 }
