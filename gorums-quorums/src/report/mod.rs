@@ -1,6 +1,5 @@
 //! The report on a system and its strategy.
 
-mod aligned;
 mod node;
 mod quorums;
 mod svg;

@@ -1,15 +1,18 @@
 //! Text rendering of the report.
 
+use comfy_table::CellAlignment::{self, Left, Right};
+use comfy_table::{Table, presets};
 use gorums_quorums::Rounded;
 
 use super::Report;
-use super::aligned::Align::{self, Left, Right};
-use super::aligned::{Rows, aligned};
 use super::quorums::QuorumsReport;
 use super::used::ChoiceReport;
 
+/// Rows of cells.
+type Rows = Vec<Vec<String>>;
+
 /// The column alignment of the strategy tables.
-const CHOICE_COLUMNS: &[Align] = &[Right, Right, Left];
+const CHOICE_COLUMNS: &[CellAlignment] = &[Right, Right, Left];
 
 /// Renders the report as text.
 pub(super) fn render(report: &Report) -> String {
@@ -50,6 +53,18 @@ pub(super) fn render(report: &Report) -> String {
     }
 
     parts.join("\n")
+}
+
+/// Formats the rows as a table. Columns beyond `alignments` are right-aligned.
+fn aligned(rows: &Rows, alignments: &[CellAlignment]) -> String {
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING).add_rows(rows);
+
+    for (index, column) in table.column_iter_mut().enumerate() {
+        column.set_padding((0, 2));
+        column.set_cell_alignment(alignments.get(index).copied().unwrap_or(Right));
+    }
+    table.trim_fmt() + "\n"
 }
 
 fn quorums(report: &Report) -> Rows {
