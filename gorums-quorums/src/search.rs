@@ -8,7 +8,7 @@ use gorums_quorum::{Quorums, ReadWrite};
 
 use crate::optimize::Ties;
 use crate::trees::{Tree, Trees};
-use crate::{Error, Kind, Metric, Node, Question, Strategy, System};
+use crate::{Error, Kind, Node, Question, Strategy, System};
 
 /// The fraction by which one value must beat another. A smaller difference counts as a tie.
 const MIN_IMPROVEMENT_FRACTION: f64 = 1e-9;
@@ -21,7 +21,7 @@ const MIN_IMPROVEMENT_FRACTION: f64 = 1e-9;
 /// interchangeable.
 ///
 /// The other metrics break ties between systems, load first. If all metrics tie, the earlier system
-/// wins. The earlier system also wins a tie if the search minimizes load under a latency bound.
+/// wins.
 #[derive(Clone, Debug)]
 pub struct Search {
     /// The optimization problem to solve for each system.
@@ -270,11 +270,6 @@ impl<N: Ord + Clone + Display, P: FnMut(Progress)> Run<'_, N, P> {
 
 /// Returns whether `challenger` is better in the first tie-breaking metric that differs.
 fn wins_tie<N>(question: &Question, challenger: &Strategy<N>, best: &Strategy<N>) -> bool {
-    // Released programs rely on the system that this kind of search returns.
-    if question.optimize == Metric::Load && question.bounds.most(Metric::Latency).is_some() {
-        return false;
-    }
-
     for metric in question.tie_breakers() {
         let new = challenger.metric(metric, &question.reads);
         let old = best.metric(metric, &question.reads);

@@ -288,6 +288,31 @@ fn search_reports_progress() -> Outcome {
 }
 
 #[test]
+fn search_with_a_loose_latency_bound_breaks_ties_by_latency() -> Outcome {
+    let reads = ReadFractions::always(0.9)?;
+    let mut question = Question::new(reads.clone());
+    question.bounds = question.bounds.with(Metric::Latency, 10.0)?;
+    let resilient = Search {
+        resilience: 1,
+        ..search(question)
+    };
+    let nodes = [
+        ("a", Node::with_capacity(2_000.0)?.with_latency(0.001)?),
+        ("b", Node::with_capacity(2_000.0)?.with_latency(0.002)?),
+        ("c", Node::with_capacity(1_000.0)?.with_latency(0.003)?),
+        ("d", Node::with_capacity(1_000.0)?.with_latency(0.004)?),
+    ];
+
+    let strategy = resilient.run(nodes, |_| ())?.strategy;
+
+    let capacity = strategy.capacity(&reads);
+    let latency = strategy.latency(&reads);
+    assert!((capacity - 3_000.0).abs() < 1e-3, "{capacity}");
+    assert!((latency - 0.0027).abs() < 5e-5, "{latency}");
+    Ok(())
+}
+
+#[test]
 fn failed_search_reports_the_cause() -> Outcome {
     let mut question = Question::new(ReadFractions::always(0.5)?);
     question.bounds = question.bounds.with(Metric::Latency, 0.5)?;
