@@ -5,8 +5,10 @@ use std::fmt;
 use crate::Quorums;
 use crate::rule::Rule;
 
-/// Formats the system as an expression that [`FromStr`](std::str::FromStr) can parse, such as
-/// `a & b | choose(2, [c, d, e])`.
+/// Formats the system as an expression, such as `a & b | choose(2, [c, d, e])`.
+///
+/// [`FromStr`](std::str::FromStr) can parse the expression if each node prints as a valid name. Names
+/// are not quoted or escaped.
 impl<N: fmt::Display> fmt::Display for Quorums<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         DisplayRule {

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use unicode_properties::{GeneralCategory, GeneralCategoryGroup, UnicodeGeneralCategory};
+
 use crate::{Quorums, Share};
 
 /// An error from parsing a quorum expression.
@@ -13,7 +15,8 @@ pub struct ParseError {
 }
 
 impl ParseError {
-    /// Returns the column of the error, counted in characters from 1.
+    /// Returns the column of the error, counted in characters from 1. A leading byte-order mark
+    /// does not count.
     pub fn column(&self) -> usize {
         self.column
     }
@@ -51,7 +54,11 @@ impl std::error::Error for ParseError {}
 /// | `weights(4, [a: 3, b: 2, c: 1])` | nodes with a combined weight of at least 4 |
 /// | `weights(2/3, [a: 3, b: 2, c: 1])` | nodes with more than 2/3 of the total weight |
 ///
-/// A node name is any text without whitespace or the characters `()[],:&|*+/`.
+/// A node name consists of letters, marks and digits of any script, and `_`, `-` and `.`. Names are
+/// not normalized, so a precomposed `é` differs from `e` with a combining accent.
+///
+/// Whitespace between tokens and a leading byte-order mark are ignored. Any other character is an
+/// error. This includes the invisible letters and marks, such as variation selectors.
 ///
 /// ```
 /// use gorums_quorum::Quorums;
@@ -70,6 +77,9 @@ where
     type Err = ParseError;
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        check_characters(text)?;
+
         let mut parser = Parser::new(text);
         let quorums = parser.disjunction(0)?;
         match parser.next() {
@@ -84,6 +94,52 @@ const MAX_DEPTH: usize = 64;
 
 /// The characters other than whitespace that end a name.
 const DELIMITERS: &str = "()[],:&|*+/";
+
+/// Rejects the first character that is not whitespace, a delimiter or part of a name.
+fn check_characters(text: &str) -> Result<(), ParseError> {
+    let mut columns = text.chars().zip(1..);
+    let unknown = columns.find(|&(char, _)| !ends_name(char) && !is_name_character(char));
+    let Some((char, column)) = unknown else {
+        return Ok(());
+    };
+
+    let code_point = u32::from(char);
+    let message = format!(
+        "unexpected character {char:?} (U+{code_point:04X}); a name consists of letters, marks, \
+         digits, `_`, `-` and `.`"
+    );
+    Err(ParseError { column, message })
+}
+
+fn ends_name(char: char) -> bool {
+    char.is_whitespace() || DELIMITERS.contains(char)
+}
+
+/// Returns whether a name may contain `char`. Unicode's identifier classes would admit `·`, which
+/// reads as a product.
+fn is_name_character(char: char) -> bool {
+    match char.general_category_group() {
+        GeneralCategoryGroup::Letter | GeneralCategoryGroup::Mark => !is_invisible(char),
+        GeneralCategoryGroup::Number => char.general_category() != GeneralCategory::OtherNumber,
+        _ => matches!(char, '_' | '-' | '.'),
+    }
+}
+
+/// Returns whether a letter or mark is a `Default_Ignorable_Code_Point`. Such a character would
+/// make two different names look the same.
+fn is_invisible(char: char) -> bool {
+    matches!(
+        char,
+        '\u{34f}'
+            | '\u{115f}'..='\u{1160}'
+            | '\u{17b4}'..='\u{17b5}'
+            | '\u{180b}'..='\u{180f}'
+            | '\u{3164}'
+            | '\u{fe00}'..='\u{fe0f}'
+            | '\u{ffa0}'
+            | '\u{e0100}'..='\u{e01ef}'
+    )
+}
 
 /// A token. The empty token marks the end of the input.
 #[derive(Clone, Copy)]
@@ -129,10 +185,7 @@ impl<'a> Parser<'a> {
         let whitespace_len = self.rest.len() - self.rest.trim_start().len();
         self.skip(whitespace_len);
 
-        let name_end = self
-            .rest
-            .find(|char: char| char.is_whitespace() || DELIMITERS.contains(char));
-        let length = match name_end {
+        let length = match self.rest.find(ends_name) {
             // A delimiter is a token by itself.
             Some(0) => self.rest.chars().next().map_or(0, char::len_utf8),
             Some(end) => end,
@@ -349,6 +402,57 @@ mod tests {
         ] {
             assert_eq!(error(text), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn unknown_characters_are_rejected_at_their_column() {
+        let rule = "a name consists of letters, marks, digits, `_`, `-` and `.`";
+        for (text, column, character) in [
+            ("majority([a;b;c])", 12, "';' (U+003B)"),
+            ("a & b | a;", 10, "';' (U+003B)"),
+            ("a×b", 2, "'×' (U+00D7)"),
+            ("a·b", 2, "'·' (U+00B7)"),
+            ("a²", 2, "'²' (U+00B2)"),
+            ("\"a | b\"", 1, "'\"' (U+0022)"),
+            ("“a | b”", 1, "'“' (U+201C)"),
+            ("any([東，西])", 7, "'，' (U+FF0C)"),
+            ("weights(1, [a=2: 1])", 14, "'=' (U+003D)"),
+            ("a\u{200b} | a", 2, r"'\u{200b}' (U+200B)"),
+            ("a | \u{feff}a", 5, r"'\u{feff}' (U+FEFF)"),
+            ("a\u{fe0f} | a", 2, r"'\u{fe0f}' (U+FE0F)"),
+            ("a\u{1b}", 2, r"'\u{1b}' (U+001B)"),
+        ] {
+            let expected = format!("column {column}: unexpected character {character}; {rule}");
+            assert_eq!(error(text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn blank_letters_are_rejected() {
+        for letter in ['\u{115f}', '\u{1160}', '\u{3164}', '\u{ffa0}'] {
+            let message = error(&format!("a{letter}b"));
+            assert!(message.starts_with("column 2: unexpected"), "{message}");
+        }
+    }
+
+    #[test]
+    fn names_of_any_script_are_parsed_and_displayed() {
+        for name in ["eu-west_1.a", "e\u{301}", "東京", "दिल्ली", "٣", "Ⅳ", "〇"]
+        {
+            assert_eq!(error(name), format!("is {name}"));
+        }
+    }
+
+    #[test]
+    fn whitespace_of_any_script_separates_tokens() {
+        assert_eq!(error("a\u{a0}&\u{3000}b\r\n"), "is a & b");
+    }
+
+    #[test]
+    fn a_leading_byte_order_mark_is_ignored() {
+        assert_eq!(error("\u{feff}a | a"), "is a");
+        assert_eq!(error("\u{feff}a b"), error("a b"));
+        assert_eq!(error("\u{feff}a;"), error("a;"));
     }
 
     #[test]

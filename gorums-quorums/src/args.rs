@@ -44,6 +44,9 @@ Expressions:
   weights(4, [a: 3, b: 2, c: 1]) nodes with a combined weight of at least 4
   weights(2/3, [a: 3, b: 2])     nodes with more than 2/3 of the total weight
 
+A node name consists of letters, marks and digits of any script, and the
+characters `_`, `-` and `.`.
+
 Examples:
   gorums-quorums analyze 'a*b*c + d*e*f' --reads 0.75
   gorums-quorums analyze 'majority([a, b, c])' --node a:1000 --node b,c:500 --node a,b@0.01
@@ -73,6 +76,9 @@ The search covers all systems in which each node appears once, such as
 choose(2, [a, b & c, d]), starting with the least nested. Write quorums are the
 dual of the read quorums. Six distinct nodes give 13684 systems, and seven give
 many more. Nodes with equal capacity and latency reduce that number.
+
+A node name consists of letters, marks and digits of any script, and the
+characters `_`, `-` and `.`.
 
 Examples:
   gorums-quorums search a b c d e --reads 0.9 --resilience 1

@@ -2,6 +2,8 @@
 
 use std::str::FromStr;
 
+use crate::expression::{is_name_character, snippet_with_caret, without_byte_order_mark};
+
 /// A node's capacity in reads and writes per second.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Capacities {
@@ -31,40 +33,55 @@ pub(crate) struct NodeSpec {
     pub(crate) latency: Option<f64>,
 }
 
-/// Characters that have a meaning in expressions and cannot be part of a name.
-const DELIMITERS: &str = "()[],:&|*+/";
-
 /// Parses `a`, `a:1000`, `a:10000/1000`, `a@0.003`, or a combination: `a,b:10000/1000@0.003`.
 impl FromStr for NodeSpec {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (rest, latency) = match text.rsplit_once('@') {
-            Some((rest, latency)) => (rest, Some(number(latency)?)),
-            None => (text, None),
-        };
-        let (names, capacities) = match rest.split_once(':') {
-            Some((names, capacities)) => (names, Some(capacities.parse()?)),
-            None => (rest, None),
-        };
+        let spec = without_byte_order_mark(text);
+        let (rest, latency) = split_suffix(spec, '@');
+        let (names, capacities) = split_suffix(rest, ':');
 
-        let names: Vec<String> = names.split(',').map(str::to_string).collect();
-        if let Some(name) = names.iter().find(|name| !is_valid_name(name)) {
-            return Err(format!(
-                "`{name}` is not a valid node name; write NAME,NAME:CAPACITY@LATENCY"
-            ));
+        let mut column = 1;
+        for name in names.split(',') {
+            if let Some((offset, message)) = name_error(name) {
+                let snippet = snippet_with_caret(text, column + offset);
+                return Err(format!("{message}\n{snippet}"));
+            }
+            column += name.chars().count() + 1;
         }
 
         Ok(Self {
-            names,
-            capacities,
-            latency,
+            names: names.split(',').map(str::to_string).collect(),
+            capacities: capacities.map(str::parse).transpose()?,
+            latency: latency.map(number).transpose()?,
         })
     }
 }
 
-fn is_valid_name(name: &str) -> bool {
-    !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || DELIMITERS.contains(c))
+/// Splits `text` at the first `separator`, if there is one.
+fn split_suffix(text: &str, separator: char) -> (&str, Option<&str>) {
+    match text.split_once(separator) {
+        Some((rest, suffix)) => (rest, Some(suffix)),
+        None => (text, None),
+    }
+}
+
+/// Returns the first error in a name, with its offset in characters.
+fn name_error(name: &str) -> Option<(usize, String)> {
+    if name.is_empty() {
+        let message = "expected a node name; write NAME,NAME:CAPACITY@LATENCY";
+        return Some((0, message.into()));
+    }
+
+    let mut characters = name.chars().enumerate();
+    let (offset, char) = characters.find(|&(_, char)| !is_name_character(char))?;
+    let code_point = u32::from(char);
+    let message = format!(
+        "unexpected character {char:?} (U+{code_point:04X}); a name consists of letters, marks, \
+         digits, `_`, `-` and `.`; write NAME,NAME:CAPACITY@LATENCY"
+    );
+    Some((offset, message))
 }
 
 fn number(text: &str) -> Result<f64, String> {

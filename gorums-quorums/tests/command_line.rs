@@ -175,6 +175,58 @@ error: invalid expression for reads: expected a node, a function or `(`, found `
 }
 
 #[test]
+fn an_unknown_character_in_an_expression_is_pointed_to() -> Outcome {
+    let expected = "\
+error: invalid expression for reads: unexpected character ';' (U+003B); a name consists of letters, \
+marks, digits, `_`, `-` and `.`
+  majority([a;b;c])
+             ^
+";
+    let failure = run_err(&["analyze", "majority([a;b;c])"])?;
+    assert_eq!(failure, (Some(2), expected.into()));
+    Ok(())
+}
+
+#[test]
+fn an_invalid_name_in_a_node_list_is_pointed_to() -> Outcome {
+    for (list, message, snippet) in [
+        ("a;b;c", "';' (U+003B)", "  a;b;c\n   ^"),
+        ("a,b×c:5@1", "'×' (U+00D7)", "  a,b×c:5@1\n     ^"),
+        ("東,西，北", "'，' (U+FF0C)", "  東,西，北\n       ^"),
+        ("“a:5”", "'“' (U+201C)", "  “a:5”\n  ^"),
+        ("a\u{a0}b", r"'\u{a0}' (U+00A0)", "  a b\n   ^"),
+        ("a*b", "'*' (U+002A)", "  a*b\n   ^"),
+        ("\u{feff}a,\u{feff}b", "(U+FEFF)", "  a,\u{fffd}b\n    ^"),
+        ("a,b,", "expected a node name", "  a,b,\n      ^"),
+    ] {
+        for command in [&["search"][..], &["analyze", "a", "--node"]] {
+            let (code, error) = run_err(&[command, &[list]].concat())?;
+            assert_eq!(code, Some(2), "{error}");
+            assert!(error.contains(message), "{error}");
+            assert!(error.contains(&format!("\n{snippet}\n")), "{error}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn a_leading_byte_order_mark_does_not_change_the_report() -> Outcome {
+    for (command, text) in [("analyze", "a*b + a*c"), ("search", "a,b:5")] {
+        let marked = format!("\u{feff}{text}");
+        assert_eq!(run_ok(&[command, &marked])?, run_ok(&[command, text])?);
+    }
+    Ok(())
+}
+
+#[test]
+fn wide_names_keep_the_columns_aligned() -> Outcome {
+    let text = run_ok(&["search", "東京都,a"])?;
+    assert!(text.contains("\nnode    reads/s  "), "{text}");
+    assert!(text.contains("\n東京都        1  "), "{text}");
+    Ok(())
+}
+
+#[test]
 fn disjoint_read_and_write_quorums_are_rejected() -> Outcome {
     let (code, error) = run_err(&["analyze", "a+b", "--writes", "b+c"])?;
     assert_eq!(code, Some(2));
