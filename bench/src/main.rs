@@ -1,5 +1,6 @@
 //! Benchmarks gorums-rs against a hand-written tonic client, bare tonic streams, tarpc and raw TCP.
 
+mod aligned;
 mod args;
 mod bare;
 mod client;

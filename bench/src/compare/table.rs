@@ -1,8 +1,12 @@
 //! Formats a comparison as text tables.
 
 use std::fmt::Write;
+use std::iter::once;
+
+use comfy_table::Table;
 
 use super::results::{Cell, Comparison, OptionCell, Ratios, SLOW, SlowCell, WAITING};
+use crate::aligned::aligned;
 use crate::args::System;
 use crate::report::{mebibytes, some, whole};
 use crate::stats::{Figure, Spread, Summary, Waiting};
@@ -50,9 +54,9 @@ pub(crate) fn of_all(comparison: &Comparison) -> String {
 
 fn add_cell(text: &mut String, cell: &Cell) {
     let _ = writeln!(text, "\n{}", title(cell));
-    let _ = writeln!(
-        text,
-        "{:<14} {:>9} {:>17} {:>9} {:>17} {:>9} {:>8} {:>8} {:>7} {:>8} {:>7}",
+
+    let mut table = Table::new();
+    table.add_row([
         "system",
         "calls/s",
         "min - max",
@@ -63,28 +67,28 @@ fn add_cell(text: &mut String, cell: &Cell) {
         "srv us",
         "allocs",
         "peak MiB",
-        "errors"
-    );
+        "errors",
+    ]);
     for (system, summary) in &cell.systems {
         let Summary {
             median, min, max, ..
         } = summary;
-        let _ = writeln!(
-            text,
-            "{:<14} {:>9.0} {:>17} {:>9.1} {:>17} {:>9.1} {:>8} {:>8} {:>7} {:>8} {:>7}",
-            system.name(),
-            median.per_second,
+        table.add_row([
+            system.name().to_string(),
+            format!("{:.0}", median.per_second),
             format!("{:.0} - {:.0}", min.per_second, max.per_second),
-            median.p50,
+            format!("{:.1}", median.p50),
             format!("{:.0} - {:.0}", min.p50, max.p50),
-            median.p99,
+            format!("{:.1}", median.p99),
             some(median.client_cpu),
             some(median.server_cpu),
             some(median.allocations),
             mebibytes(median.peak_memory),
-            median.errors,
-        );
+            median.errors.to_string(),
+        ]);
     }
+    text.push_str(&aligned(table, 1));
+
     add_ratios(text, &cell.ratios);
     let errors = cell.systems.iter().filter_map(|(system, summary)| {
         let error = summary.median.error.as_ref()?;
@@ -99,25 +103,20 @@ fn add_ratios(text: &mut String, ratios: &[Ratios]) {
     if ratios.is_empty() {
         return;
     }
-    let _ = write!(text, "{:<28}", "ratio (min - max)");
-    for figure in Figure::SHOWN {
-        let _ = write!(text, " {:>22}", figure.name());
-    }
-    text.push('\n');
+
+    let mut table = Table::new();
+    table.add_row(once("ratio (min - max)").chain(Figure::SHOWN.map(Figure::name)));
     for ratios in ratios {
-        let names = format!("{} / {}", ratios.of.name(), ratios.to.name());
-        let _ = write!(text, "{names:<28}");
-        for ratio in [
-            ratios.per_second,
-            ratios.p50,
-            ratios.p99,
-            ratios.client_cpu,
-            ratios.server_cpu,
-        ] {
-            let _ = write!(text, " {:>22}", spread(ratio));
-        }
-        text.push('\n');
+        table.add_row([
+            format!("{} / {}", ratios.of.name(), ratios.to.name()),
+            spread(ratios.per_second),
+            spread(ratios.p50),
+            spread(ratios.p99),
+            spread(ratios.client_cpu),
+            spread(ratios.server_cpu),
+        ]);
     }
+    text.push_str(&aligned(table, 1));
 }
 
 fn add_options(text: &mut String, cell: &OptionCell) {
@@ -128,23 +127,27 @@ fn add_options(text: &mut String, cell: &OptionCell) {
         text,
         "\noptions of node streams, n = {n}, {payload} B, {load}"
     );
-    let _ = writeln!(
-        text,
-        "{:<28} {:>9} {:>22} {:>22} {:>22} {:>7}",
-        "options", "calls/s", "ratio (min - max)", "client CPU", "server CPU", "errors"
-    );
+
+    let mut table = Table::new();
+    table.add_row([
+        "options",
+        "calls/s",
+        "ratio (min - max)",
+        "client CPU",
+        "server CPU",
+        "errors",
+    ]);
     for row in &cell.rows {
-        let _ = writeln!(
-            text,
-            "{:<28} {:>9.0} {:>22} {:>22} {:>22} {:>7}",
-            row.name,
-            row.summary.median.per_second,
+        table.add_row([
+            row.name.to_string(),
+            format!("{:.0}", row.summary.median.per_second),
             spread(row.per_second),
             spread(row.client_cpu),
             spread(row.server_cpu),
-            row.summary.median.errors,
-        );
+            row.summary.median.errors.to_string(),
+        ]);
     }
+    text.push_str(&aligned(table, 1));
 }
 
 fn add_slow(text: &mut String, cell: &SlowCell) {
@@ -153,25 +156,31 @@ fn add_slow(text: &mut String, cell: &SlowCell) {
         "\none replica of 3 slow by {SLOW} ms, q = 2, {}",
         cell.load
     );
-    let _ = writeln!(
-        text,
-        "{:<14} {:>10} {:>10} {:>14} {:>14} {:>22} {:>7}",
-        "system", "p50 us", "with slow", "p99 us", "with slow", "p99 ratio", "errors"
-    );
+
+    let mut table = Table::new();
+    table.add_row([
+        "system",
+        "p50 us",
+        "with slow",
+        "p99 us",
+        "with slow",
+        "p99 ratio",
+        "errors",
+    ]);
     for (system, slow) in &cell.systems {
-        let (without, with) = (&slow.without.median, &slow.with.median);
-        let _ = writeln!(
-            text,
-            "{:<14} {:>10.1} {:>10.1} {:>14.1} {:>14.1} {:>22} {:>7}",
-            system.name(),
-            without.p50,
-            with.p50,
-            without.p99,
-            with.p99,
+        let without = &slow.without.median;
+        let with = &slow.with.median;
+        table.add_row([
+            system.name().to_string(),
+            format!("{:.1}", without.p50),
+            format!("{:.1}", with.p50),
+            format!("{:.1}", without.p99),
+            format!("{:.1}", with.p99),
             spread(slow.p99),
-            without.errors + with.errors,
-        );
+            (without.errors + with.errors).to_string(),
+        ]);
     }
+    text.push_str(&aligned(table, 1));
 }
 
 fn add_waiting(text: &mut String, waiting: &[(System, Waiting)]) {
@@ -179,21 +188,18 @@ fn add_waiting(text: &mut String, waiting: &[(System, Waiting)]) {
         text,
         "\n{WAITING} calls in flight to 3 nodes: the client's bytes per call and node"
     );
-    let _ = writeln!(
-        text,
-        "{:<14} {:>10} {:>10} {:>10}",
-        "system", "resident", "allocated", "peak MiB"
-    );
+
+    let mut table = Table::new();
+    table.add_row(["system", "resident", "allocated", "peak MiB"]);
     for (system, waiting) in waiting {
-        let _ = writeln!(
-            text,
-            "{:<14} {:>10.0} {:>10} {:>10}",
-            system.name(),
-            waiting.resident,
+        table.add_row([
+            system.name().to_string(),
+            format!("{:.0}", waiting.resident),
             whole(waiting.allocated),
             mebibytes(waiting.peak_memory),
-        );
+        ]);
     }
+    text.push_str(&aligned(table, 1));
 }
 
 /// Describes a setting.

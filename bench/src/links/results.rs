@@ -1,10 +1,12 @@
 //! The results of `links`, and their text form.
 
 use std::fmt;
+use std::iter::once;
 
 use serde::Serialize;
 
 use super::cluster::Network;
+use crate::aligned::aligned;
 use crate::args::links::{Scenario, System};
 
 #[derive(Serialize)]
@@ -38,27 +40,17 @@ impl fmt::Display for Table {
         if let Some(tuning) = &self.tuning {
             writeln!(f, "tuned: with {tuning}")?;
         }
-        let case_width = self
-            .rows
-            .iter()
-            .map(|row| row.case.len())
-            .max()
-            .unwrap_or(0);
-        let width = |system: &System| system.name().len() + 4;
-        write!(f, "{:case_width$}", "")?;
-        for system in &self.systems {
-            write!(f, "{:>1$}", system.name(), width(system))?;
-        }
+
+        let mut table = comfy_table::Table::new();
+        let names = self.systems.iter().map(|system| system.name());
+        table.add_row(once("").chain(names));
         for row in &self.rows {
-            write!(f, "\n{:case_width$}", row.case)?;
-            for (system, value) in self.systems.iter().zip(&row.values) {
-                let width = width(system);
-                match value {
-                    Some(value) => write!(f, "{value:width$.2}")?,
-                    None => write!(f, "{:>width$}", "failed")?,
-                }
-            }
+            let values = row.values.iter().map(|value| match value {
+                Some(value) => format!("{value:.2}"),
+                None => "failed".to_string(),
+            });
+            table.add_row(once(row.case.clone()).chain(values));
         }
-        writeln!(f)
+        f.write_str(&aligned(table, 1))
     }
 }

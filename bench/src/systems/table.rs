@@ -2,10 +2,14 @@
 
 use std::fmt::Write as _;
 
+use comfy_table::Table;
+
 use super::results::{Cell, Figures, Ratios, Results, Row};
 use super::rounds::Rounds;
+use crate::aligned::aligned;
 use crate::args::State;
 use crate::metrics::Requests;
+use crate::report::some;
 use crate::stats::{Figure, Spread};
 
 /// Formats the results for each system and its floor, with their ratios.
@@ -59,9 +63,9 @@ fn add_floors(text: &mut String, results: &Results) {
 
 fn add_cell(text: &mut String, cell: &Cell) {
     let _ = writeln!(text, "\n{}", cell.setting);
-    let _ = writeln!(
-        text,
-        "{:<24} {:<7} {:>10} {:>10} {:>10} {:>9} {:>9} {:>11} {:>7}",
+
+    let mut table = Table::new();
+    table.add_row([
         "system",
         "state",
         "commands/s",
@@ -70,16 +74,22 @@ fn add_cell(text: &mut String, cell: &Cell) {
         "messages",
         "client us",
         "replicas us",
-        "errors"
-    );
+        "errors",
+    ]);
     for row in &cell.rows {
         for variant in &row.variants {
-            add_figures(text, &row.system, variant.state.name(), &variant.figures);
+            add_figures(
+                &mut table,
+                &row.system,
+                variant.state.name(),
+                &variant.figures,
+            );
         }
-        add_figures(text, "", "floor", &row.floor);
+        add_figures(&mut table, "", "floor", &row.floor);
     }
-    add_ratios(text, &cell.rows);
-    add_comparisons(text, cell);
+    text.push_str(&aligned(table, 2));
+
+    add_ratios(text, cell);
     if cell.setting.sharding.is_some() {
         add_idle(text, &cell.rows);
     }
@@ -92,75 +102,70 @@ fn add_cell(text: &mut String, cell: &Cell) {
     }
 }
 
-fn add_figures(text: &mut String, system: &str, state: &str, figures: &Figures) {
+fn add_figures(table: &mut Table, system: &str, state: &str, figures: &Figures) {
     let median = &figures.summary.median;
     let messages = figures.messages.map(|messages| messages.median);
-    let _ = writeln!(
-        text,
-        "{system:<24} {state:<7} {:>10.0} {:>10.1} {:>10.1} {:>9} {:>9} {:>11} {:>7}",
-        median.per_second,
-        median.p50,
-        median.p99,
+    table.add_row([
+        system.to_string(),
+        state.to_string(),
+        format!("{:.0}", median.per_second),
+        format!("{:.1}", median.p50),
+        format!("{:.1}", median.p99),
         messages.map_or_else(|| "-".to_string(), |messages| format!("{messages:.2}")),
-        microseconds(median.client_cpu),
-        microseconds(median.server_cpu),
-        median.errors,
-    );
+        some(median.client_cpu),
+        some(median.server_cpu),
+        median.errors.to_string(),
+    ]);
 }
 
-fn add_ratios(text: &mut String, rows: &[Row]) {
-    let _ = write!(text, "{:<24} {:<7}", "ratio to the floor", "state");
-    for figure in Figure::SHOWN {
-        let _ = write!(text, " {:>20}", column(figure));
-    }
-    text.push('\n');
-    for row in rows {
+/// Appends the ratios to the floor and to each baseline, under common headings.
+fn add_ratios(text: &mut String, cell: &Cell) {
+    let mut table = Table::new();
+    let labels = ["ratio to the floor", "state"];
+    table.add_row(labels.into_iter().chain(Figure::SHOWN.map(column)));
+    for row in &cell.rows {
         for variant in &row.variants {
-            add_ratio_line(text, &row.system, variant.state, &variant.ratios);
+            add_ratio_row(&mut table, &row.system, variant.state, &variant.ratios);
         }
     }
-}
 
-fn add_comparisons(text: &mut String, cell: &Cell) {
     for comparisons in cell.comparisons.chunk_by(|a, b| a.baseline == b.baseline) {
-        let _ = writeln!(text, "ratio to {}", comparisons[0].baseline);
+        table.add_row([format!("ratio to {}", comparisons[0].baseline)]);
         for comparison in comparisons {
-            add_ratio_line(
-                text,
+            add_ratio_row(
+                &mut table,
                 &comparison.system,
                 comparison.state,
                 &comparison.ratios,
             );
         }
     }
+    text.push_str(&aligned(table, 2));
 }
 
-fn add_ratio_line(text: &mut String, system: &str, state: State, ratios: &Ratios) {
-    let _ = write!(text, "{system:<24} {:<7}", state.name());
-    for (_, ratio) in ratios {
-        let _ = write!(text, " {:>20}", spread(*ratio));
-    }
-    text.push('\n');
+fn add_ratio_row(table: &mut Table, system: &str, state: State, ratios: &Ratios) {
+    let labels = [system.to_string(), state.name().to_string()];
+    let spreads = ratios.iter().map(|(_, ratio)| spread(*ratio));
+    table.add_row(labels.into_iter().chain(spreads));
 }
 
 fn add_idle(text: &mut String, rows: &[Row]) {
-    let mut add_line = |system: &str, cpu: &str, memory: &str| {
-        let _ = writeln!(text, "{system:<24} {cpu:>28} {memory:>28}");
-    };
     let kibibytes = |bytes: Spread| Spread {
         median: bytes.median / 1024.0,
         min: bytes.min / 1024.0,
         max: bytes.max / 1024.0,
     };
 
-    add_line("idle cluster", "CPU ms/s", "KiB per member");
+    let mut table = Table::new();
+    table.add_row(["idle cluster", "CPU ms/s", "KiB per member"]);
     for row in rows {
         let variants = row.variants.iter();
         for idle in variants.filter_map(|variant| variant.figures.idle.as_ref()) {
             let memory = spread(idle.bytes_per_member.map(kibibytes));
-            add_line(&row.system, &spread(idle.cpu_ms_per_second), &memory);
+            table.add_row([row.system.clone(), spread(idle.cpu_ms_per_second), memory]);
         }
     }
+    text.push_str(&aligned(table, 1));
 }
 
 /// Returns the column heading of a statistic.
@@ -170,10 +175,6 @@ fn column(figure: Figure) -> &'static str {
         Figure::ServerCpu => "replica CPU",
         other => other.name(),
     }
-}
-
-fn microseconds(time: Option<f64>) -> String {
-    time.map_or_else(|| "-".to_string(), |time| format!("{time:.1}"))
 }
 
 /// Formats a median with its range over the rounds.

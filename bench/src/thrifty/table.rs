@@ -2,8 +2,11 @@
 
 use std::fmt::Write as _;
 
+use comfy_table::Table;
+
 use super::figures::Figures;
 use super::kind::Kind;
+use crate::aligned::aligned;
 use crate::args;
 
 /// Formats the results for each kind of call, with their ratios.
@@ -28,29 +31,35 @@ pub(super) fn of(args: &args::Thrifty, figures: &[Figures; Kind::ALL.len()]) -> 
         "hedged at the percentile {}; each call allows {} hedges, and {} may come at once\n",
         args.hedge_at, args.hedge_budget, args.hedge_burst,
     );
-    let _ = writeln!(
-        text,
-        "{:<20} {:>13} {:>10} {:>10} {:>10} {:>10} {:>10}",
-        "calls to", "messages/call", "calls", "calls/s", "p50 (us)", "p99 (us)", "p99.9 (us)"
-    );
+
+    let mut table = Table::new();
+    table.add_row([
+        "calls to",
+        "messages/call",
+        "calls",
+        "calls/s",
+        "p50 (us)",
+        "p99 (us)",
+        "p99.9 (us)",
+    ]);
     for (kind, figures) in Kind::ALL.iter().zip(figures) {
-        let _ = writeln!(
-            text,
-            "{:<20} {:>13.3} {:>10} {:>10.0} {:>10.1} {:>10.1} {:>10.1}",
-            kind.name(),
-            figures.messages(),
-            figures.calls(),
-            figures.per_second(),
-            figures.quantile(0.5),
-            figures.quantile(0.99),
-            figures.quantile(0.999),
-        );
+        table.add_row([
+            kind.name().to_string(),
+            format!("{:.3}", figures.messages()),
+            figures.calls().to_string(),
+            format!("{:.0}", figures.per_second()),
+            format!("{:.1}", figures.quantile(0.5)),
+            format!("{:.1}", figures.quantile(0.99)),
+            format!("{:.1}", figures.quantile(0.999)),
+        ]);
     }
+    text.push_str(&aligned(table, 1));
+
     let [all, thrifty, hedged, fastest] = figures;
     let p99 = |of: &Figures| of.quantile(0.99) / thrifty.quantile(0.99);
     let messages = |of: &Figures, to: &Figures| of.messages() / to.messages();
     let extra = |of: &Figures| format!("{:+.1} %", (messages(of, thrifty) - 1.0) * 100.0);
-    text.push('\n');
+    let mut ratios = Table::new();
     for (name, ratio) in [
         ("p99, hedged / thrifty", format!("{:.3}", p99(hedged))),
         (
@@ -64,7 +73,7 @@ pub(super) fn of(args: &args::Thrifty, figures: &[Figures; Kind::ALL.len()]) -> 
         ("messages, hedged over thrifty", extra(hedged)),
         ("messages, fastest and hedged over thrifty", extra(fastest)),
     ] {
-        let _ = writeln!(text, "{name:<45} {ratio:>10}");
+        ratios.add_row([name, ratio.as_str()]);
     }
-    text
+    text + "\n" + &aligned(ratios, 1)
 }
