@@ -180,10 +180,11 @@ impl Processes {
         let manager = async |_| client(&peers).await;
         let faults = unrest(&mut self.processes, Duration::from_secs(seconds));
         let seed = fastrand::u64(..);
-        let history = clients.run(seed, manager, faults, RECOVERY_TIMEOUT).await?;
+        let outcome = clients.run(seed, manager, faults, RECOVERY_TIMEOUT).await;
 
-        // A member may also crash after the faults have ended.
+        // A crash explains any other failure, and may also come after the faults have ended.
         self.check_exits()?;
+        let history = outcome?;
 
         let entries = history.entries();
         let returned = entries
