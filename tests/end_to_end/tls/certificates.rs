@@ -302,11 +302,38 @@ fn ca_behind_another_kind_of_comment_is_refused() {
     for file in [
         format!("{current}// {retired}"),
         format!("{current};{retired}"),
+        format!("{current}// retired: {retired}"),
+        format!("{current}old # retired {retired}"),
+        format!("{current}/* {retired} */"),
+        format!("{current}<!-- {retired} -->"),
         format!("{current}# {retired}").replace('\n', " "),
     ] {
         let built = Credentials::builder().authorities(&file).build();
         let error = built.expect_err(&file).to_string();
         assert!(error.contains("start the line with `#`"), "{error}");
+    }
+}
+
+#[test]
+fn comment_sign_does_not_reach_a_later_line_or_section() {
+    let ca = Authority::new().pem();
+
+    // Base64 can contain two slashes.
+    let other = "-----BEGIN OTHER----- AA// -----END OTHER-----";
+    for file in [format!("// Root CA\n{ca}"), format!("{other} {ca}")] {
+        let built = Credentials::builder().authorities(&file).build();
+        built.expect(&file);
+    }
+}
+
+#[test]
+fn comment_that_hides_all_sections_is_named_as_the_cause() {
+    let file = format!("# Root CA\n{}", Authority::new().pem());
+    for line_break in [r"\n", " "] {
+        let line = file.replace('\n', line_break);
+        let built = Credentials::builder().authorities(&line).build();
+        let error = built.expect_err(&line).to_string();
+        assert!(error.contains("starts with `#`"), "{error}");
     }
 }
 

@@ -16,6 +16,9 @@ const DASHES: &str = "-----";
 const UTF_16_LE_MARK: &[u8] = &[0xff, 0xfe];
 const UTF_16_BE_MARK: &[u8] = &[0xfe, 0xff];
 
+/// The signs that start a comment in the files from which users copy sections.
+const COMMENT_SIGNS: [&str; 5] = ["#", ";", "//", "/*", "<!--"];
+
 /// Longer than any standard label, and shorter than any encoded key.
 const MAX_LABEL_BYTES: usize = 40;
 
@@ -74,12 +77,19 @@ fn normalize(pem: &[u8]) -> Result<String, BoxError> {
     }
 
     let text = String::from_utf8_lossy(pem).replace('\u{feff}', "");
+    let had_sections = text.contains(BEGIN);
 
     // A comment ends at a real line break, even if it quotes a whole section with its escapes.
     let text = without_comments(&text);
     let text = text.replace(r"\r", "\r").replace(r"\n", "\n");
     let text = without_comments(&text);
 
+    if had_sections && !text.contains(BEGIN) {
+        return Err(
+            "each BEGIN is on a line that starts with `#`; remove the comment, or end it with a real line break"
+                .into(),
+        );
+    }
     if has_commented_section(&text) {
         return Err(
             "a BEGIN line seems to be commented out; start the line with `#`, or remove the section"
@@ -96,13 +106,14 @@ fn without_comments(text: &str) -> String {
         .collect()
 }
 
-/// Returns whether a BEGIN marker follows the comment sign of another syntax, or a `#` that has lost
-/// its line break. The user may have retired that section, so it must not be trusted.
+/// Returns whether a BEGIN marker follows a comment sign on the same line. The user may have retired
+/// that section, so it must not be trusted.
 fn has_commented_section(text: &str) -> bool {
-    text.match_indices(BEGIN).any(|(start, _)| {
-        let before = text[..start].trim_end_matches([' ', '\t']);
-        before.ends_with(['#', ';']) || before.ends_with("//")
-    })
+    // Split at END too, because Base64 can contain `//`.
+    text.split(['\r', '\n'])
+        .flat_map(|line| line.split(END))
+        .filter_map(|part| part.split_once(BEGIN))
+        .any(|(before, _)| COMMENT_SIGNS.iter().any(|sign| before.contains(sign)))
 }
 
 /// Finds sections by their markers alone. rustls silently skips a section that does not start a
