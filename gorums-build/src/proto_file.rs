@@ -71,6 +71,21 @@ impl ProtoFile {
         }
     }
 
+    /// Returns whether the file's lines end with CR alone, and code follows a `//` comment. Both
+    /// compilers silently read that code as part of the comment.
+    pub(crate) fn has_hidden_code(&self) -> bool {
+        let has_line_feeds = self.source.trim_ascii_end().contains(&b'\n');
+        if has_line_feeds {
+            return false;
+        }
+
+        tokens(&self.source)
+            .filter(|token| token.text.starts_with(b"//"))
+            .flat_map(|comment| comment.text.split(|byte| *byte == b'\r'))
+            .flat_map(tokens)
+            .any(|token| token.is_significant())
+    }
+
     fn imports(&self) -> impl Iterator<Item = &str> {
         let mut previous: &[u8] = b"";
         tokens(&self.source)
