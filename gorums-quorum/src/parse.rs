@@ -58,7 +58,8 @@ impl std::error::Error for ParseError {}
 /// not normalized, so a precomposed `é` differs from `e` with a combining accent.
 ///
 /// Whitespace between tokens and a leading byte-order mark are ignored. Any other character is an
-/// error. This includes the invisible letters and marks, such as variation selectors.
+/// error. This includes the invisible letters and marks, such as variation selectors. A name with
+/// `..` is an error too, because it looks like a range.
 ///
 /// ```
 /// use gorums_quorum::Quorums;
@@ -367,6 +368,11 @@ impl<'a> Parser<'a> {
 }
 
 fn node<N: FromStr<Err: fmt::Display>>(token: Token<'_>) -> Result<N, ParseError> {
+    if token.text.contains("..") {
+        let message = format!("`{}` looks like a range; list each node", token.text);
+        return Err(token.error(message));
+    }
+
     let node = token.text.parse();
     node.map_err(|error| token.error(format!("`{}` is not a valid node: {error}", token.text)))
 }
@@ -424,6 +430,15 @@ mod tests {
         ] {
             let expected = format!("column {column}: unexpected character {character}; {rule}");
             assert_eq!(error(text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn ranges_and_ellipses_are_not_names() {
+        let remedy = "looks like a range; list each node";
+        for name in ["...", "n1..n5"] {
+            let message = error(&format!("majority([a, {name}])"));
+            assert_eq!(message, format!("column 14: `{name}` {remedy}"));
         }
     }
 

@@ -2,6 +2,8 @@
 
 use std::str::FromStr;
 
+use gorums_quorum::Quorums;
+
 use crate::expression::{is_name_character, snippet_with_caret, without_byte_order_mark};
 
 /// A node's capacity in reads and writes per second.
@@ -75,7 +77,11 @@ fn name_error(name: &str) -> Option<(usize, String)> {
     }
 
     let mut characters = name.chars().enumerate();
-    let (offset, char) = characters.find(|&(_, char)| !is_name_character(char))?;
+    let Some((offset, char)) = characters.find(|&(_, char)| !is_name_character(char)) else {
+        let error = name.parse::<Quorums<String>>().err()?;
+        return Some((0, error.message().to_owned()));
+    };
+
     let code_point = u32::from(char);
     let message = format!(
         "unexpected character {char:?} (U+{code_point:04X}); a name consists of letters, marks, \
@@ -116,7 +122,7 @@ mod tests {
     #[test]
     fn malformed_node_specs_are_rejected() {
         for text in [
-            "", "a,", "a b", "a:", "a:x", "a@", "a:1/2/3", "(a)", "a:1@2@3", "a/b",
+            "", "a,", "a b", "a:", "a:x", "a@", "a:1/2/3", "(a)", "a:1@2@3", "a/b", "a,...,e",
         ] {
             assert!(text.parse::<NodeSpec>().is_err(), "{text}");
         }
