@@ -329,6 +329,7 @@ fn a_replica_without_peers_says_how_to_get_some() {
     assert_eq!(output.status.code(), Some(1));
     let (table, error) = (text(output.stdout), text(output.stderr));
     assert!(table.contains("no status service"), "{table}");
+    assert!(!table.contains("no majority"), "{table}");
     assert!(
         error.contains("start it with `storage serve --id ID"),
         "{error}"
