@@ -32,6 +32,10 @@ const MAX_LARGE_BATCH_COST_BYTES: usize = 2 * MAX_BATCH_BYTES;
 /// The cost from which a request counts as large. Its fixed cost then adds little to its size.
 const MIN_LARGE_REQUEST_COST_BYTES: usize = 16 * REQUEST_COST_BYTES;
 
+/// The cost that a stream may send without credit, in total. A client learns of its credit only from
+/// the response headers, and a cancellation may follow the requests that it has sent until then.
+const MAX_EARLY_COST_BYTES: usize = 64 * 1024;
+
 /// The credit of one stream, at the end that handles its requests.
 pub(super) struct Grantor {
     sizer: WindowSizer,
@@ -42,7 +46,9 @@ pub(super) struct Grantor {
     granted: u64,
     /// The cost that may still arrive. The server counts for itself, because a client can lie.
     expected: i64,
-    /// Whether a request has arrived that the client had no credit for.
+    /// The total cost of the requests that the client had no credit for.
+    excess: usize,
+    /// Whether the last request had no credit, and was beyond [`MAX_EARLY_COST_BYTES`].
     is_overrun: bool,
     /// Charges the unused credit beyond the smallest window.
     reservation: Reservation,
@@ -69,6 +75,7 @@ impl Grantor {
             usage: Usage::default(),
             granted: INITIAL_CREDIT_BYTES,
             expected: INITIAL_CREDIT_BYTES as i64,
+            excess: 0,
             is_overrun: false,
             reservation: Reservation::new(&memory.account(Purpose::Window { is_long }), 0),
             idle_check: None,
@@ -101,6 +108,11 @@ impl Grantor {
         };
 
         self.is_overrun = self.expected < -(max_batch_cost as i64);
+        if self.is_overrun {
+            self.excess = self.excess.saturating_add(cost);
+            self.is_overrun = self.excess > MAX_EARLY_COST_BYTES;
+        }
+
         self.expected = self.expected.saturating_sub_unsigned(cost as u64);
     }
 

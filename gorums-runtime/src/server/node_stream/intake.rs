@@ -246,6 +246,16 @@ mod tests {
     }
 
     #[test]
+    fn only_a_few_small_requests_may_follow_a_large_first_one() {
+        for (count, bytes, is_read) in [(10, 1024, true), (100, 1024, false), (1, MIB, false)] {
+            let mut stream = Stream::new(true);
+            stream.intake.record_request(4 * MIB);
+            (0..count).for_each(|_| stream.intake.record_request(bytes));
+            assert_eq!(stream.intake.is_within_credit(), is_read, "{count}");
+        }
+    }
+
+    #[test]
     fn full_account_admits_one_more_message_only_if_a_nested_one_waits() {
         for (waiting, held, has_room) in [
             (Waiting::Requests, LIMIT - 1, true),
