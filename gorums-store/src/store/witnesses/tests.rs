@@ -177,7 +177,7 @@ impl Run {
     async fn pace(&self) -> Infallible {
         loop {
             for store in self.stores.values() {
-                while store.0.file.writer().has_pending_label() {
+                while store.0.file.writer().is_busy() {
                     yield_now().await;
                 }
             }
