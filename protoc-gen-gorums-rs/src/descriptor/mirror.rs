@@ -1,7 +1,8 @@
 //! The parts of the descriptor messages that `prost_types` lacks.
 //!
-//! `prost_types` drops fields that it does not know: the extensions that hold method options, and
-//! everything that editions added. These messages read only those fields, from the same bytes.
+//! `prost_types` drops fields that it does not know: the extensions that hold method options,
+//! `debug_redact`, and everything that editions added. These messages read only those fields, from
+//! the same bytes.
 
 use prost::Message;
 
@@ -154,15 +155,16 @@ pub(crate) struct Method {
     pub(crate) options: Vec<u8>,
 }
 
-/// Declares the options message of each element. The `features` field has a different number in
-/// each.
+/// Declares the options message of each element, with any further fields in braces. The `features`
+/// field has a different number in each.
 macro_rules! options {
-    ($($element:ident: $options:ident = $tag:tt,)*) => {$(
+    ($($element:ident: $options:ident = $tag:tt $({ $($more:tt)* })?,)*) => {$(
         #[doc = concat!("`google.protobuf.", stringify!($options), "`.")]
         #[derive(Clone, PartialEq, Message)]
         pub(crate) struct $options {
             #[prost(message, optional, tag = $tag)]
             pub(crate) features: Option<FeatureSet>,
+            $($($more)*)?
         }
 
         impl $element {
@@ -177,7 +179,10 @@ macro_rules! options {
 options! {
     File: FileOptions = "50",
     MessageType: MessageOptions = "12",
-    Field: FieldOptions = "21",
+    Field: FieldOptions = "21" {
+        #[prost(bool, tag = "16")]
+        pub(crate) debug_redact: bool,
+    },
     Oneof: OneofOptions = "1",
 }
 

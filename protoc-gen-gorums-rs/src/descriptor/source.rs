@@ -1,7 +1,9 @@
 //! One `.proto` file.
 
+use std::collections::VecDeque;
+
 use prost::{DecodeError, Message};
-use prost_types::FileDescriptorProto;
+use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto};
 
 use super::{Element, comments, mirror};
 use crate::problem::Problem;
@@ -13,6 +15,12 @@ pub(crate) struct Source {
     pub(crate) proto: FileDescriptorProto,
     /// The fields that `prost_types` drops.
     pub(crate) mirror: mirror::File,
+}
+
+/// A message, and its fields with `debug_redact`.
+pub(crate) struct Redacted<'a> {
+    pub(crate) message: Element<'a, DescriptorProto>,
+    pub(crate) fields: Vec<Element<'a, FieldDescriptorProto>>,
 }
 
 impl Source {
@@ -35,6 +43,27 @@ impl Source {
     /// Returns the root of the file's element tree.
     pub(crate) fn element(&self) -> Element<'_, FileDescriptorProto> {
         Element::file(&self.proto)
+    }
+
+    /// Returns each message that has fields with `debug_redact`, and those fields.
+    pub(crate) fn redacted(&self) -> Vec<Redacted<'_>> {
+        let outermost = self.element().messages().into_iter();
+        let mut pending = VecDeque::from_iter(outermost.zip(&self.mirror.message_type));
+
+        let mut redacted = Vec::new();
+        while let Some((message, mirror)) = pending.pop_front() {
+            pending.extend(message.messages().into_iter().zip(&mirror.nested_type));
+
+            let fields = message.fields().into_iter().zip(&mirror.field);
+            let fields: Vec<_> = fields
+                .filter(|(_, mirror)| mirror.options.as_ref().is_some_and(|it| it.debug_redact))
+                .map(|(field, _)| field)
+                .collect();
+            if !fields.is_empty() {
+                redacted.push(Redacted { message, fields });
+            }
+        }
+        redacted
     }
 
     /// Creates a problem located at `element`.

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use prost_types::{DescriptorProto, EnumOptions, FieldDescriptorProto, MessageOptions};
 
 use crate::descriptor::{Source, Sources, is_map_entry};
+use crate::names::upper_camel;
 
 /// The full names, with a leading dot, of the deprecated messages and enums.
 #[derive(Debug, Default)]
@@ -36,6 +37,12 @@ impl Deprecated {
     /// Returns whether a type is deprecated. `full_name` has a leading dot.
     pub(crate) fn contains(&self, full_name: &str) -> bool {
         self.names.contains(full_name)
+    }
+
+    /// Returns whether a deprecated type in any module has this Rust name.
+    pub(crate) fn has_rust_name(&self, rust_name: &str) -> bool {
+        let mut names = self.names.iter().filter_map(|name| name.rsplit('.').next());
+        names.any(|name| upper_camel(name) == rust_name)
     }
 
     /// Returns whether any of `fields` has a deprecated type or map value type.

@@ -1,5 +1,6 @@
 //! Names, assembles and formats the output files.
 
+mod debug;
 mod deprecated;
 mod derives;
 mod file;
@@ -9,6 +10,7 @@ mod layout;
 mod message_attributes;
 mod missing_docs;
 mod package_file;
+mod prost_attribute;
 mod spacing;
 
 pub use file::GeneratedFile;

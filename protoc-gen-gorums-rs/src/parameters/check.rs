@@ -25,7 +25,7 @@ impl Parameters {
 
     fn check_proto_paths(&self, errors: &mut ParameterErrors) {
         for (name, paths) in [
-            ("btree_map", &self.btree_map),
+            ("hash_map", &self.hash_map),
             ("bytes", &self.bytes),
             ("boxed", &self.boxed),
             ("skip_debug", &self.skip_debug),

@@ -45,6 +45,10 @@ pub enum ParameterError {
 /// or protoc-gen-tonic, or else the list of `valid` names.
 fn remedy(name: &str, valid: &[&str]) -> String {
     match name {
+        "btree_map" => {
+            "remove it, because this plugin's maps are `BTreeMap`s unless `hash_map=PATH` matches; \
+             with `messages=false`, pass it only to protoc-gen-prost"
+        }
         "file_descriptor_set" => {
             "write the set with protoc's `--descriptor_set_out=FILE --include_imports`, with \
              `buf build -o FILE`, or with `Builder::descriptor_set_out` in a build.rs, and embed it \

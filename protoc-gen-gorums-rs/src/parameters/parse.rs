@@ -159,7 +159,7 @@ mod tests {
     #[test]
     fn parameters_of_the_prost_and_tonic_plugins_are_known_or_have_a_hint() {
         // Those of version 0.5 of both plugins.
-        let known = "boxed btree_map bytes client_attribute client_mod_attribute \
+        let known = "boxed bytes client_attribute client_mod_attribute \
             compile_well_known_types default_package_filename disable_comments enable_type_names \
             enum_attribute extern_path field_attribute flat_output_dir message_attribute \
             retain_enum_prefix server_attribute server_mod_attribute skip_debug type_attribute";
@@ -168,6 +168,7 @@ mod tests {
         }
 
         for (name, hint) in [
+            ("btree_map", "`hash_map=PATH`"),
             ("disable_package_emission", "without `package`"),
             ("file_descriptor_set", "`--descriptor_set_out="),
             ("no_client", "`client=false`"),

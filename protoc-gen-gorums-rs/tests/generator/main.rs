@@ -9,6 +9,7 @@ mod mutations;
 mod parameters;
 #[cfg(unix)]
 mod readmes;
+mod redaction;
 mod reserved_packages;
 mod status_proto;
 mod support;

@@ -90,7 +90,7 @@ const PARAMETERS: [&str; 14] = [
     "retain_enum_prefix",
     "enable_type_names",
     "boxed=.",
-    "btree_map=.",
+    "hash_map=.",
     "bytes=.",
     "compile_well_known_types",
     "include_file=mod.rs",

@@ -265,7 +265,7 @@ fn path_warns_exactly_if_it_has_no_effect() {
     for parameter in [
         "bytes=PATH",
         "boxed=PATH",
-        "btree_map=PATH",
+        "hash_map=PATH",
         "enum_attribute=PATH=#[a]",
         "field_attribute=PATH=#[a]",
     ] {

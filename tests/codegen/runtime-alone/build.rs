@@ -3,13 +3,14 @@
 
 use gorums_build::{Error, Parameters};
 
-const PROTOS: [&str; 10] = [
+const PROTOS: [&str; 11] = [
     "aggregates",
     "correctables",
     "futures",
     "kitchen_sink",
     "one_way",
     "proto2",
+    "redaction_proto2",
     "std_names",
     "streaming",
     "tonic_names",
@@ -25,7 +26,7 @@ fn main() -> Result<(), Error> {
     compile(everything.clone(), "usual")?;
     let other_types = everything
         .bytes(".")
-        .btree_map(".")
+        .hash_map(".")
         .compile_well_known_types(true);
     compile(other_types, "other_types")
 }

@@ -1,6 +1,6 @@
 //! Field presence and defaults in proto2 and editions, on both client and server.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use gorums_runtime::{Context, Replies};
 use tests::golden::{edition_2023, edition_2024, proto2};
@@ -53,7 +53,7 @@ mod serves_edition_2023 {
                 packed: vec![1, 2, 3],
                 expanded: vec![4, 5, 6],
                 mode: Some(Mode::Fast.into()),
-                modes: HashMap::from([
+                modes: BTreeMap::from([
                     ("fast".to_string(), Mode::Fast.into()),
                     ("other".to_string(), Mode::Unspecified.into()),
                 ]),

@@ -2,12 +2,12 @@
 //! warnings, and runs.
 #![deny(warnings)]
 
-/// The code with the types that prost uses by default.
+/// The code with the default types.
 pub mod usual {
     include!(concat!(env!("OUT_DIR"), "/usual/mod.rs"));
 }
 
-/// The code with `bytes::Bytes`, `BTreeMap`, and well-known types of its own.
+/// The code with `bytes::Bytes`, `HashMap`, and well-known types of its own.
 pub mod other_types {
     include!(concat!(env!("OUT_DIR"), "/other_types/mod.rs"));
 }
@@ -17,7 +17,7 @@ pub mod gorums_runtime {}
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::collections::HashMap;
 
     use ::gorums_runtime::prost::bytes::Bytes;
     use ::gorums_runtime::prost::{Message, Name};
@@ -75,14 +75,14 @@ mod tests {
         let again = other_types::kitchen_sink::Everything::decode(&encoded[..]);
         let again = again.expect("the same message");
         assert_eq!(again.content, Bytes::from_static(&[1, 2, 3]));
-        assert_eq!(again.colors, BTreeMap::from([(3, 1)]));
+        assert_eq!(again.colors, HashMap::from([(3, 1)]));
         let time = other_types::google::protobuf::Timestamp {
             seconds: 1,
             nanos: 2,
         };
         assert_eq!(again.time, Some(time));
         let debug = format!("{again:?}");
-        assert!(debug.contains("colors: {3: 1}"), "{debug}");
+        assert!(debug.contains("colors: {3: Green}"), "{debug}");
     }
 
     #[test]
@@ -96,6 +96,16 @@ mod tests {
         };
         let encoded = group.encode_to_vec();
         assert_eq!(Grouped::decode(&encoded[..]), Ok(group));
+    }
+
+    #[test]
+    fn debug_hides_a_redacted_field() {
+        let usual = usual::redaction_proto2::Account::default();
+        let other = other_types::redaction_proto2::Account::default();
+
+        for text in [format!("{usual:?}"), format!("{other:?}")] {
+            assert!(text.contains("password: [REDACTED], level: Low"), "{text}");
+        }
     }
 
     /// Counts the bytes of a chunk.

@@ -19,6 +19,11 @@ on = []
 
 const PROTO: &str = "syntax = 'proto3'; package p; import 'gorums.proto';
     message M { enum E { A = 0; } E e = 1; oneof choice { bool b = 2; } }
+    message Secret {
+        string key = 1 [debug_redact = true];
+        map<string, M.E> by_name = 2;
+        oneof proof { string token = 3 [debug_redact = true]; M.E kind = 4; }
+    }
     service S {
         rpc Get(M) returns (M) { option (gorums.quorumcall) = true; }
         rpc Watch(stream M) returns (stream M);
@@ -68,6 +73,19 @@ fn stubs_can_be_behind_a_feature() {
     let others = r"client_mod_attribute=.=#[cfg_attr(true\, macro_use\, cfg(true))],client_attribute=.=#[cfg_attr(true\, non_exhaustive)]";
     cases.push((others.to_owned(), always));
     check(&cases);
+}
+
+#[test]
+fn debug_builds_with_attributes_on_redacted_types() {
+    let shows = "pub fn f(it: Secret) -> String { format!(\"{it:?}\") }";
+    check(&[
+        ("message_attribute=Secret=#[cfg(feature = \"on\")]", ""),
+        ("field_attribute=key=#[cfg(feature = \"on\")]", shows),
+        ("field_attribute=by_name=#[deprecated]", shows),
+        ("type_attribute=.=#[derive(Debug)]", shows),
+        ("skip_debug=.,type_attribute=.=#[derive(Debug)]", shows),
+        ("client=false,replica=false", "#![forbid(deprecated)]"),
+    ]);
 }
 
 #[test]

@@ -39,7 +39,6 @@ pub struct Key {}
 const PARAMETERS: &[&str] = &[
     "boxed=PATH",
     "boxed=PATH",
-    "btree_map=PATH",
     "bytes=PATH",
     "calls_trait",
     "client=false",
@@ -54,6 +53,7 @@ const PARAMETERS: &[&str] = &[
     "extern_path=.google.protobuf.BytesValue=crate::vendored::bytes::Bytes",
     "field_attribute=PATH=#[doc(hidden)]",
     "flat_output_dir=false",
+    "hash_map=PATH",
     "message_attribute=PATH=#[derive(Default)]",
     "prost_path=crate::vendored",
     "replica=false",

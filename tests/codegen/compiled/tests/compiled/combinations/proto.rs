@@ -168,7 +168,10 @@ impl<'a> Writer<'a> {
             let inner = self.field(Shape::Optional, number + 10);
             return format!("{label} group F{number} = {number} {{ {inner} }}\n");
         }
-        let mut options = vec![self.rarely("deprecated = true").to_owned()];
+        let mut options = vec![
+            self.rarely("deprecated = true").to_owned(),
+            self.rarely("debug_redact = true").to_owned(),
+        ];
         if (shape, self.syntax) == (Shape::Required, Syntax::Edition) {
             options.push("features.field_presence = LEGACY_REQUIRED".to_owned());
         }
