@@ -56,13 +56,22 @@ pub struct Outer {
 #[derive(Eq)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
 pub struct Blobs {
     ///
-    #[prost(map = "string, bytes", tag = "1")]
-    pub by_name: ::std::collections::HashMap<
+    #[prost(btree_map = "string, bytes", tag = "1")]
+    pub by_name: ::gorums_runtime::prost::alloc::collections::BTreeMap<
         ::gorums_runtime::prost::alloc::string::String,
         ::gorums_runtime::prost::alloc::vec::Vec<u8>,
     >,
+}
+
+impl ::core::fmt::Debug for Blobs {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        let mut builder = f.debug_struct("Blobs");
+        builder.field("by_name", &self.by_name);
+        builder.finish()
+    }
 }
 
 ///

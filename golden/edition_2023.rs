@@ -4,6 +4,7 @@
 #[allow(clippy::empty_docs)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
 pub struct Request {
     /// Has presence, as is the default.
     #[prost(string, optional, tag = "1")]
@@ -21,8 +22,8 @@ pub struct Request {
     #[prost(enumeration = "Mode", optional, tag = "5")]
     pub mode: ::core::option::Option<i32>,
     ///
-    #[prost(map = "string, enumeration(Mode)", tag = "8")]
-    pub modes: ::std::collections::HashMap<
+    #[prost(btree_map = "string, enumeration(Mode)", tag = "8")]
+    pub modes: ::gorums_runtime::prost::alloc::collections::BTreeMap<
         ::gorums_runtime::prost::alloc::string::String,
         i32,
     >,
@@ -32,6 +33,43 @@ pub struct Request {
     ///
     #[prost(oneof = "request::Choice", tags = "6, 7")]
     pub choice: ::core::option::Option<request::Choice>,
+}
+
+impl ::core::fmt::Debug for Request {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        fn named<E>(
+            number: &i32,
+        ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
+        where
+            E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
+        {
+            use ::gorums_runtime::prost::alloc::boxed::Box;
+            match E::try_from(*number) {
+                ::core::result::Result::Ok(value) => Box::new(value),
+                ::core::result::Result::Err(_) => Box::new(*number),
+            }
+        }
+        let mut builder = f.debug_struct("Request");
+        builder.field("key", &self.key);
+        builder.field("limit", &self.limit);
+        builder.field("packed", &self.packed);
+        builder.field("expanded", &self.expanded);
+        builder.field("mode", &self.mode.as_ref().map(named::<Mode>));
+        builder
+            .field(
+                "modes",
+                &self
+                    .modes
+                    .iter()
+                    .map(|(key, number)| (key, named::<Mode>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("message", &self.message);
+        builder.field("choice", &self.choice);
+        builder.finish()
+    }
 }
 
 /// Nested message and enum types in `Request`.

@@ -4,6 +4,7 @@
 #[allow(clippy::empty_docs)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
 pub struct Member {
     ///
     #[prost(string, required, tag = "1")]
@@ -29,11 +30,38 @@ pub struct Member {
     #[prost(message, required, tag = "7")]
     pub main_tag: member::Tag,
     ///
-    #[prost(map = "string, message", tag = "8")]
-    pub peers: ::std::collections::HashMap<
+    #[prost(btree_map = "string, message", tag = "8")]
+    pub peers: ::gorums_runtime::prost::alloc::collections::BTreeMap<
         ::gorums_runtime::prost::alloc::string::String,
         Member,
     >,
+}
+
+impl ::core::fmt::Debug for Member {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        fn named<E>(
+            number: &i32,
+        ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
+        where
+            E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
+        {
+            use ::gorums_runtime::prost::alloc::boxed::Box;
+            match E::try_from(*number) {
+                ::core::result::Result::Ok(value) => Box::new(value),
+                ::core::result::Result::Err(_) => Box::new(*number),
+            }
+        }
+        let mut builder = f.debug_struct("Member");
+        builder.field("key", &self.key);
+        builder.field("role", &self.role.as_ref().map(named::<Role>));
+        builder.field("expanded", &self.expanded);
+        builder.field("packed", &self.packed);
+        builder.field("link", &self.link);
+        builder.field("tag", &self.tag);
+        builder.field("main_tag", &self.main_tag);
+        builder.field("peers", &self.peers);
+        builder.finish()
+    }
 }
 
 /// Nested message and enum types in `Member`.

@@ -5,6 +5,7 @@
 #[allow(clippy::empty_docs)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
 pub struct Everything {
     ///
     #[prost(int32, optional, tag = "1")]
@@ -15,14 +16,14 @@ pub struct Everything {
         ::gorums_runtime::prost::alloc::string::String,
     >,
     ///
-    #[prost(map = "string, message", tag = "3")]
-    pub inners: ::std::collections::HashMap<
+    #[prost(btree_map = "string, message", tag = "3")]
+    pub inners: ::gorums_runtime::prost::alloc::collections::BTreeMap<
         ::gorums_runtime::prost::alloc::string::String,
         everything::Inner,
     >,
     ///
-    #[prost(map = "int32, enumeration(Color)", tag = "4")]
-    pub colors: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(Color)", tag = "4")]
+    pub colors: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(message, optional, tag = "10")]
     pub single: ::core::option::Option<everything::Inner>,
@@ -65,6 +66,53 @@ pub struct Everything {
     /// Either of two.
     #[prost(oneof = "everything::Documented", tags = "8, 9")]
     pub documented: ::core::option::Option<everything::Documented>,
+}
+
+#[allow(deprecated)]
+impl ::core::fmt::Debug for Everything {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        fn named<E>(
+            number: &i32,
+        ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
+        where
+            E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
+        {
+            use ::gorums_runtime::prost::alloc::boxed::Box;
+            match E::try_from(*number) {
+                ::core::result::Result::Ok(value) => Box::new(value),
+                ::core::result::Result::Err(_) => Box::new(*number),
+            }
+        }
+        let mut builder = f.debug_struct("Everything");
+        builder.field("maybe", &self.maybe);
+        builder.field("names", &self.names);
+        builder.field("inners", &self.inners);
+        builder
+            .field(
+                "colors",
+                &self
+                    .colors
+                    .iter()
+                    .map(|(key, number)| (key, named::<Color>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("single", &self.single);
+        builder.field("recursive", &self.recursive);
+        builder.field("time", &self.time);
+        builder.field("duration", &self.duration);
+        builder.field("any", &self.any);
+        builder.field("structure", &self.structure);
+        builder.field("wrapped", &self.wrapped);
+        builder.field("empty", &self.empty);
+        builder.field("content", &self.content);
+        builder.field("number", &self.number);
+        builder.field("old", &self.old);
+        builder.field("choice", &self.choice);
+        builder.field("documented", &self.documented);
+        builder.finish()
+    }
 }
 
 /// Nested message and enum types in `Everything`.

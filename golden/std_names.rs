@@ -438,16 +438,26 @@ pub mod core {
 #[allow(clippy::empty_docs)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
 pub struct Std {
     ///
-    #[prost(map = "string, message", tag = "2")]
-    pub m: ::std::collections::HashMap<
+    #[prost(btree_map = "string, message", tag = "2")]
+    pub m: ::gorums_runtime::prost::alloc::collections::BTreeMap<
         ::gorums_runtime::prost::alloc::string::String,
         Std,
     >,
     ///
     #[prost(oneof = "std::O", tags = "1")]
     pub o: ::core::option::Option<std::O>,
+}
+
+impl ::core::fmt::Debug for Std {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        let mut builder = f.debug_struct("Std");
+        builder.field("m", &self.m);
+        builder.field("o", &self.o);
+        builder.finish()
+    }
 }
 
 /// Nested message and enum types in `Std`.
@@ -671,6 +681,7 @@ pub mod methods {
 #[allow(clippy::empty_docs)]
 #[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
 pub struct Uses {
     ///
     #[prost(enumeration = "self::Inner", tag = "1")]
@@ -682,8 +693,8 @@ pub struct Uses {
     #[prost(enumeration = "self::Inner", optional, tag = "3")]
     pub c: ::core::option::Option<i32>,
     ///
-    #[prost(map = "int32, enumeration(self::Inner)", tag = "4")]
-    pub d: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(self::Inner)", tag = "4")]
+    pub d: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(enumeration = "self::ScalarWrapper", tag = "11")]
     pub a1: i32,
@@ -694,8 +705,8 @@ pub struct Uses {
     #[prost(enumeration = "self::ScalarWrapper", optional, tag = "13")]
     pub c1: ::core::option::Option<i32>,
     ///
-    #[prost(map = "int32, enumeration(self::ScalarWrapper)", tag = "14")]
-    pub d1: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(self::ScalarWrapper)", tag = "14")]
+    pub d1: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(enumeration = "self::MapWrapper", tag = "21")]
     pub a2: i32,
@@ -706,8 +717,8 @@ pub struct Uses {
     #[prost(enumeration = "self::MapWrapper", optional, tag = "23")]
     pub c2: ::core::option::Option<i32>,
     ///
-    #[prost(map = "int32, enumeration(self::MapWrapper)", tag = "24")]
-    pub d2: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(self::MapWrapper)", tag = "24")]
+    pub d2: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(enumeration = "self::KeyWrapper", tag = "31")]
     pub a3: i32,
@@ -718,8 +729,8 @@ pub struct Uses {
     #[prost(enumeration = "self::KeyWrapper", optional, tag = "33")]
     pub c3: ::core::option::Option<i32>,
     ///
-    #[prost(map = "int32, enumeration(self::KeyWrapper)", tag = "34")]
-    pub d3: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(self::KeyWrapper)", tag = "34")]
+    pub d3: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(enumeration = "self::ValueWrapper", tag = "41")]
     pub a4: i32,
@@ -730,8 +741,8 @@ pub struct Uses {
     #[prost(enumeration = "self::ValueWrapper", optional, tag = "43")]
     pub c4: ::core::option::Option<i32>,
     ///
-    #[prost(map = "int32, enumeration(self::ValueWrapper)", tag = "44")]
-    pub d4: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(self::ValueWrapper)", tag = "44")]
+    pub d4: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(enumeration = "OneofWrapper", tag = "51")]
     pub a5: i32,
@@ -742,23 +753,199 @@ pub struct Uses {
     #[prost(enumeration = "OneofWrapper", optional, tag = "53")]
     pub c5: ::core::option::Option<i32>,
     ///
-    #[prost(map = "int32, enumeration(OneofWrapper)", tag = "54")]
-    pub d5: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(OneofWrapper)", tag = "54")]
+    pub d5: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(enumeration = "HashMap", tag = "61")]
     pub a6: i32,
     ///
-    #[prost(map = "int32, enumeration(HashMap)", tag = "64")]
-    pub d6: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(HashMap)", tag = "64")]
+    pub d6: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(enumeration = "BTreeMap", tag = "71")]
     pub a7: i32,
     ///
-    #[prost(map = "int32, enumeration(BTreeMap)", tag = "74")]
-    pub d7: ::std::collections::HashMap<i32, i32>,
+    #[prost(btree_map = "int32, enumeration(BTreeMap)", tag = "74")]
+    pub d7: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(oneof = "uses::E", tags = "80, 81")]
     pub e: ::core::option::Option<uses::E>,
+}
+
+impl ::core::fmt::Debug for Uses {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        fn named<E>(
+            number: &i32,
+        ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
+        where
+            E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
+        {
+            use ::gorums_runtime::prost::alloc::boxed::Box;
+            match E::try_from(*number) {
+                ::core::result::Result::Ok(value) => Box::new(value),
+                ::core::result::Result::Err(_) => Box::new(*number),
+            }
+        }
+        let mut builder = f.debug_struct("Uses");
+        builder.field("a", &named::<self::Inner>(&self.a));
+        builder
+            .field(
+                "b",
+                &self
+                    .b
+                    .iter()
+                    .map(named::<self::Inner>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder.field("c", &self.c.as_ref().map(named::<self::Inner>));
+        builder
+            .field(
+                "d",
+                &self
+                    .d
+                    .iter()
+                    .map(|(key, number)| (key, named::<self::Inner>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("a1", &named::<self::ScalarWrapper>(&self.a1));
+        builder
+            .field(
+                "b1",
+                &self
+                    .b1
+                    .iter()
+                    .map(named::<self::ScalarWrapper>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder.field("c1", &self.c1.as_ref().map(named::<self::ScalarWrapper>));
+        builder
+            .field(
+                "d1",
+                &self
+                    .d1
+                    .iter()
+                    .map(|(key, number)| (key, named::<self::ScalarWrapper>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("a2", &named::<self::MapWrapper>(&self.a2));
+        builder
+            .field(
+                "b2",
+                &self
+                    .b2
+                    .iter()
+                    .map(named::<self::MapWrapper>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder.field("c2", &self.c2.as_ref().map(named::<self::MapWrapper>));
+        builder
+            .field(
+                "d2",
+                &self
+                    .d2
+                    .iter()
+                    .map(|(key, number)| (key, named::<self::MapWrapper>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("a3", &named::<self::KeyWrapper>(&self.a3));
+        builder
+            .field(
+                "b3",
+                &self
+                    .b3
+                    .iter()
+                    .map(named::<self::KeyWrapper>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder.field("c3", &self.c3.as_ref().map(named::<self::KeyWrapper>));
+        builder
+            .field(
+                "d3",
+                &self
+                    .d3
+                    .iter()
+                    .map(|(key, number)| (key, named::<self::KeyWrapper>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("a4", &named::<self::ValueWrapper>(&self.a4));
+        builder
+            .field(
+                "b4",
+                &self
+                    .b4
+                    .iter()
+                    .map(named::<self::ValueWrapper>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder.field("c4", &self.c4.as_ref().map(named::<self::ValueWrapper>));
+        builder
+            .field(
+                "d4",
+                &self
+                    .d4
+                    .iter()
+                    .map(|(key, number)| (key, named::<self::ValueWrapper>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("a5", &named::<OneofWrapper>(&self.a5));
+        builder
+            .field(
+                "b5",
+                &self
+                    .b5
+                    .iter()
+                    .map(named::<OneofWrapper>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder.field("c5", &self.c5.as_ref().map(named::<OneofWrapper>));
+        builder
+            .field(
+                "d5",
+                &self
+                    .d5
+                    .iter()
+                    .map(|(key, number)| (key, named::<OneofWrapper>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("a6", &named::<HashMap>(&self.a6));
+        builder
+            .field(
+                "d6",
+                &self
+                    .d6
+                    .iter()
+                    .map(|(key, number)| (key, named::<HashMap>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("a7", &named::<BTreeMap>(&self.a7));
+        builder
+            .field(
+                "d7",
+                &self
+                    .d7
+                    .iter()
+                    .map(|(key, number)| (key, named::<BTreeMap>(number)))
+                    .collect::<
+                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
+                    >(),
+            );
+        builder.field("e", &self.e);
+        builder.finish()
+    }
 }
 
 /// Nested message and enum types in `Uses`.
