@@ -6,6 +6,8 @@ inputs:
 plugins:
   - local: protoc-gen-prost
     out: gen
+    opt:
+      - btree_map=.
   - local: protoc-gen-tonic
     out: gen
   - local: protoc-gen-rust-gorums

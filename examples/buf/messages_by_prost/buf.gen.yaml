@@ -5,6 +5,8 @@ inputs:
 plugins:
   - local: protoc-gen-prost
     out: gen
+    opt:
+      - btree_map=.
   - local: protoc-gen-rust-gorums
     out: gen
     opt:
