@@ -18,7 +18,7 @@ impl Raft {
         from: NodeId,
         request: AppendEntriesRequest,
     ) -> Result<AppendEntriesResponse, Violation> {
-        check_order(&request)?;
+        check_entries(&request)?;
         if !self.follow(from, request.term)? {
             return Ok(AppendEntriesResponse {
                 term: self.term,
@@ -72,13 +72,18 @@ impl Raft {
     }
 }
 
-/// Checks that indices are consecutive and terms never decrease.
-fn check_order(request: &AppendEntriesRequest) -> Result<(), Violation> {
+/// Checks that indices are consecutive, terms never decrease, and payloads are known.
+fn check_entries(request: &AppendEntriesRequest) -> Result<(), Violation> {
     let mut prev = (request.prev_log_index, request.prev_log_term);
     for entry in &request.entries {
         let next = prev.0.checked_add(1);
         if next != Some(entry.index) || entry.term < prev.1 {
             return Err(Violation::EntriesOutOfOrder);
+        }
+        // prost decodes an unknown payload as none, but only a term's first entry is a no-op. To
+        // store the entry would lose its payload, and this server's map would diverge.
+        if entry.payload.is_none() && entry.term == prev.1 {
+            return Err(Violation::UnknownPayload(entry.index));
         }
         prev = (entry.index, entry.term);
     }

@@ -46,6 +46,11 @@ pub(crate) async fn join(
     let Some(first) = requests.try_next().await? else {
         return Err(Status::data_loss("the snapshot ended before its header"));
     };
+    let Some(length) = first.length else {
+        return Err(Status::invalid_argument(
+            "the snapshot's header has no length",
+        ));
+    };
     let mut data = first.data;
     while let Some(chunk) = requests.try_next().await? {
         data.extend(chunk.data);
@@ -54,7 +59,6 @@ pub(crate) async fn join(
         }
     }
     let received = data.len() as u64;
-    let length = first.length.unwrap_or(received);
     if received != length {
         let text = format!("{received} bytes of the snapshot came, and it has {length}");
         return Err(Status::data_loss(text));
@@ -74,6 +78,16 @@ mod tests {
     use gorums_runtime::tonic::Code;
 
     use super::*;
+
+    #[test]
+    fn snapshot_without_a_length_is_refused() {
+        let header = InstallSnapshotRequest::default();
+
+        let joined = join(stream::iter([Ok(header)])).now_or_never();
+
+        let status = joined.expect("nothing to wait for").expect_err("no length");
+        assert_eq!(status.code(), Code::InvalidArgument);
+    }
 
     #[test]
     fn a_snapshot_arrives_whole_or_not_at_all() {

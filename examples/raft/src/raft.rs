@@ -101,7 +101,7 @@ pub enum StoredError {
     Snapshot(#[from] DecodeError),
 }
 
-/// A request that no correct server makes.
+/// A request that no correct server of this version makes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
     /// Another server claims to lead in the term of this leader.
@@ -110,6 +110,9 @@ pub enum Violation {
     /// The entries' indices or terms are out of order.
     #[error("the entries are not in order")]
     EntriesOutOfOrder,
+    /// An entry has a payload that this version does not know.
+    #[error("entry {0} has an unknown payload; upgrade this server")]
+    UnknownPayload(u64),
     /// A committed entry would be replaced.
     #[error("entry {0} is already committed with a different term")]
     CommittedConflict(u64),

@@ -28,14 +28,14 @@ fn follower(listed: Members, snapshot: Option<Snapshot>) -> Raft {
     Raft::new(NodeId::new(2), listed, options, stored, 0).expect("a valid state")
 }
 
-/// Commits `first`, and then empty entries until the server takes a snapshot.
+/// Commits `first`, and then opens sessions until the server takes a snapshot.
 fn next_snapshot(raft: &mut Raft, mut first: Option<Payload>) -> Snapshot {
     loop {
         let last = raft.log().last();
         let entry = Entry {
             index: last.index + 1,
             term: 1,
-            payload: first.take(),
+            payload: first.take().or(Some(Payload::Register(()))),
         };
         let request = AppendEntriesRequest {
             term: 1,

@@ -1,11 +1,12 @@
 //! Scripted scenarios: figure 8 of the paper, a leader unaware that it is deposed, a follower whose
-//! log ends where the leader's begins, and hostile requests.
+//! log ends where the leader's begins, an entry of a later version, and hostile requests.
 
 use gorums_runtime::NodeId;
+use gorums_runtime::prost::Message as _;
 use raft::proto::client_request::Request as ClientRequest;
 use raft::proto::client_response::Outcome;
 use raft::proto::{Command, Configuration, Entry, HardState, Member, Snapshot};
-use raft::{EntryId, Flaw, Members, Message, Options, Raft, Request, Stored};
+use raft::{EntryId, Flaw, Members, Message, Options, Raft, Request, Stored, Violation};
 
 /// Three servers whose disks are fast.
 struct Three {
@@ -219,6 +220,30 @@ fn conflict_at_the_leaders_log_start_triggers_a_snapshot() {
         }
     }
     panic!("it is asked for what it has, over and over");
+}
+
+#[test]
+fn entry_with_an_unknown_payload_is_not_taken_for_a_no_op() {
+    let mut three = Three::new(None);
+    three.elect(1, 2);
+    three.settle();
+    let last = three.act(2, |raft| raft.log().last());
+
+    // A later version's payload: an empty message in field 15.
+    let mut encoded = entry(last.index + 1, last.term).encode_to_vec();
+    encoded.extend([15 << 3 | 2, 0]);
+    let request = raft::proto::AppendEntriesRequest {
+        term: last.term,
+        prev_log_index: last.index,
+        prev_log_term: last.term,
+        entries: vec![Entry::decode(&*encoded).expect("an entry")],
+        leader_commit: last.index + 1,
+    };
+
+    let refused = three.act(2, |raft| raft.on_append_entries(NodeId::new(1), request));
+
+    assert_eq!(refused, Err(Violation::UnknownPayload(last.index + 1)));
+    assert_eq!(three.act(2, |raft| raft.log().last()), last);
 }
 
 #[test]
