@@ -354,6 +354,17 @@ mod tests {
     }
 
     #[test]
+    fn vote_with_an_unknown_or_unset_status_is_refused() {
+        for status in [0, 77] {
+            let vote = proto::Vote {
+                status,
+                ..proto::Vote::default()
+            };
+            assert_eq!(Vote::try_from(vote), Err(Malformed::OutOfRange("status")));
+        }
+    }
+
+    #[test]
     fn error_names_the_missing_field() {
         let error = Proposal::try_from(proto::Proposal::default()).unwrap_err();
         assert_eq!(error.to_string(), "the instance is missing");

@@ -3,8 +3,11 @@
 use std::collections::HashMap;
 use std::sync::Mutex;
 
+use gorums_runtime::prost::Message;
 use gorums_runtime::{Configuration, Context, Transport};
 use tests::generated::upgrade::{new, old};
+use tests::golden::redaction::{Role, Shown};
+use tests::golden::redaction_proto2::Account;
 use tests::network::Network;
 use tests::on_both;
 use tonic::{Code, Status};
@@ -166,4 +169,25 @@ async fn a_removed_method_fails_once_fewer_replicas_than_a_quorum_have_it() {
         }
     })
     .await;
+}
+
+#[test]
+fn unknown_enum_value_is_kept_but_its_getter_returns_the_first_value() {
+    let sent = Shown {
+        role: 77,
+        ..Shown::default()
+    };
+
+    let received = Shown::decode(&*sent.encode_to_vec()).expect("a message");
+
+    assert_eq!(received.role, 77);
+    assert_eq!(received.role(), Role::Unspecified);
+    assert!(Role::try_from(received.role).is_err());
+}
+
+#[test]
+fn missing_required_field_decodes_as_its_default() {
+    let account = Account::decode(&[][..]).expect("no check of required fields");
+
+    assert_eq!(account.password, "hunter2");
 }
