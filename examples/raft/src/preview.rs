@@ -58,7 +58,7 @@ impl Preview {
 
     /// Checks that server `id`, and no other, answers at `address`. Returns its members.
     async fn probe(&self, id: NodeId, address: &str) -> Result<Members, Box<dyn Error>> {
-        let mut builder = Manager::builder().node(id, address).check_node_ids();
+        let mut builder = Manager::builder().node(id, address);
         if let Some(name) = &self.cluster {
             builder = builder.cluster(name);
         }

@@ -174,6 +174,9 @@ fn invalid<T>(reason: &str) -> io::Result<T> {
 #[derive(Clone, Debug)]
 pub(crate) struct NodeAddress {
     pub(crate) id: NodeId,
+    /// Whether the user gave the id, so that the server must not announce another. No server knows
+    /// an id that the runtime has derived.
+    pub(crate) is_id_given: bool,
     /// The address as it was given to the manager, such as `localhost:8080`.
     pub(crate) name: Arc<str>,
     /// The parsed form of `name`.
@@ -193,6 +196,7 @@ impl NodeAddress {
 
         Self {
             id,
+            is_id_given: true,
             address,
             name: name.into(),
         }

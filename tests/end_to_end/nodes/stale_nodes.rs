@@ -89,7 +89,7 @@ async fn refused_stream_reveals_that_another_member_has_the_address() {
     let _running = system.serve(Member::server(&system)).unwrap();
     let mut invalid = MetadataMap::new();
     invalid.insert("gorums-node-id", "invalid".parse().unwrap());
-    let builder = Manager::builder().check_node_ids().metadata(invalid);
+    let builder = Manager::builder().metadata(invalid);
     let builder = builder.node(NodeId::new(2), system.address().unwrap().to_string());
     let manager = builder.connect_lazy().await.unwrap();
     let node = RegisterNode::new(manager.node(NodeId::new(2)).unwrap());

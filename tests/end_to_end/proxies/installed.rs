@@ -9,8 +9,9 @@ use std::time::Duration;
 use futures::channel::mpsc;
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use gorums_runtime::{Server, System, Transport};
+use gorums_runtime::{NodeId, Server, System, Transport};
 use prost::bytes::Bytes;
+use tests::closure_replica::first_node;
 use tests::golden::streaming::Chunk;
 use tests::golden::streaming::transfer_gorums::{TransferNode, TransferReplicaServer};
 use tests::numbered::{Request, Wish};
@@ -188,8 +189,11 @@ async fn request_for_another_member_is_refused() {
 
             let accept = move |socket| sockets.unbounded_send(Ok(socket)).expect("it serves");
             let proxy = Running::in_front_of(kind, accept).await;
-            let builder = proxy.client().transport(transport).check_node_ids();
-            let (_manager, node) = connect(builder).await;
+            let builder = proxy.client().transport(transport);
+            let (manager, derived) = connect(builder).await;
+            let given = [(NodeId::new(8), derived.as_node().address())];
+            manager.set_nodes(given).expect("a valid address");
+            let node = first_node(&manager.configuration());
 
             let error = node.call(request(1)).await.expect_err("another member");
             assert!(!error.may_be_handled(), "{error}");

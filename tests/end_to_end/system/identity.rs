@@ -27,11 +27,11 @@ fn address(system: &System) -> String {
 const NOWHERE: &str = "127.0.0.1:1";
 
 #[tokio::test]
-async fn plain_client_is_not_a_member_but_can_verify_node_ids() {
+async fn plain_client_is_not_a_member_but_verifies_node_ids() {
     on_both(async |transport| {
         let (system, _running) = serve(System::builder(1, [(1, NOWHERE)])).await;
         let client = async |id| {
-            let builder = Manager::builder().transport(transport).check_node_ids();
+            let builder = Manager::builder().transport(transport);
             let manager = builder
                 .node(NodeId::new(id), address(&system))
                 .connect_lazy();

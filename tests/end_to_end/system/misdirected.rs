@@ -99,8 +99,8 @@ fn assert_refused(error: &NodeError) {
 async fn two_way_calls_are_refused_as_unhandled() {
     // Pings make unary calls use tonic's channel.
     let options: [fn(ManagerBuilder) -> ManagerBuilder; 2] = [
-        |builder| builder.check_node_ids(),
-        |builder| builder.check_node_ids().keep_alive(SECOND, SECOND),
+        |builder| builder,
+        |builder| builder.keep_alive(SECOND, SECOND),
     ];
 
     on_both(async |transport| {
@@ -140,9 +140,7 @@ async fn overlapping_calls_reach_no_handler_until_the_name_is_corrected() {
         let mut members = Members::start(transport).await;
         let (dns, record) = watch::channel(members.address(THREE));
         let resolve = move |_| ready(io::Result::Ok(vec![*record.borrow()]));
-        let client = members
-            .client(|builder| builder.check_node_ids().resolver(resolve))
-            .await;
+        let client = members.client(|builder| builder.resolver(resolve)).await;
         let node = NumberedNode::new(client.node(TWO).unwrap());
 
         let calls = (0..100).map(async |number| {
@@ -175,9 +173,7 @@ async fn busy_client_stays_with_the_right_one_of_two_addresses() {
 
     let addresses = [THREE, TWO].map(|id| members.address(id));
     let resolve = move |_| ready(io::Result::Ok(addresses.to_vec()));
-    let client = members
-        .client(|builder| builder.check_node_ids().resolver(resolve))
-        .await;
+    let client = members.client(|builder| builder.resolver(resolve)).await;
     let node = NumberedNode::new(client.node(TWO).unwrap());
 
     let mut calls = Vec::new();
@@ -195,7 +191,7 @@ async fn one_way_messages_are_refused_and_reported() {
     on_both(async |transport| {
         let mut members = Members::start(transport).await;
         for is_streamed in [false, true] {
-            let client = members.client(ManagerBuilder::check_node_ids).await;
+            let client = members.client(|builder| builder).await;
             let mut errors = client.node_errors();
             let nodes = NumberedConfiguration::new(client.configuration());
             match is_streamed {
@@ -216,7 +212,7 @@ async fn one_way_messages_are_refused_and_reported() {
 async fn tonic_client_is_refused_at_the_former_address_of_its_node() {
     on_both(async |transport| {
         let mut members = Members::start(transport).await;
-        let client = members.client(ManagerBuilder::check_node_ids).await;
+        let client = members.client(|builder| builder).await;
         let mut tonic_client = NumberedNode::new(client.node(TWO).unwrap()).client();
         client.set_address(TWO, "moved.test:4000").unwrap();
 
@@ -254,8 +250,10 @@ async fn recipient_that_a_handler_has_forwarded_is_ignored() {
             forwarded.insert("gorums-node-id", 5.into());
             forwarded.insert("gorums-recipient", recipient.parse().unwrap());
 
+            // A node with a derived id sends no recipient of its own.
             let client = members.client(|builder| builder.metadata(forwarded)).await;
-            let node = NumberedNode::new(client.node(TWO).unwrap());
+            client.remove_node(TWO).unwrap();
+            let node = NumberedNode::new(client.add_address(STALE_NAME).await.unwrap());
             node.call(request(1)).await.unwrap();
         }
     })

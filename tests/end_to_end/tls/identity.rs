@@ -167,12 +167,7 @@ async fn copied_address_fails_the_copier_and_not_its_owner() {
         ];
         for [own, trust] in [by_name, by_key, by_copied_key] {
             let builder = serve(transport, server(2).tls(own).unwrap());
-            let manager = builder
-                .tls(trust)
-                .check_node_ids()
-                .connect_lazy()
-                .await
-                .unwrap();
+            let manager = builder.tls(trust).connect_lazy().await.unwrap();
             let nodes = [
                 (1, "v2.test.:4002"),
                 (2, "v2.test:4002"),

@@ -82,7 +82,7 @@ async fn server_that_passes_on_an_error_is_not_taken_for_its_source() {
     let gateway = service(move |_, _| ready(Err(error.clone())));
     let servers = Servers::start([(gateway, Link::new())]);
     let builder = servers.client().transport(Transport::Grpc);
-    let manager = builder.check_node_ids().cluster("gateways").connect().await;
+    let manager = builder.cluster("gateways").connect().await;
     let node = first_node(&manager.expect("a manager").configuration());
 
     let error = node.call(request(1)).await.expect_err("no key");

@@ -126,13 +126,26 @@ impl Dialer {
         &self.connection.resolver
     }
 
-    /// Parses the `address` of a new node.
+    /// Parses the `address` of a new node with a given `id`.
     pub(super) fn destination(
         &self,
         id: NodeId,
         address: &str,
     ) -> Result<Destination, ManagerError> {
         self.new_destination(node_address(id, address)?)
+    }
+
+    /// Parses the `address` of a new node, and derives its id from it.
+    pub(super) async fn derived_destination(
+        &self,
+        address: &str,
+        if_unresolved: IfUnresolved,
+    ) -> Result<Destination, ManagerError> {
+        let id = self.id_of(address, if_unresolved).await?;
+        self.new_destination(NodeAddress {
+            is_id_given: false,
+            ..node_address(id, address)?
+        })
     }
 
     pub(super) fn new_destination(
@@ -163,6 +176,11 @@ impl Dialer {
         node: &Node,
         address: NodeAddress,
     ) -> Result<Destination, ManagerError> {
+        // The caller names the node by its id, which does not make a derived id a given one.
+        let address = NodeAddress {
+            is_id_given: node.info().address().is_id_given,
+            ..address
+        };
         Ok(Destination {
             node: Some(node.clone()),
             ..self.destination_with(address, node.tasks().clone())?
@@ -207,7 +225,7 @@ impl Dialer {
     }
 
     /// Derives a node id from the resolved IP address or the Unix socket path.
-    pub(super) async fn id_of(
+    async fn id_of(
         &self,
         address: &str,
         if_unresolved: IfUnresolved,
@@ -278,10 +296,11 @@ impl Dialer {
     }
 }
 
-/// Validates a node's id and parses its address.
+/// Validates a node's given id and parses its address.
 pub(super) fn node_address(id: NodeId, address: &str) -> Result<NodeAddress, ManagerError> {
     check_id(NodeAddress {
         id,
+        is_id_given: true,
         name: Arc::from(Address::trim(address)),
         address: parse(address)?,
     })

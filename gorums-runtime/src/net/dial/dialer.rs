@@ -120,7 +120,7 @@ impl Dial {
             last_address: Mutex::default(),
             #[cfg(feature = "_tls-any")]
             tls: options.tls.clone().map(|tls| match tls.verify {
-                Verify::Host if options.check_node_ids => ClientTls {
+                Verify::Host if node.is_id_given => ClientTls {
                     verify: Verify::HostAndId,
                     ..tls
                 },

@@ -213,6 +213,7 @@ impl Clients {
         };
         let address = NodeAddress {
             id,
+            is_id_given: false,
             name: name.into(),
             address: Address::Socket(address.unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into())),
         };

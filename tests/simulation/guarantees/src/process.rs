@@ -217,9 +217,6 @@ impl Setup<'_> {
         if self.world.has(Feature::Aliases) {
             builder = builder.node(ALIAS, ALIAS_NAME);
         }
-        if self.world.has(Feature::CheckedIds) {
-            builder = builder.check_node_ids();
-        }
         if self.world.has(Feature::Tls) {
             builder = builder.tls(tls::credentials(self.host));
         }

@@ -123,12 +123,8 @@ impl Checker<'_> {
 
         for run in &self.history.runs {
             let call = &self.history.calls[run.call];
-            let caller = self.history.processes[call.process].host;
-            let checks_ids =
-                matches!(caller, Host::Server(_)) || self.scenario.has(Feature::CheckedIds);
-
             let host = self.history.processes[run.process].host;
-            if checks_ids && !call.is_reverse && host != Host::Server(run.node.get()) {
+            if !call.is_reverse && host != Host::Server(run.node.get()) {
                 self.fail(format!(
                     "integrity: {host:?} handled call {} for node {}",
                     run.call, run.node
