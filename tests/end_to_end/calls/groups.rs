@@ -85,19 +85,21 @@ async fn groups_can_be_added_and_removed_while_serving() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tonic_client_selects_a_group_with_the_metadata_that_the_error_names() {
+async fn tonic_client_selects_the_group_of_its_handle_or_request() {
     on_both(async |transport| {
         let groups = Groups::new();
         groups.insert(7, Replica::new().0);
         let manager = connect(transport, &groups).await;
-        let mut client = node(&manager, CallOptions::new().group(7)).client();
 
+        let mut client = node(&manager, CallOptions::inherit().group(7)).client();
+        client.send(chunk("")).await.expect("the handle's group");
+
+        let mut client = node(&manager, CallOptions::inherit()).client();
         let status = client.send(chunk("")).await.expect_err("no group");
         assert_eq!(status.code(), Code::InvalidArgument);
-        for part in ["client()", "gorums-group"] {
-            assert!(status.message().contains(part), "{status}");
-        }
+        assert!(status.message().contains("gorums-group"), "{status}");
 
+        let mut client = node(&manager, CallOptions::inherit().group(8)).client();
         let mut request = Request::new(Receipt { length: 1 });
         request.metadata_mut().insert("gorums-group", 7.into());
         let mut chunks = client

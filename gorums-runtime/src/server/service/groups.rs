@@ -12,10 +12,9 @@ use crate::util::{RwLock, debug_fields};
 /// Several replicas of one service in one process, keyed by group id, such as the shards of a
 /// store. They share the server and its connections.
 ///
-/// A call selects its group with [`CallOptions::group`](crate::CallOptions::group). A plain gRPC
-/// client, such as a node's `client()`, sets the metadata `gorums-group` to the id instead. The call
-/// fails with `InvalidArgument` if it selects no group, and with `NotFound` if the server does not
-/// have the group.
+/// A call selects its group with [`CallOptions::group`](crate::CallOptions::group). Other gRPC
+/// clients set the metadata `gorums-group` to the id. The call fails with `InvalidArgument` if it
+/// selects no group, and with `NotFound` if the server does not have the group.
 ///
 /// Cloning is cheap, and clones share the replicas. Groups can be added and removed while the
 /// server runs. A client's requests are handled in order across all groups, so a handler that waits
@@ -76,7 +75,7 @@ impl<T> Groups<T> {
         let named = context.group().and_then(|group| group.parse().ok());
         let group = named.ok_or_else(|| {
             Status::invalid_argument(
-                "the call has no group; set one with CallOptions::group; client() ignores that option, and like other gRPC clients needs the metadata gorums-group",
+                "the call has no group; set one with CallOptions::group, or with the metadata gorums-group in other gRPC clients",
             )
         })?;
 
