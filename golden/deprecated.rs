@@ -418,15 +418,15 @@ pub mod old_service_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::old_service_client::OldServiceClient<gorums_runtime::NodeChannel> {
-            super::old_service_client::OldServiceClient::new(self.0.as_node().channel())
+            super::old_service_client::OldServiceClient::new(self.0.channel())
         }
     }
 
@@ -1163,15 +1163,15 @@ pub mod new_service_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::new_service_client::NewServiceClient<gorums_runtime::NodeChannel> {
-            super::new_service_client::NewServiceClient::new(self.0.as_node().channel())
+            super::new_service_client::NewServiceClient::new(self.0.channel())
         }
 
         /// Calls `deprecated.NewService/Set` on the node.

@@ -225,17 +225,15 @@ pub mod type_service_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::type_service_client::TypeServiceClient<gorums_runtime::NodeChannel> {
-            super::type_service_client::TypeServiceClient::new(
-                self.0.as_node().channel(),
-            )
+            super::type_service_client::TypeServiceClient::new(self.0.channel())
         }
 
         /// Calls `keywords.type_service/async` on the node.
@@ -914,15 +912,15 @@ pub mod own_names_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::own_names_client::OwnNamesClient<gorums_runtime::NodeChannel> {
-            super::own_names_client::OwnNamesClient::new(self.0.as_node().channel())
+            super::own_names_client::OwnNamesClient::new(self.0.channel())
         }
 
         /// Calls `keywords.OwnNames/Node` on the node.
@@ -1792,17 +1790,15 @@ pub mod http_server2_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::http_server2_client::HttpServer2Client<gorums_runtime::NodeChannel> {
-            super::http_server2_client::HttpServer2Client::new(
-                self.0.as_node().channel(),
-            )
+            super::http_server2_client::HttpServer2Client::new(self.0.channel())
         }
 
         /// Calls `keywords.HTTPServer2/Connect` on the node.
@@ -2736,15 +2732,15 @@ pub mod unknown_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::unknown_client::UnknownClient<gorums_runtime::NodeChannel> {
-            super::unknown_client::UnknownClient::new(self.0.as_node().channel())
+            super::unknown_client::UnknownClient::new(self.0.channel())
         }
 
         /// Calls `keywords.Unknown/Method` on the node.

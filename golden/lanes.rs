@@ -225,15 +225,15 @@ pub mod blobs_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::blobs_client::BlobsClient<gorums_runtime::NodeChannel> {
-            super::blobs_client::BlobsClient::new(self.0.as_node().channel())
+            super::blobs_client::BlobsClient::new(self.0.channel())
         }
 
         /// Calls `lanes.Blobs/Ping` on the node.

@@ -84,15 +84,15 @@ pub mod body_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::body_client::BodyClient<gorums_runtime::NodeChannel> {
-            super::body_client::BodyClient::new(self.0.as_node().channel())
+            super::body_client::BodyClient::new(self.0.channel())
         }
 
         /// Calls `tonic_names.Body/A` on the node.
@@ -585,15 +585,15 @@ pub mod context_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::context_client::ContextClient<gorums_runtime::NodeChannel> {
-            super::context_client::ContextClient::new(self.0.as_node().channel())
+            super::context_client::ContextClient::new(self.0.channel())
         }
     }
 
@@ -1171,13 +1171,13 @@ pub mod t_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(&self) -> super::t_client::TClient<gorums_runtime::NodeChannel> {
-            super::t_client::TClient::new(self.0.as_node().channel())
+            super::t_client::TClient::new(self.0.channel())
         }
     }
 
@@ -1786,13 +1786,13 @@ pub mod b_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(&self) -> super::b_client::BClient<gorums_runtime::NodeChannel> {
-            super::b_client::BClient::new(self.0.as_node().channel())
+            super::b_client::BClient::new(self.0.channel())
         }
     }
 
@@ -2296,15 +2296,15 @@ pub mod self_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::self_client::SelfClient<gorums_runtime::NodeChannel> {
-            super::self_client::SelfClient::new(self.0.as_node().channel())
+            super::self_client::SelfClient::new(self.0.channel())
         }
 
         /// Calls `tonic_names.Self/A` on the node.
@@ -2799,15 +2799,15 @@ pub mod read_svc_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::read_svc_client::ReadSvcClient<gorums_runtime::NodeChannel> {
-            super::read_svc_client::ReadSvcClient::new(self.0.as_node().channel())
+            super::read_svc_client::ReadSvcClient::new(self.0.channel())
         }
 
         /// Calls `tonic_names.ReadSvc/Read` on the node with a stream of requests.

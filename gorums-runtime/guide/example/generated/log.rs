@@ -155,15 +155,15 @@ pub mod log_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::log_client::LogClient<gorums_runtime::NodeChannel> {
-            super::log_client::LogClient::new(self.0.as_node().channel())
+            super::log_client::LogClient::new(self.0.channel())
         }
 
         /// Appends a command. Clients call the leader.
@@ -608,15 +608,15 @@ pub mod snapshots_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::snapshots_client::SnapshotsClient<gorums_runtime::NodeChannel> {
-            super::snapshots_client::SnapshotsClient::new(self.0.as_node().channel())
+            super::snapshots_client::SnapshotsClient::new(self.0.channel())
         }
 
         /// Receives another member's log, of any size.
@@ -938,15 +938,15 @@ pub mod follower_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::follower_client::FollowerClient<gorums_runtime::NodeChannel> {
-            super::follower_client::FollowerClient::new(self.0.as_node().channel())
+            super::follower_client::FollowerClient::new(self.0.channel())
         }
     }
 
@@ -1247,15 +1247,15 @@ pub mod pieces_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::pieces_client::PiecesClient<gorums_runtime::NodeChannel> {
-            super::pieces_client::PiecesClient::new(self.0.as_node().channel())
+            super::pieces_client::PiecesClient::new(self.0.channel())
         }
 
         /// Sends `log.Pieces/Carry` to the node without waiting for a reply.

@@ -332,15 +332,15 @@ pub mod storage_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::storage_client::StorageClient<gorums_runtime::NodeChannel> {
-            super::storage_client::StorageClient::new(self.0.as_node().channel())
+            super::storage_client::StorageClient::new(self.0.channel())
         }
 
         /// One node.
@@ -1567,15 +1567,15 @@ pub mod watch_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::watch_client::WatchClient<gorums_runtime::NodeChannel> {
-            super::watch_client::WatchClient::new(self.0.as_node().channel())
+            super::watch_client::WatchClient::new(self.0.channel())
         }
     }
 
@@ -2002,15 +2002,15 @@ pub mod keys_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::keys_client::KeysClient<gorums_runtime::NodeChannel> {
-            super::keys_client::KeysClient::new(self.0.as_node().channel())
+            super::keys_client::KeysClient::new(self.0.channel())
         }
     }
 
@@ -2329,15 +2329,15 @@ pub mod batches_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::batches_client::BatchesClient<gorums_runtime::NodeChannel> {
-            super::batches_client::BatchesClient::new(self.0.as_node().channel())
+            super::batches_client::BatchesClient::new(self.0.channel())
         }
     }
 

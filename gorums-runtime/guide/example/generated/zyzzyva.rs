@@ -156,15 +156,15 @@ pub mod zyzzyva_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::zyzzyva_client::ZyzzyvaClient<gorums_runtime::NodeChannel> {
-            super::zyzzyva_client::ZyzzyvaClient::new(self.0.as_node().channel())
+            super::zyzzyva_client::ZyzzyvaClient::new(self.0.channel())
         }
     }
 
