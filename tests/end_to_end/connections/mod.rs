@@ -9,6 +9,7 @@ mod one_connection;
 mod options;
 mod preface;
 mod silence;
+mod silent_uploads;
 mod stream_faults;
 mod transport_errors;
 mod wide_area;

@@ -388,7 +388,9 @@ async fn connect(
         connection.await
     });
 
-    let io = attempts.connect(&opening).await.map_err(connect_error)?;
+    let mut io = attempts.connect(&opening).await.map_err(connect_error)?;
+    // Deadlines end the unary calls.
+    io.tolerate_silence();
     let (requests, connection) = builder.handshake(io).await.map_err(connect_error)?;
 
     // Connection errors surface through the calls.

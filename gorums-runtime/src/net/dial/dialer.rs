@@ -149,6 +149,23 @@ impl Dial {
         outcome.unwrap_or_else(|_| Err(stage.timed_out(self.timeout)))
     }
 
+    /// Returns whether the host at `address` reacts to a new connection within the connect timeout.
+    /// A server that is draining or full reacts by refusing it.
+    pub(super) async fn is_answered(&self, address: SocketAddr, opening: &[u8]) -> bool {
+        use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
+
+        let stage = Stage::default();
+        let connecting = self.connect_to(address, opening, &stage);
+        match tokio::time::timeout(self.timeout, connecting).await {
+            Ok(Ok(_)) => true,
+            Ok(Err(error)) => matches!(
+                error.kind(),
+                ConnectionAborted | ConnectionRefused | ConnectionReset
+            ),
+            Err(_) => false,
+        }
+    }
+
     /// Resolves the node's name, within the connect timeout.
     pub(super) async fn resolve(&self) -> io::Result<Vec<SocketAddr>> {
         let address = &self.node.address;

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
 use crate::net::flow::Http2Io;
-use crate::net::io::{BulkTransfer, DIRECT_MARKER, frame_len};
+use crate::net::io::{BulkTransfer, DIRECT_MARKER, TransferWatch, frame_len};
 use crate::net::tls::TlsError;
 use crate::util::Flag;
 
@@ -113,11 +113,19 @@ impl PrefacedIo {
         self.connection.detect_silence(interval, has_failed);
     }
 
-    /// Dedicates the connection to bulk transfers. It is probed only while `suspicion` is set,
-    /// because on a slow link a probe would queue behind the transfer.
-    pub(crate) fn for_bulk(mut self, suspicion: Arc<Flag>) -> Self {
+    /// Leaves it to `transfers` when silence fails the connection.
+    pub(super) fn watch_transfers(&mut self, transfers: TransferWatch) {
+        self.connection.watch_transfers(transfers);
+    }
+
+    /// Never probes the connection.
+    pub(crate) fn tolerate_silence(&mut self) {
+        self.connection.tolerate_silence();
+    }
+
+    /// Dedicates the connection to bulk transfers.
+    pub(crate) fn for_bulk(mut self) -> Self {
         self.bulk = Some(self.connection.budget().start_bulk());
-        self.connection.tolerate_silence_until(suspicion);
         self
     }
 

@@ -11,7 +11,8 @@ use tokio::task::coop::has_budget_remaining;
 
 use super::filter::{Filter, Write, first_slice};
 use crate::net::io::{
-    BoxedConnection, Connection, Heartbeat, IoBudget, PingSettings, Probe, ReadShare, Watchdog,
+    BoxedConnection, Connection, Heartbeat, IoBudget, PingSettings, Probe, ReadShare,
+    TransferWatch, Watchdog,
 };
 use crate::util::{Flag, poll_unconstrained};
 
@@ -83,11 +84,15 @@ impl Http2Io {
         self.probe = Some(Probe::new(interval, has_failed));
     }
 
-    /// Tolerates silence until `trigger` is set.
-    pub(crate) fn tolerate_silence_until(&mut self, trigger: Arc<Flag>) {
+    /// Leaves it to `transfers` when silence fails the connection.
+    pub(crate) fn watch_transfers(&mut self, transfers: TransferWatch) {
         if let Some(probe) = &mut self.probe {
-            probe.trigger = Some(trigger);
+            probe.transfers = Some(Box::new(transfers));
         }
+    }
+
+    pub(crate) fn tolerate_silence(&mut self) {
+        self.probe = None;
     }
 
     pub(crate) fn budget(&self) -> &IoBudget {
@@ -140,7 +145,7 @@ impl Http2Io {
     fn wait<T>(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
         self.check_alive(cx)?;
         if let Some(probe) = &mut self.probe {
-            probe.check(cx)?;
+            probe.check(self.filter.inserted.unconfirmed_bytes, cx)?;
         }
         Poll::Pending
     }
@@ -271,7 +276,7 @@ impl AsyncWrite for Http2Io {
         let written = ready!(outcome)?;
 
         self.filter.record_written(slices, written);
-        self.filter.inserted.record_write();
+        self.filter.inserted.record_output_of_h2(written);
         self.budget.charge(cx, written);
         self.heartbeat.record_write();
 

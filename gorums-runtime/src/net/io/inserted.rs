@@ -21,6 +21,10 @@ pub(crate) struct Inserted {
     is_first_inserted: bool,
     /// The time at which the first was written.
     written_at: Option<Instant>,
+    /// The bytes of h2's that no acknowledgement has shown to have arrived.
+    pub(crate) unconfirmed_bytes: usize,
+    /// The part of those that precedes the unacknowledged inserted frame.
+    preceding_bytes: usize,
 }
 
 /// The peer's acknowledgement of a SETTINGS frame.
@@ -46,7 +50,14 @@ impl Inserted {
         }
     }
 
+    #[inline]
+    pub(crate) fn record_output_of_h2(&mut self, bytes: usize) {
+        self.unconfirmed_bytes = self.unconfirmed_bytes.saturating_add(bytes);
+        self.record_write();
+    }
+
     pub(crate) fn receive_ack(&mut self) -> SettingsAck {
+        self.unconfirmed_bytes -= std::mem::take(&mut self.preceding_bytes);
         self.unacknowledged = self.unacknowledged.saturating_sub(1);
         SettingsAck {
             is_for_inserted: std::mem::take(&mut self.is_first_inserted),
@@ -72,6 +83,7 @@ impl Inserted {
     fn push_settings(&mut self, payload: &[u8]) {
         self.unacknowledged = 1;
         self.is_first_inserted = true;
+        self.preceding_bytes = self.unconfirmed_bytes;
         self.push(FrameKind::SETTINGS, 0, 0, payload);
     }
 

@@ -16,7 +16,8 @@
 //! types that count intervals share [`SilenceTimer`].
 //!
 //! By default, both ends of a node stream notice a dead host after 15 s. A client has a `Watchdog`
-//! only with `ManagerBuilder::keep_alive`, and no `Probe` with `Transport::Grpc`.
+//! only with `ManagerBuilder::keep_alive`, and probes the connections that carry plain gRPC only
+//! under a [`TransferWatch`].
 
 mod coop;
 mod frames;
@@ -24,6 +25,7 @@ mod inserted;
 mod keepalive;
 mod settings;
 mod silence;
+mod transfers;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, ReadShare, mark_bulk};
 pub(crate) use frames::{
@@ -34,6 +36,7 @@ pub(crate) use inserted::Inserted;
 pub(crate) use keepalive::{Heartbeat, PingSettings, Watchdog};
 pub(crate) use settings::{HeaderLimit, MAX_FRAME_BYTES, Window};
 pub(crate) use silence::{Probe, SilenceTimer};
+pub(crate) use transfers::{TransferWatch, WatchedCall, WatchedCalls, WatchedHost};
 
 use std::io;
 use std::pin::Pin;

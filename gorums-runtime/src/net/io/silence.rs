@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::transfers::TransferWatch;
 use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::Flag;
 
@@ -72,8 +73,8 @@ pub(crate) struct Probe {
     timer: SilenceTimer,
     last_progress: Instant,
     has_failed: Arc<Flag>,
-    /// If present, the check runs only while this is set. Progress clears it.
-    pub(crate) trigger: Option<Arc<Flag>>,
+    /// `None` if the check always runs.
+    pub(crate) transfers: Option<Box<TransferWatch>>,
 }
 
 impl Probe {
@@ -82,35 +83,60 @@ impl Probe {
             timer: SilenceTimer::new(interval),
             last_progress: Instant::now(),
             has_failed,
-            trigger: None,
+            transfers: None,
         }
     }
 
     #[inline]
     pub(crate) fn record_progress(&mut self) {
         self.last_progress = Instant::now();
-        if let Some(trigger) = &self.trigger {
-            trigger.clear();
+        if let Some(transfers) = &mut self.transfers {
+            transfers.record_progress();
         }
     }
 
     /// Fails if the server has been silent for too long. Wakes the task when a frame becomes due.
+    /// Up to `unconfirmed_bytes` may be queued ahead of that frame.
     #[inline]
-    pub(crate) fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        let triggered = match &self.trigger {
-            Some(trigger) => trigger.poll_set(cx),
-            None => Poll::Ready(()),
-        };
-        if triggered.is_pending() {
-            return Ok(());
-        }
-        if self.timer.poll(self.last_progress, cx).is_pending() {
+    pub(crate) fn check(
+        &mut self,
+        unconfirmed_bytes: usize,
+        cx: &mut Context<'_>,
+    ) -> io::Result<()> {
+        if self.poll_silence(unconfirmed_bytes, cx).is_pending() {
             return Ok(());
         }
 
         self.has_failed.set();
+        if let Some(transfers) = &self.transfers {
+            transfers.record_silence();
+        }
+
         let message = format!("the node sent nothing for {:?}", self.timer.timeout());
         Err(io::Error::new(io::ErrorKind::TimedOut, message))
+    }
+
+    #[inline]
+    fn poll_silence(&mut self, unconfirmed_bytes: usize, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(transfers) = &mut self.transfers else {
+            return self.timer.poll(self.last_progress, cx);
+        };
+        if transfers.poll_suspicion(cx).is_ready() {
+            return self.timer.poll(self.last_progress, cx);
+        }
+
+        loop {
+            // The server owed no answer before the watch began.
+            let since = ready!(transfers.poll_watched_since(cx));
+            self.last_progress = self.last_progress.max(since);
+            ready!(self.timer.poll(self.last_progress, cx));
+
+            let is_extended = ready!(transfers.poll_extension(unconfirmed_bytes, cx));
+            if !is_extended {
+                return Poll::Ready(());
+            }
+            self.last_progress = Instant::now();
+        }
     }
 
     /// Returns whether the server must be asked for an acknowledgement.
