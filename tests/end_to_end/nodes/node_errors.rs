@@ -162,7 +162,8 @@ async fn detached_call_dropped_at_capacity_is_reported() {
     assert_eq!(
         error.to_string(),
         "node 1 (10.0.0.1:4000): ResourceExhausted: \
-         a one-way call was dropped: 1 are in flight, which is the limit (one_way_limit)"
+         a one-way call was dropped: the calls in flight have reached the limit of 1 calls \
+         (one_way_limit) or 67108864 bytes (queue_limit)"
     );
     settle().await;
     assert_eq!(past(&mut errors), []);

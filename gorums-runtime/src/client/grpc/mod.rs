@@ -4,6 +4,7 @@
 mod client_streaming;
 mod encode;
 mod headers;
+mod held;
 mod progress;
 mod request;
 mod resend;
@@ -11,5 +12,6 @@ mod response;
 mod stragglers;
 
 pub(crate) use client_streaming::{MessageStreams, upload};
+pub(crate) use held::HeldRequests;
 pub(crate) use request::{EncodedReply, EncodedRequest, Failure};
 pub(crate) use stragglers::StragglerTasks;

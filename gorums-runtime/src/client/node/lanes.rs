@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use crate::client::admission::LaneOrder;
-use crate::client::grpc::{MessageStreams, StragglerTasks};
+use crate::client::grpc::{HeldRequests, MessageStreams, StragglerTasks};
 use crate::client::node_state::NodeInfo;
 use crate::client::node_stream::NodeStream;
 use crate::client::options::StragglerPolicy;
@@ -21,7 +21,7 @@ pub(crate) struct Limits {
     pub(crate) stragglers: StragglerPolicy,
     /// The maximum number of one-way calls in flight over plain gRPC.
     pub(crate) one_way: usize,
-    /// The capacity of the node stream's send queue.
+    /// The capacity of the node stream's send queue. Its bytes also apply to plain gRPC.
     pub(crate) queue: Capacity,
 }
 
@@ -31,6 +31,10 @@ pub(crate) struct Lane {
     pub(crate) stream: NodeStream,
     pub(crate) message_streams: MessageStreams,
     pub(super) stragglers: StragglerTasks,
+    /// The plain gRPC requests of quorum calls.
+    pub(super) held_calls: HeldRequests,
+    /// A separate account, because one-way calls that wait for capacity keep theirs full.
+    pub(super) held_one_way: Arc<HeldRequests>,
     pub(super) one_way_permits: Arc<Semaphore>,
     pub(super) order: LaneOrder,
 }
@@ -46,8 +50,13 @@ impl Lane {
             message_streams: MessageStreams::new(
                 Arc::clone(info),
                 channels.clone(),
-                limits.one_way,
+                Capacity {
+                    messages: limits.one_way,
+                    bytes: limits.queue.bytes,
+                },
             ),
+            held_calls: HeldRequests::new(limits.queue.bytes),
+            held_one_way: Arc::new(HeldRequests::new(limits.queue.bytes)),
             stragglers: StragglerTasks::new(limits.stragglers, info.tasks.clone()),
             one_way_permits: Arc::new(Semaphore::new(limits.one_way)),
             order: LaneOrder::default(),

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use h2::{Reason, SendStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::util::{ByteBudget, Reservation};
+use crate::util::{ByteBudget, Reservation, guarded};
 
 /// The unsent bytes from which a connection is congested.
 const MAX_UNSENT_BYTES: usize = 8 * 1024 * 1024;
@@ -109,24 +109,5 @@ impl Drop for WaitingStream {
             Phase::Sending => self.stream.send_reset(Reason::CANCEL),
             Phase::Finished => {}
         }
-    }
-}
-
-/// Returns `bytes` with a `guard` that is dropped with them.
-fn guarded(bytes: Bytes, guard: impl Send + 'static) -> Bytes {
-    Bytes::from_owner(Guarded {
-        bytes,
-        _guard: guard,
-    })
-}
-
-struct Guarded<G> {
-    bytes: Bytes,
-    _guard: G,
-}
-
-impl<G> AsRef<[u8]> for Guarded<G> {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
     }
 }
