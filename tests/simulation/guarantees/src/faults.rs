@@ -223,11 +223,31 @@ async fn silence(world: &World, mut connections: Vec<Arc<Connection>>) {
     connections.retain(|it| world.scenario.mode == Mode::Real || !is_monitored(world, it));
     if !connections.is_empty() {
         sleep(world.duration(60_000)).await;
-        connections.iter().for_each(|it| it.reset());
+
+        let resets = connections.iter().map(async |connection| {
+            // An upload must end without the operating system's help.
+            while world.scenario.mode == Mode::Simulated && carries_upload(world, connection) {
+                sleep(Duration::from_secs(1)).await;
+            }
+            connection.reset();
+        });
+        futures::future::join_all(resets).await;
     }
 }
 
-/// Returns whether the client of `connection` must notice its silence.
+/// Returns whether an unfinished upload has reached a handler over `connection`.
+fn carries_upload(world: &World, connection: &Connection) -> bool {
+    let history = world.history();
+    history.runs.iter().any(|run| {
+        let call = &history.calls[run.call];
+        run.connection == Some(connection.index)
+            && call.plan.kind == Kind::Upload
+            && call.end.is_none()
+            && history.processes[call.process].exit.is_none()
+    })
+}
+
+/// Returns whether the client of `connection` must notice its silence even without an upload.
 fn is_monitored(world: &World, connection: &Connection) -> bool {
     let history = world.history();
     let is_upload = |call: &Call| call.plan.kind == Kind::Upload;
