@@ -208,7 +208,10 @@ async fn kept_by_cancelled_calls(
         Obstacle::StreamLimit => server.configure(|server| server.max_concurrent_streams(1)),
     };
     let host = Host::behind(link.clone(), server);
-    let plain = |builder: ManagerBuilder| configure(builder.transport(Transport::Grpc));
+    // A tonic client would otherwise give up on the frozen connection, which frees its memory.
+    let plain = |builder: ManagerBuilder| {
+        configure(builder.transport(Transport::Grpc).stream_keep_alive(None))
+    };
     let (_manager, node) = host.client(plain).await;
 
     let held = tokio::spawn(call(&node, parcel(Task::Wait, 0)));
