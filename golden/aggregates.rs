@@ -39,8 +39,7 @@ pub mod aggregates_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -65,6 +64,26 @@ pub mod aggregates_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = AggregatesNode> + '_ {
             self.0.nodes().map(AggregatesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(AggregatesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/aggregates.Aggregates/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(AggregatesNode(node)),
+            )
         }
 
         /// Reads the values of the nodes.
@@ -119,7 +138,10 @@ pub mod aggregates_gorums {
         pub fn watch(
             &self,
             request: super::Value,
-        ) -> gorums_runtime::AggregateCall<methods::Watch> {
+        ) -> gorums_runtime::AggregateCall<
+            methods::Watch,
+            gorums_runtime::calls::ReplyStream,
+        > {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
     }
@@ -136,8 +158,7 @@ pub mod aggregates_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -151,35 +172,13 @@ pub mod aggregates_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`AggregatesNode`](super::AggregatesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct AggregatesHandle(pub(super) super::AggregatesNode);
-    }
-
-    impl each_::AggregatesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: AggregatesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `aggregates.Aggregates/ReadQC` on the node.
         pub fn read_qc(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadQc> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `aggregates.Aggregates/WritePerNode` on the node.
@@ -187,7 +186,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `aggregates.Aggregates/ReadAsync` on the node.
@@ -195,7 +194,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadAsync> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `aggregates.Aggregates/ReadQuorumCallAsync` on the node.
@@ -203,29 +202,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadQuorumCallAsync> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::AggregatesHandle {
-        type Target = AggregatesNode;
-        fn deref(&self) -> &AggregatesNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for AggregatesConfiguration {
-        type Handle = each_::AggregatesHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/aggregates.Aggregates/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::AggregatesHandle(
-            AggregatesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -313,6 +290,7 @@ pub mod aggregates_gorums {
         fn watch(
             &self,
             request: super::Value,
+            counting: gorums_runtime::calls::StreamCounting,
             aggregation: gorums_runtime::calls::Aggregation,
         ) -> impl std::future::Future<
             Output = Result<
@@ -392,6 +370,7 @@ pub mod aggregates_gorums {
         fn watch(
             &self,
             request: super::Value,
+            counting: gorums_runtime::calls::StreamCounting,
             aggregation: gorums_runtime::calls::Aggregation,
         ) -> impl std::future::Future<
             Output = Result<
@@ -399,7 +378,7 @@ pub mod aggregates_gorums {
                 gorums_runtime::errors::QuorumCallError,
             >,
         > + Send {
-            Self::watch(self, request).replies(aggregation)
+            Self::watch(self, request).counting(counting).replies(aggregation)
         }
     }
 
@@ -570,12 +549,6 @@ pub mod mixed_gorums {
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `aggregates.Mixed` service on a set of nodes.
@@ -614,8 +587,7 @@ pub mod mixed_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -640,6 +612,26 @@ pub mod mixed_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = MixedNode> + '_ {
             self.0.nodes().map(MixedNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(MixedNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/aggregates.Mixed/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(MixedNode(node)),
+            )
         }
 
         /// Calls `aggregates.Mixed/Count` on every node; [`MixedQuorumSpec::count_qf`] computes the result.
@@ -674,8 +666,7 @@ pub mod mixed_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -689,35 +680,13 @@ pub mod mixed_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`MixedNode`](super::MixedNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct MixedHandle(pub(super) super::MixedNode);
-    }
-
-    impl each_::MixedHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: MixedNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `aggregates.Mixed/Count` on the node.
         pub fn count(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::Count> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `aggregates.Mixed/Read` on the node.
@@ -725,29 +694,7 @@ pub mod mixed_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::MixedHandle {
-        type Target = MixedNode;
-        fn deref(&self) -> &MixedNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for MixedConfiguration<Q> {
-        type Handle = each_::MixedHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/aggregates.Mixed/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::MixedHandle(
-            MixedNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -882,10 +829,6 @@ pub mod mixed_gorums {
         ) -> Option<Self::Output> {
             tally.spec.count_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as MixedQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Read {
@@ -932,12 +875,6 @@ pub mod deciding_gorums {
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `aggregates.Deciding` service on a set of nodes.
@@ -976,8 +913,7 @@ pub mod deciding_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1002,6 +938,26 @@ pub mod deciding_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = DecidingNode> + '_ {
             self.0.nodes().map(DecidingNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(DecidingNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/aggregates.Deciding/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(DecidingNode(node)),
+            )
         }
 
         /// The quorum function always receives the request.
@@ -1059,8 +1015,7 @@ pub mod deciding_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1074,35 +1029,13 @@ pub mod deciding_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`DecidingNode`](super::DecidingNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct DecidingHandle(pub(super) super::DecidingNode);
-    }
-
-    impl each_::DecidingHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: DecidingNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `aggregates.Deciding/CountOfEach` on the node.
         pub fn count_of_each(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::CountOfEach> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `aggregates.Deciding/CountAsync` on the node.
@@ -1110,29 +1043,7 @@ pub mod deciding_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::CountAsync> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::DecidingHandle {
-        type Target = DecidingNode;
-        fn deref(&self) -> &DecidingNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for DecidingConfiguration<Q> {
-        type Handle = each_::DecidingHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/aggregates.Deciding/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::DecidingHandle(
-            DecidingNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1310,10 +1221,6 @@ pub mod deciding_gorums {
         ) -> Option<Self::Output> {
             tally.spec.count_of_each_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as DecidingQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CountAsync {
@@ -1329,10 +1236,6 @@ pub mod deciding_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_async_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as DecidingQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1353,10 +1256,6 @@ pub mod deciding_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_stream_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as DecidingQuorumSpec>::observes_progress(spec)
         }
     }
 }
@@ -1380,8 +1279,7 @@ pub mod named_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1406,6 +1304,26 @@ pub mod named_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NamedNode> + '_ {
             self.0.nodes().map(NamedNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NamedNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/aggregates.Named/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(NamedNode(node)),
+            )
         }
 
         /// Calls `aggregates.Named/WithOptions` on every node; the caller chooses how to aggregate the replies.
@@ -1452,8 +1370,7 @@ pub mod named_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1467,28 +1384,6 @@ pub mod named_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`NamedNode`](super::NamedNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct NamedHandle(pub(super) super::NamedNode);
-    }
-
-    impl each_::NamedHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: NamedNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `aggregates.Named/WithOptions` on the node.
         ///
@@ -1497,7 +1392,7 @@ pub mod named_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WithOptions> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `aggregates.Named/WithSpec` on the node.
@@ -1505,7 +1400,7 @@ pub mod named_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WithSpec> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `aggregates.Named/Async` on the node.
@@ -1514,29 +1409,7 @@ pub mod named_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::Async> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::NamedHandle {
-        type Target = NamedNode;
-        fn deref(&self) -> &NamedNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for NamedConfiguration {
-        type Handle = each_::NamedHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/aggregates.Named/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NamedHandle(
-            NamedNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1747,8 +1620,7 @@ pub mod named_on_node_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1774,6 +1646,26 @@ pub mod named_on_node_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = NamedOnNodeNode> + '_ {
             self.0.nodes().map(NamedOnNodeNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NamedOnNodeNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/aggregates.NamedOnNode/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(NamedOnNodeNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `aggregates.NamedOnNode` service on one node.
@@ -1788,8 +1680,7 @@ pub mod named_on_node_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1812,50 +1703,6 @@ pub mod named_on_node_gorums {
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WithOptions> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`NamedOnNodeNode`](super::NamedOnNodeNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct NamedOnNodeHandle(pub(super) super::NamedOnNodeNode);
-    }
-
-    impl each_::NamedOnNodeHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: NamedOnNodeNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::NamedOnNodeHandle {
-        type Target = NamedOnNodeNode;
-        fn deref(&self) -> &NamedOnNodeNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for NamedOnNodeConfiguration {
-        type Handle = each_::NamedOnNodeHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/aggregates.NamedOnNode/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NamedOnNodeHandle(
-            NamedOnNodeNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 

@@ -143,12 +143,6 @@ pub mod names_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Message>,
         ) -> Option<Self::CRC32>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `associated_type_names.Names` service on a set of nodes.
@@ -187,8 +181,7 @@ pub mod names_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -213,6 +206,28 @@ pub mod names_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NamesNode> + '_ {
             self.0.nodes().map(NamesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NamesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new(
+                    "/associated_type_names.Names/each",
+                )
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(NamesNode(node)),
+            )
         }
 
         /// Calls `associated_type_names.Names/Q` on every node; [`NamesQuorumSpec::q_qf`] computes the result.
@@ -400,8 +415,7 @@ pub mod names_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -415,35 +429,13 @@ pub mod names_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`NamesNode`](super::NamesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct NamesHandle(pub(super) super::NamesNode);
-    }
-
-    impl each_::NamesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: NamesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `associated_type_names.Names/Q` on the node.
         pub fn q(
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Q> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/T` on the node.
@@ -451,7 +443,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::T> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Output` on the node.
@@ -459,7 +451,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Output> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Decision` on the node.
@@ -467,7 +459,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Decision> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Request` on the node.
@@ -475,7 +467,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Request> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Reply` on the node.
@@ -483,7 +475,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Reply> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Handle` on the node.
@@ -491,7 +483,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Handle> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Spec` on the node.
@@ -499,7 +491,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Spec> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Option` on the node.
@@ -507,7 +499,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Option> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Result` on the node.
@@ -515,7 +507,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Result> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Send` on the node.
@@ -523,7 +515,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Send> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/OfMessage` on the node.
@@ -531,7 +523,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::OfMessage> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/OfTrait` on the node.
@@ -539,7 +531,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::OfTrait> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_type_names.Names/Acronym` on the node.
@@ -547,29 +539,7 @@ pub mod names_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Acronym> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::NamesHandle {
-        type Target = NamesNode;
-        fn deref(&self) -> &NamesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for NamesConfiguration<Q> {
-        type Handle = each_::NamesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/associated_type_names.Names/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NamesHandle(
-            NamesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -982,10 +952,6 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.q_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::T {
@@ -1000,10 +966,6 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.t_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1020,10 +982,6 @@ pub mod names_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.output_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Decision {
@@ -1038,10 +996,6 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.decision_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1058,10 +1012,6 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.request_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Reply {
@@ -1076,10 +1026,6 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.reply_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1096,10 +1042,6 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.handle_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Spec {
@@ -1114,10 +1056,6 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.spec_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1134,10 +1072,6 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.option_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Result {
@@ -1152,10 +1086,6 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.result_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1172,10 +1102,6 @@ pub mod names_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.send_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::OfMessage {
@@ -1190,10 +1116,6 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.of_message_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1210,10 +1132,6 @@ pub mod names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.of_trait_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Acronym {
@@ -1228,10 +1146,6 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.acronym_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 }
@@ -1261,12 +1175,6 @@ pub mod other_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Message>,
         ) -> Option<Self::Output>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `associated_type_names.Other` service on a set of nodes.
@@ -1305,8 +1213,7 @@ pub mod other_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1331,6 +1238,28 @@ pub mod other_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = OtherNode> + '_ {
             self.0.nodes().map(OtherNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OtherNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new(
+                    "/associated_type_names.Other/each",
+                )
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(OtherNode(node)),
+            )
         }
 
         /// Calls `associated_type_names.Other/Old` on every node; [`OtherQuorumSpec::old_qf`] computes the result.
@@ -1358,8 +1287,7 @@ pub mod other_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1373,28 +1301,6 @@ pub mod other_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`OtherNode`](super::OtherNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct OtherHandle(pub(super) super::OtherNode);
-    }
-
-    impl each_::OtherHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: OtherNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `associated_type_names.Other/Old` on the node.
         #[deprecated]
@@ -1402,29 +1308,7 @@ pub mod other_gorums {
             &self,
             request: super::Message,
         ) -> gorums_runtime::NodeCall<methods::Old> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::OtherHandle {
-        type Target = OtherNode;
-        fn deref(&self) -> &OtherNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for OtherConfiguration<Q> {
-        type Handle = each_::OtherHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/associated_type_names.Other/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OtherHandle(
-            OtherNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1493,10 +1377,6 @@ pub mod other_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.old_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as OtherQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -96,12 +96,6 @@ pub mod paxos_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Promise>,
         ) -> Option<gorums_runtime::Correction<Self::Ballots>>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `associated_types.Paxos` service on a set of nodes.
@@ -140,8 +134,7 @@ pub mod paxos_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -166,6 +159,26 @@ pub mod paxos_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = PaxosNode> + '_ {
             self.0.nodes().map(PaxosNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(PaxosNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/associated_types.Paxos/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(PaxosNode(node)),
+            )
         }
 
         /// Calls `associated_types.Paxos/Prepare` on every node; [`PaxosQuorumSpec::prepare_qf`] computes the result.
@@ -299,8 +312,7 @@ pub mod paxos_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -314,35 +326,13 @@ pub mod paxos_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`PaxosNode`](super::PaxosNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct PaxosHandle(pub(super) super::PaxosNode);
-    }
-
-    impl each_::PaxosHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: PaxosNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `associated_types.Paxos/Prepare` on the node.
         pub fn prepare(
             &self,
             request: super::Ballot,
         ) -> gorums_runtime::NodeCall<methods::Prepare> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_types.Paxos/PrepareFuture` on the node.
@@ -350,7 +340,7 @@ pub mod paxos_gorums {
             &self,
             request: super::Ballot,
         ) -> gorums_runtime::NodeCall<methods::PrepareFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_types.Paxos/Highest` on the node.
@@ -358,7 +348,7 @@ pub mod paxos_gorums {
             &self,
             request: super::Ballot,
         ) -> gorums_runtime::NodeCall<methods::Highest> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_types.Paxos/Count` on the node.
@@ -366,7 +356,7 @@ pub mod paxos_gorums {
             &self,
             request: super::Ballot,
         ) -> gorums_runtime::NodeCall<methods::Count> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_types.Paxos/CountAsync` on the node.
@@ -374,7 +364,7 @@ pub mod paxos_gorums {
             &self,
             request: super::Ballot,
         ) -> gorums_runtime::NodeCall<methods::CountAsync> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `associated_types.Paxos/Learn` on the node.
@@ -382,29 +372,7 @@ pub mod paxos_gorums {
             &self,
             request: super::Ballot,
         ) -> gorums_runtime::NodeCall<methods::Learn> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::PaxosHandle {
-        type Target = PaxosNode;
-        fn deref(&self) -> &PaxosNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for PaxosConfiguration<Q> {
-        type Handle = each_::PaxosHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/associated_types.Paxos/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::PaxosHandle(
-            PaxosNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -757,10 +725,6 @@ pub mod paxos_gorums {
         ) -> Option<Self::Output> {
             tally.spec.prepare_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::PrepareFuture {
@@ -777,10 +741,6 @@ pub mod paxos_gorums {
         ) -> Option<Self::Output> {
             tally.spec.prepare_future_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Highest {
@@ -795,10 +755,6 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.highest_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -815,10 +771,6 @@ pub mod paxos_gorums {
         ) -> Option<Self::Output> {
             tally.spec.count_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CountAsync {
@@ -833,10 +785,6 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_async_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -857,10 +805,6 @@ pub mod paxos_gorums {
         ) -> Option<Self::Output> {
             tally.spec.collect_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Learn {
@@ -875,10 +819,6 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.learn_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -898,10 +838,6 @@ pub mod paxos_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.watch_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -26,12 +26,6 @@ pub mod names_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Message>,
         ) -> Option<super::Message>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `calls_trait_names.Names` service on a set of nodes.
@@ -70,8 +64,7 @@ pub mod names_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -96,6 +89,26 @@ pub mod names_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NamesNode> + '_ {
             self.0.nodes().map(NamesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NamesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/calls_trait_names.Names/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(NamesNode(node)),
+            )
         }
 
         /// Calls `calls_trait_names.Names/type` on every node; [`NamesQuorumSpec::type_qf`] computes the result.
@@ -142,8 +155,7 @@ pub mod names_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -158,6 +170,22 @@ pub mod names_gorums {
             self.0.as_node().id()
         }
 
+        /// Calls `calls_trait_names.Names/type` on the node.
+        pub fn r#type(
+            &self,
+            request: super::Message,
+        ) -> gorums_runtime::NodeCall<methods::Type> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `calls_trait_names.Names/Self` on the node.
+        pub fn self_(
+            &self,
+            request: super::Message,
+        ) -> gorums_runtime::NodeCall<methods::Self_> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `calls_trait_names.Names/Clone` on the node.
         ///
         /// The name ends in an underscore because `clone` is reserved on this type.
@@ -167,70 +195,10 @@ pub mod names_gorums {
         ) -> gorums_runtime::NodeCall<methods::Clone> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`NamesNode`](super::NamesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct NamesHandle(pub(super) super::NamesNode);
-    }
-
-    impl each_::NamesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: NamesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `calls_trait_names.Names/type` on the node.
-        pub fn r#type(
-            &self,
-            request: super::Message,
-        ) -> gorums_runtime::NodeCall<methods::Type> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-
-        /// Calls `calls_trait_names.Names/Self` on the node.
-        pub fn self_(
-            &self,
-            request: super::Message,
-        ) -> gorums_runtime::NodeCall<methods::Self_> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
 
         /// Sends `calls_trait_names.Names/Node` to the node without waiting for a reply.
         pub fn node(&self, request: super::Message) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Node>(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::NamesHandle {
-        type Target = NamesNode;
-        fn deref(&self) -> &NamesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for NamesConfiguration<Q> {
-        type Handle = each_::NamesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/calls_trait_names.Names/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NamesHandle(
-            NamesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::Unicast::start::<methods::Node>(&self.0, request)
         }
     }
 
@@ -373,10 +341,6 @@ pub mod names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.type_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NamesQuorumSpec>::observes_progress(spec)
         }
     }
 

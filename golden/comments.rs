@@ -90,12 +90,6 @@ pub mod comments_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Commented>,
         ) -> Option<super::Commented>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `comments.Comments` service on a set of nodes.
@@ -134,8 +128,7 @@ pub mod comments_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -160,6 +153,26 @@ pub mod comments_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = CommentsNode> + '_ {
             self.0.nodes().map(CommentsNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(CommentsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/comments.Comments/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(CommentsNode(node)),
+            )
         }
 
         /// Gets a\[0\]:
@@ -191,8 +204,7 @@ pub mod comments_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -219,57 +231,13 @@ pub mod comments_gorums {
         ) -> super::comments_client::CommentsClient<gorums_runtime::NodeChannel> {
             super::comments_client::CommentsClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`CommentsNode`](super::CommentsNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct CommentsHandle(pub(super) super::CommentsNode);
-    }
-
-    impl each_::CommentsHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: CommentsNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `comments.Comments/Get` on the node.
         pub fn get(
             &self,
             request: super::Commented,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::CommentsHandle {
-        type Target = CommentsNode;
-        fn deref(&self) -> &CommentsNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for CommentsConfiguration<Q> {
-        type Handle = each_::CommentsHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/comments.Comments/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::CommentsHandle(
-            CommentsNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -330,10 +298,6 @@ pub mod comments_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CommentsQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -59,12 +59,6 @@ pub mod correctables_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<gorums_runtime::Correction<super::Value>>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `correctables.Correctables` service on a set of nodes.
@@ -103,8 +97,7 @@ pub mod correctables_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -129,6 +122,26 @@ pub mod correctables_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = CorrectablesNode> + '_ {
             self.0.nodes().map(CorrectablesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(CorrectablesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/correctables.Correctables/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(CorrectablesNode(node)),
+            )
         }
 
         /// Reads a value that gets better as replies arrive.
@@ -218,8 +231,7 @@ pub mod correctables_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -233,35 +245,13 @@ pub mod correctables_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`CorrectablesNode`](super::CorrectablesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct CorrectablesHandle(pub(super) super::CorrectablesNode);
-    }
-
-    impl each_::CorrectablesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: CorrectablesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `correctables.Correctables/ReadCorrectable` on the node.
         pub fn read_correctable(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `correctables.Correctables/WritePerNode` on the node.
@@ -269,29 +259,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::CorrectablesHandle {
-        type Target = CorrectablesNode;
-        fn deref(&self) -> &CorrectablesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for CorrectablesConfiguration<Q> {
-        type Handle = each_::CorrectablesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/correctables.Correctables/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::CorrectablesHandle(
-            CorrectablesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -399,10 +367,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::ReadPrelim {
@@ -422,10 +386,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_prelim_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -447,10 +407,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_stream_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::WritePerNode {
@@ -466,10 +422,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.write_per_node_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 }

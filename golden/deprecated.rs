@@ -304,12 +304,6 @@ pub mod old_service_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::New>,
         ) -> Option<super::New>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `deprecated.OldService` service on a set of nodes.
@@ -348,8 +342,7 @@ pub mod old_service_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -376,6 +369,26 @@ pub mod old_service_gorums {
             self.0.nodes().map(OldServiceNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OldServiceNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/deprecated.OldService/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(OldServiceNode(node)),
+            )
+        }
+
         /// Calls `deprecated.OldService/Get` on every node; [`OldServiceQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -400,8 +413,7 @@ pub mod old_service_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -428,57 +440,13 @@ pub mod old_service_gorums {
         ) -> super::old_service_client::OldServiceClient<gorums_runtime::NodeChannel> {
             super::old_service_client::OldServiceClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`OldServiceNode`](super::OldServiceNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct OldServiceHandle(pub(super) super::OldServiceNode);
-    }
-
-    impl each_::OldServiceHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: OldServiceNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `deprecated.OldService/Get` on the node.
         pub fn get(
             &self,
             request: super::Apart,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::OldServiceHandle {
-        type Target = OldServiceNode;
-        fn deref(&self) -> &OldServiceNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for OldServiceConfiguration<Q> {
-        type Handle = each_::OldServiceHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/deprecated.OldService/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OldServiceHandle(
-            OldServiceNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -592,10 +560,6 @@ pub mod old_service_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as OldServiceQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1043,12 +1007,6 @@ pub mod new_service_gorums {
             request: &super::New,
             replies: &mut gorums_runtime::Replies<super::Old>,
         ) -> Option<super::Old>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `deprecated.NewService` service on a set of nodes.
@@ -1087,8 +1045,7 @@ pub mod new_service_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1113,6 +1070,26 @@ pub mod new_service_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = NewServiceNode> + '_ {
             self.0.nodes().map(NewServiceNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NewServiceNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/deprecated.NewService/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(NewServiceNode(node)),
+            )
         }
 
         /// Calls `deprecated.NewService/Get` on every node; [`NewServiceQuorumSpec::get_qf`] computes the result.
@@ -1145,8 +1122,7 @@ pub mod new_service_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1174,64 +1150,20 @@ pub mod new_service_gorums {
             super::new_service_client::NewServiceClient::new(self.0.channel())
         }
 
+        /// Calls `deprecated.NewService/Get` on the node.
+        pub fn get(
+            &self,
+            request: super::New,
+        ) -> gorums_runtime::NodeCall<methods::Get> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `deprecated.NewService/Set` on the node.
         pub fn set(
             &self,
             request: super::Old,
         ) -> gorums_runtime::NodeCall<methods::Set> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`NewServiceNode`](super::NewServiceNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct NewServiceHandle(pub(super) super::NewServiceNode);
-    }
-
-    impl each_::NewServiceHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: NewServiceNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `deprecated.NewService/Get` on the node.
-        pub fn get(
-            &self,
-            request: super::New,
-        ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::NewServiceHandle {
-        type Target = NewServiceNode;
-        fn deref(&self) -> &NewServiceNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for NewServiceConfiguration<Q> {
-        type Handle = each_::NewServiceHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/deprecated.NewService/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NewServiceHandle(
-            NewServiceNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
         }
     }
 
@@ -1370,10 +1302,6 @@ pub mod new_service_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as NewServiceQuorumSpec>::observes_progress(spec)
         }
     }
 

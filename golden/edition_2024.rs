@@ -44,12 +44,6 @@ pub mod edition2024_gorums {
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `edition_2024.Edition2024` service on a set of nodes.
@@ -88,8 +82,7 @@ pub mod edition2024_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -116,6 +109,26 @@ pub mod edition2024_gorums {
             self.0.nodes().map(Edition2024Node)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(Edition2024Node) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/edition_2024.Edition2024/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(Edition2024Node(node)),
+            )
+        }
+
         /// Calls `edition_2024.Edition2024/Get` on every node; [`Edition2024QuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -140,8 +153,7 @@ pub mod edition2024_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -155,57 +167,13 @@ pub mod edition2024_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`Edition2024Node`](super::Edition2024Node) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct Edition2024Handle(pub(super) super::Edition2024Node);
-    }
-
-    impl each_::Edition2024Handle {
-        /// Creates a handle for `node`.
-        pub fn new(node: Edition2024Node) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `edition_2024.Edition2024/Get` on the node.
         pub fn get(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::Edition2024Handle {
-        type Target = Edition2024Node;
-        fn deref(&self) -> &Edition2024Node {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for Edition2024Configuration<Q> {
-        type Handle = each_::Edition2024Handle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/edition_2024.Edition2024/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::Edition2024Handle(
-            Edition2024Node(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -262,10 +230,6 @@ pub mod edition2024_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as Edition2024QuorumSpec>::observes_progress(spec)
         }
     }
 }

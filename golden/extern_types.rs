@@ -43,8 +43,7 @@ pub mod store_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -70,6 +69,26 @@ pub mod store_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = StoreNode> + '_ {
             self.0.nodes().map(StoreNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StoreNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/extern_types.Store/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(StoreNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `extern_types.Store` service on one node.
@@ -84,8 +103,7 @@ pub mod store_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -103,50 +121,6 @@ pub mod store_gorums {
         /// Calls `extern_types.Store/Get` on the node.
         pub fn get(&self, request: ()) -> gorums_runtime::NodeCall<methods::Get> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`StoreNode`](super::StoreNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct StoreHandle(pub(super) super::StoreNode);
-    }
-
-    impl each_::StoreHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: StoreNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::StoreHandle {
-        type Target = StoreNode;
-        fn deref(&self) -> &StoreNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for StoreConfiguration {
-        type Handle = each_::StoreHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/extern_types.Store/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StoreHandle(
-            StoreNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 

@@ -60,12 +60,6 @@ pub mod futures_gorums {
             request: &super::Value,
             replies: &mut gorums_runtime::Replies<super::Value>,
         ) -> Option<super::Count>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `futures.Futures` service on a set of nodes.
@@ -104,8 +98,7 @@ pub mod futures_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -130,6 +123,26 @@ pub mod futures_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = FuturesNode> + '_ {
             self.0.nodes().map(FuturesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(FuturesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/futures.Futures/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(FuturesNode(node)),
+            )
         }
 
         /// Reads a value; the result can be awaited later.
@@ -210,8 +223,7 @@ pub mod futures_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -225,35 +237,13 @@ pub mod futures_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`FuturesNode`](super::FuturesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct FuturesHandle(pub(super) super::FuturesNode);
-    }
-
-    impl each_::FuturesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: FuturesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `futures.Futures/ReadFuture` on the node.
         pub fn read_future(
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `futures.Futures/CountFuture` on the node.
@@ -261,7 +251,7 @@ pub mod futures_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::CountFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `futures.Futures/WritePerNodeFuture` on the node.
@@ -269,7 +259,7 @@ pub mod futures_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::WritePerNodeFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `futures.Futures/CountAsync` on the node.
@@ -277,29 +267,7 @@ pub mod futures_gorums {
             &self,
             request: super::Value,
         ) -> gorums_runtime::NodeCall<methods::CountAsync> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::FuturesHandle {
-        type Target = FuturesNode;
-        fn deref(&self) -> &FuturesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for FuturesConfiguration<Q> {
-        type Handle = each_::FuturesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/futures.Futures/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::FuturesHandle(
-            FuturesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -399,10 +367,6 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_future_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CountFuture {
@@ -418,10 +382,6 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_future_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -439,10 +399,6 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.write_per_node_future_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CountAsync {
@@ -457,10 +413,6 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.count_async_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 }

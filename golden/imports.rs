@@ -51,12 +51,6 @@ pub mod imports_gorums {
                 ::gorums_runtime::prost::alloc::string::String,
             >,
         ) -> Option<i64>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `imports.Imports` service on a set of nodes.
@@ -95,8 +89,7 @@ pub mod imports_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -121,6 +114,26 @@ pub mod imports_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = ImportsNode> + '_ {
             self.0.nodes().map(ImportsNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(ImportsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/imports.Imports/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(ImportsNode(node)),
+            )
         }
 
         /// Calls `imports.Imports/Get` on every node; [`ImportsQuorumSpec::get_qf`] computes the result.
@@ -180,8 +193,7 @@ pub mod imports_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -195,35 +207,13 @@ pub mod imports_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`ImportsNode`](super::ImportsNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct ImportsHandle(pub(super) super::ImportsNode);
-    }
-
-    impl each_::ImportsHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: ImportsNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `imports.Imports/Get` on the node.
         pub fn get(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `imports.Imports/GetVersion` on the node.
@@ -231,7 +221,7 @@ pub mod imports_gorums {
             &self,
             request: super::types::Value,
         ) -> gorums_runtime::NodeCall<methods::GetVersion> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `imports.Imports/Count` on the node.
@@ -239,7 +229,7 @@ pub mod imports_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Count> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `imports.Imports/Name` on the node.
@@ -247,29 +237,7 @@ pub mod imports_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Name> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::ImportsHandle {
-        type Target = ImportsNode;
-        fn deref(&self) -> &ImportsNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for ImportsConfiguration<Q> {
-        type Handle = each_::ImportsHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/imports.Imports/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::ImportsHandle(
-            ImportsNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -372,10 +340,6 @@ pub mod imports_gorums {
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as ImportsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::GetVersion {
@@ -390,10 +354,6 @@ pub mod imports_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_version_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as ImportsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -410,10 +370,6 @@ pub mod imports_gorums {
         ) -> Option<Self::Output> {
             tally.spec.count_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as ImportsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Name {
@@ -428,10 +384,6 @@ pub mod imports_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.name_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as ImportsQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -100,12 +100,6 @@ pub mod type_service_gorums {
             request: &super::Self_,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `keywords.type_service` service on a set of nodes.
@@ -144,8 +138,7 @@ pub mod type_service_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -170,6 +163,26 @@ pub mod type_service_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = TypeServiceNode> + '_ {
             self.0.nodes().map(TypeServiceNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(TypeServiceNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/keywords.type_service/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(TypeServiceNode(node)),
+            )
         }
 
         /// Calls `keywords.type_service/type` on every node; [`TypeServiceQuorumSpec::type_qf`] computes the result.
@@ -207,8 +220,7 @@ pub mod type_service_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -236,6 +248,22 @@ pub mod type_service_gorums {
             super::type_service_client::TypeServiceClient::new(self.0.channel())
         }
 
+        /// Calls `keywords.type_service/type` on the node.
+        pub fn r#type(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Type> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.type_service/Self` on the node.
+        pub fn self_(
+            &self,
+            request: super::Self_,
+        ) -> gorums_runtime::NodeCall<methods::Self_> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `keywords.type_service/async` on the node.
         pub fn r#async(
             &self,
@@ -250,66 +278,6 @@ pub mod type_service_gorums {
             request: super::Self_,
         ) -> gorums_runtime::NodeCall<methods::Match> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`TypeServiceNode`](super::TypeServiceNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct TypeServiceHandle(pub(super) super::TypeServiceNode);
-    }
-
-    impl each_::TypeServiceHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: TypeServiceNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `keywords.type_service/type` on the node.
-        pub fn r#type(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Type> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-
-        /// Calls `keywords.type_service/Self` on the node.
-        pub fn self_(
-            &self,
-            request: super::Self_,
-        ) -> gorums_runtime::NodeCall<methods::Self_> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::TypeServiceHandle {
-        type Target = TypeServiceNode;
-        fn deref(&self) -> &TypeServiceNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for TypeServiceConfiguration<Q> {
-        type Handle = each_::TypeServiceHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/keywords.type_service/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::TypeServiceHandle(
-            TypeServiceNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
         }
     }
 
@@ -427,10 +395,6 @@ pub mod type_service_gorums {
         ) -> Option<Self::Output> {
             tally.spec.type_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as TypeServiceQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Self_ {
@@ -445,10 +409,6 @@ pub mod type_service_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.self_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as TypeServiceQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -740,12 +700,6 @@ pub mod own_names_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `keywords.OwnNames` service on a set of nodes.
@@ -784,8 +738,7 @@ pub mod own_names_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -810,6 +763,26 @@ pub mod own_names_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = OwnNamesNode> + '_ {
             self.0.nodes().map(OwnNamesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OwnNamesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/keywords.OwnNames/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(OwnNamesNode(node)),
+            )
         }
 
         /// Calls `keywords.OwnNames/New` on every node; [`OwnNamesQuorumSpec::new_qf`] computes the result.
@@ -894,8 +867,7 @@ pub mod own_names_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -923,11 +895,55 @@ pub mod own_names_gorums {
             super::own_names_client::OwnNamesClient::new(self.0.channel())
         }
 
+        /// Calls `keywords.OwnNames/New` on the node.
+        ///
+        /// The name ends in an underscore because `new` is reserved on this type.
+        pub fn new_(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::New> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Id` on the node.
+        ///
+        /// The name ends in an underscore because `id` is reserved on this type.
+        pub fn id_(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Id> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `keywords.OwnNames/Node` on the node.
         pub fn node(
             &self,
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::Node> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Nodes` on the node.
+        pub fn nodes(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Nodes> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Configuration` on the node.
+        pub fn configuration(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Configuration> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `keywords.OwnNames/Spec` on the node.
+        pub fn spec(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::Spec> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
@@ -967,94 +983,6 @@ pub mod own_names_gorums {
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::ToOwned> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`OwnNamesNode`](super::OwnNamesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct OwnNamesHandle(pub(super) super::OwnNamesNode);
-    }
-
-    impl each_::OwnNamesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: OwnNamesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `keywords.OwnNames/New` on the node.
-        ///
-        /// The name ends in an underscore because `new` is reserved on this type.
-        pub fn new_(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::New> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-
-        /// Calls `keywords.OwnNames/Id` on the node.
-        ///
-        /// The name ends in an underscore because `id` is reserved on this type.
-        pub fn id_(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Id> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-
-        /// Calls `keywords.OwnNames/Nodes` on the node.
-        pub fn nodes(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Nodes> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-
-        /// Calls `keywords.OwnNames/Configuration` on the node.
-        pub fn configuration(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Configuration> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-
-        /// Calls `keywords.OwnNames/Spec` on the node.
-        pub fn spec(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::Spec> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::OwnNamesHandle {
-        type Target = OwnNamesNode;
-        fn deref(&self) -> &OwnNamesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for OwnNamesConfiguration<Q> {
-        type Handle = each_::OwnNamesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/keywords.OwnNames/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OwnNamesHandle(
-            OwnNamesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
         }
     }
 
@@ -1238,10 +1166,6 @@ pub mod own_names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.new_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Id {
@@ -1256,10 +1180,6 @@ pub mod own_names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.id_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1282,10 +1202,6 @@ pub mod own_names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.nodes_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Configuration {
@@ -1302,10 +1218,6 @@ pub mod own_names_gorums {
         ) -> Option<Self::Output> {
             tally.spec.configuration_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Spec {
@@ -1320,10 +1232,6 @@ pub mod own_names_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.spec_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as OwnNamesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1676,12 +1584,6 @@ pub mod http_server2_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `keywords.HTTPServer2` service on a set of nodes.
@@ -1720,8 +1622,7 @@ pub mod http_server2_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1748,6 +1649,26 @@ pub mod http_server2_gorums {
             self.0.nodes().map(HttpServer2Node)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(HttpServer2Node) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/keywords.HTTPServer2/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(HttpServer2Node(node)),
+            )
+        }
+
         /// Calls `keywords.HTTPServer2/into_disk` on every node; [`HttpServer2QuorumSpec::into_disk_qf`] computes the result.
         pub fn into_disk(
             &self,
@@ -1772,8 +1693,7 @@ pub mod http_server2_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1873,6 +1793,14 @@ pub mod http_server2_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
+        /// Calls `keywords.HTTPServer2/into_disk` on the node.
+        pub fn into_disk(
+            &self,
+            request: super::Type,
+        ) -> gorums_runtime::NodeCall<methods::IntoDisk> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `keywords.HTTPServer2/Drop` on the node.
         pub fn drop(
             &self,
@@ -1887,58 +1815,6 @@ pub mod http_server2_gorums {
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::Default> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`HttpServer2Node`](super::HttpServer2Node) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct HttpServer2Handle(pub(super) super::HttpServer2Node);
-    }
-
-    impl each_::HttpServer2Handle {
-        /// Creates a handle for `node`.
-        pub fn new(node: HttpServer2Node) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `keywords.HTTPServer2/into_disk` on the node.
-        pub fn into_disk(
-            &self,
-            request: super::Type,
-        ) -> gorums_runtime::NodeCall<methods::IntoDisk> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::HttpServer2Handle {
-        type Target = HttpServer2Node;
-        fn deref(&self) -> &HttpServer2Node {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for HttpServer2Configuration<Q> {
-        type Handle = each_::HttpServer2Handle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/keywords.HTTPServer2/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::HttpServer2Handle(
-            HttpServer2Node(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
         }
     }
 
@@ -2205,10 +2081,6 @@ pub mod http_server2_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.into_disk_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as HttpServer2QuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -2618,12 +2490,6 @@ pub mod unknown_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Type>,
         ) -> Option<super::Type>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `keywords.Unknown` service on a set of nodes.
@@ -2662,8 +2528,7 @@ pub mod unknown_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2690,6 +2555,26 @@ pub mod unknown_gorums {
             self.0.nodes().map(UnknownNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(UnknownNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/keywords.Unknown/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(UnknownNode(node)),
+            )
+        }
+
         /// Calls `keywords.Unknown/Replies` on every node; [`UnknownQuorumSpec::replies_qf`] computes the result.
         pub fn replies(
             &self,
@@ -2714,8 +2599,7 @@ pub mod unknown_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2750,57 +2634,13 @@ pub mod unknown_gorums {
         ) -> gorums_runtime::NodeCall<methods::Method> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`UnknownNode`](super::UnknownNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct UnknownHandle(pub(super) super::UnknownNode);
-    }
-
-    impl each_::UnknownHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: UnknownNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `keywords.Unknown/Replies` on the node.
         pub fn replies(
             &self,
             request: super::Type,
         ) -> gorums_runtime::NodeCall<methods::Replies> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::UnknownHandle {
-        type Target = UnknownNode;
-        fn deref(&self) -> &UnknownNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for UnknownConfiguration<Q> {
-        type Handle = each_::UnknownHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/keywords.Unknown/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::UnknownHandle(
-            UnknownNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -2877,10 +2717,6 @@ pub mod unknown_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.replies_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as UnknownQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -328,12 +328,6 @@ pub mod sink_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<::gorums_runtime::prost_types::Any>,
         ) -> Option<::gorums_runtime::prost_types::Any>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `kitchen_sink.Sink` service on a set of nodes.
@@ -372,8 +366,7 @@ pub mod sink_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -398,6 +391,26 @@ pub mod sink_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = SinkNode> + '_ {
             self.0.nodes().map(SinkNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(SinkNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/kitchen_sink.Sink/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(SinkNode(node)),
+            )
         }
 
         /// Takes \<anything>.
@@ -447,8 +460,7 @@ pub mod sink_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -463,43 +475,12 @@ pub mod sink_gorums {
             self.0.as_node().id()
         }
 
-        /// Calls `kitchen_sink.Sink/OldOne` on the node.
-        #[deprecated]
-        pub fn old_one(
-            &self,
-            request: ::gorums_runtime::prost_types::Timestamp,
-        ) -> gorums_runtime::NodeCall<methods::OldOne> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`SinkNode`](super::SinkNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct SinkHandle(pub(super) super::SinkNode);
-    }
-
-    impl each_::SinkHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: SinkNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
         /// Calls `kitchen_sink.Sink/Take` on the node.
         pub fn take(
             &self,
             request: super::Everything,
         ) -> gorums_runtime::NodeCall<methods::Take> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `kitchen_sink.Sink/TakeInner` on the node.
@@ -507,7 +488,7 @@ pub mod sink_gorums {
             &self,
             request: super::everything::Inner,
         ) -> gorums_runtime::NodeCall<methods::TakeInner> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `kitchen_sink.Sink/Old` on the node.
@@ -516,29 +497,16 @@ pub mod sink_gorums {
             &self,
             request: super::Commented,
         ) -> gorums_runtime::NodeCall<methods::Old> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
-    }
 
-    impl std::ops::Deref for each_::SinkHandle {
-        type Target = SinkNode;
-        fn deref(&self) -> &SinkNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for SinkConfiguration<Q> {
-        type Handle = each_::SinkHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/kitchen_sink.Sink/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::SinkHandle(
-            SinkNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+        /// Calls `kitchen_sink.Sink/OldOne` on the node.
+        #[deprecated]
+        pub fn old_one(
+            &self,
+            request: ::gorums_runtime::prost_types::Timestamp,
+        ) -> gorums_runtime::NodeCall<methods::OldOne> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -642,10 +610,6 @@ pub mod sink_gorums {
         ) -> Option<Self::Output> {
             tally.spec.take_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as SinkQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::TakeInner {
@@ -661,10 +625,6 @@ pub mod sink_gorums {
         ) -> Option<Self::Output> {
             tally.spec.take_inner_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as SinkQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Old {
@@ -679,10 +639,6 @@ pub mod sink_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.old_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as SinkQuorumSpec>::observes_progress(spec)
         }
     }
 

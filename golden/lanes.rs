@@ -40,12 +40,6 @@ pub mod blobs_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Blob>,
         ) -> Option<gorums_runtime::Correction<super::Blob>>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `lanes.Blobs` service on a set of nodes.
@@ -84,8 +78,7 @@ pub mod blobs_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -110,6 +103,26 @@ pub mod blobs_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = BlobsNode> + '_ {
             self.0.nodes().map(BlobsNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(BlobsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/lanes.Blobs/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(BlobsNode(node)),
+            )
         }
 
         /// Calls `lanes.Blobs/Announce` on every node; there are no replies.
@@ -207,8 +220,7 @@ pub mod blobs_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -268,32 +280,10 @@ pub mod blobs_gorums {
         pub fn hint(&self, request: super::Blob) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Hint>(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`BlobsNode`](super::BlobsNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct BlobsHandle(pub(super) super::BlobsNode);
-    }
-
-    impl each_::BlobsHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: BlobsNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Sends `lanes.Blobs/Announce` to the node without waiting for a reply.
         pub fn announce(&self, request: super::Blob) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Announce>(&self.0.0, request)
+            gorums_runtime::Unicast::start::<methods::Announce>(&self.0, request)
         }
 
         /// Calls `lanes.Blobs/Put` on the node.
@@ -301,7 +291,7 @@ pub mod blobs_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::Put> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `lanes.Blobs/PutAsync` on the node.
@@ -309,7 +299,7 @@ pub mod blobs_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::PutAsync> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `lanes.Blobs/Read` on the node.
@@ -317,7 +307,7 @@ pub mod blobs_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `lanes.Blobs/ReadFuture` on the node.
@@ -325,29 +315,7 @@ pub mod blobs_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::BlobsHandle {
-        type Target = BlobsNode;
-        fn deref(&self) -> &BlobsNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for BlobsConfiguration<Q> {
-        type Handle = each_::BlobsHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/lanes.Blobs/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::BlobsHandle(
-            BlobsNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -632,10 +600,6 @@ pub mod blobs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as BlobsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::ReadFuture {
@@ -654,10 +618,6 @@ pub mod blobs_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_future_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as BlobsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -678,10 +638,6 @@ pub mod blobs_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.scan_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as BlobsQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -46,12 +46,6 @@ pub mod pinger_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Pong>,
         ) -> Option<super::Total>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `Pinger` service on a set of nodes.
@@ -90,8 +84,7 @@ pub mod pinger_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -118,6 +111,26 @@ pub mod pinger_gorums {
             self.0.nodes().map(PingerNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(PingerNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/Pinger/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(PingerNode(node)),
+            )
+        }
+
         /// Calls `Pinger/Ping` on every node; [`PingerQuorumSpec::ping_qf`] computes the result.
         pub fn ping(
             &self,
@@ -142,8 +155,7 @@ pub mod pinger_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -158,64 +170,20 @@ pub mod pinger_gorums {
             self.0.as_node().id()
         }
 
+        /// Calls `Pinger/Ping` on the node.
+        pub fn ping(
+            &self,
+            request: super::Ping,
+        ) -> gorums_runtime::NodeCall<methods::Ping> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `Pinger/PingOne` on the node.
         pub fn ping_one(
             &self,
             request: super::Ping,
         ) -> gorums_runtime::NodeCall<methods::PingOne> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`PingerNode`](super::PingerNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct PingerHandle(pub(super) super::PingerNode);
-    }
-
-    impl each_::PingerHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: PingerNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `Pinger/Ping` on the node.
-        pub fn ping(
-            &self,
-            request: super::Ping,
-        ) -> gorums_runtime::NodeCall<methods::Ping> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::PingerHandle {
-        type Target = PingerNode;
-        fn deref(&self) -> &PingerNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for PingerConfiguration<Q> {
-        type Handle = each_::PingerHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/Pinger/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::PingerHandle(
-            PingerNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
         }
     }
 
@@ -282,10 +250,6 @@ pub mod pinger_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.ping_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PingerQuorumSpec>::observes_progress(spec)
         }
     }
 

@@ -25,8 +25,7 @@ pub mod one_way_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -51,6 +50,26 @@ pub mod one_way_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = OneWayNode> + '_ {
             self.0.nodes().map(OneWayNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OneWayNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/one_way.OneWay/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(OneWayNode(node)),
+            )
         }
 
         /// Appends an entry at every node.
@@ -131,8 +150,7 @@ pub mod one_way_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -160,6 +178,16 @@ pub mod one_way_gorums {
             super::one_way_client::OneWayClient::new(self.0.channel())
         }
 
+        /// Sends `one_way.OneWay/Append` to the node without waiting for a reply.
+        pub fn append(&self, request: super::Entry) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::Append>(&self.0, request)
+        }
+
+        /// Sends `one_way.OneWay/AppendPerNode` to the node without waiting for a reply.
+        pub fn append_per_node(&self, request: super::Entry) -> gorums_runtime::Unicast {
+            gorums_runtime::Unicast::start::<methods::AppendPerNode>(&self.0, request)
+        }
+
         /// Appends an entry at one node.
         ///
         /// The call starts immediately, without being awaited.
@@ -172,60 +200,6 @@ pub mod one_way_gorums {
         /// The call starts immediately, without being awaited.
         pub fn notify(&self, request: super::Entry) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Notify>(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`OneWayNode`](super::OneWayNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct OneWayHandle(pub(super) super::OneWayNode);
-    }
-
-    impl each_::OneWayHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: OneWayNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Sends `one_way.OneWay/Append` to the node without waiting for a reply.
-        pub fn append(&self, request: super::Entry) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Append>(&self.0.0, request)
-        }
-
-        /// Sends `one_way.OneWay/AppendPerNode` to the node without waiting for a reply.
-        pub fn append_per_node(&self, request: super::Entry) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::AppendPerNode>(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::OneWayHandle {
-        type Target = OneWayNode;
-        fn deref(&self) -> &OneWayNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for OneWayConfiguration {
-        type Handle = each_::OneWayHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/one_way.OneWay/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OneWayHandle(
-            OneWayNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 

@@ -88,12 +88,6 @@ pub mod asyncs_gorums {
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `options_async.Asyncs` service on a set of nodes.
@@ -132,8 +126,7 @@ pub mod asyncs_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -158,6 +151,26 @@ pub mod asyncs_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = AsyncsNode> + '_ {
             self.0.nodes().map(AsyncsNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(AsyncsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/options_async.Asyncs/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(AsyncsNode(node)),
+            )
         }
 
         /// Calls `options_async.Asyncs/Async` on every node; the caller chooses how to aggregate the replies.
@@ -402,8 +415,7 @@ pub mod asyncs_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -417,35 +429,13 @@ pub mod asyncs_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`AsyncsNode`](super::AsyncsNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct AsyncsHandle(pub(super) super::AsyncsNode);
-    }
-
-    impl each_::AsyncsHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: AsyncsNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `options_async.Asyncs/Async` on the node.
         pub fn r#async(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Async> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncCustom` on the node.
@@ -453,7 +443,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncPerNode` on the node.
@@ -461,7 +451,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncPerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncPerNodeCustom` on the node.
@@ -469,7 +459,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncReqCustom` on the node.
@@ -477,7 +467,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncReqPerNodeCustom` on the node.
@@ -485,7 +475,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/AsyncOrdered` on the node.
@@ -493,7 +483,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::AsyncOrdered> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsync` on the node.
@@ -501,7 +491,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsync> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncCustom` on the node.
@@ -509,7 +499,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncPerNode` on the node.
@@ -517,7 +507,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncPerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncPerNodeCustom` on the node.
@@ -525,7 +515,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncReqCustom` on the node.
@@ -533,7 +523,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncReqPerNodeCustom` on the node.
@@ -541,7 +531,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_async.Asyncs/QuorumCallAsyncOrdered` on the node.
@@ -549,29 +539,7 @@ pub mod asyncs_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallAsyncOrdered> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::AsyncsHandle {
-        type Target = AsyncsNode;
-        fn deref(&self) -> &AsyncsNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for AsyncsConfiguration<Q> {
-        type Handle = each_::AsyncsHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/options_async.Asyncs/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::AsyncsHandle(
-            AsyncsNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -653,10 +621,6 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.async_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AsyncsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::AsyncPerNode {
@@ -679,10 +643,6 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.async_per_node_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AsyncsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::AsyncReqCustom {
@@ -699,10 +659,6 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.async_req_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AsyncsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::AsyncReqPerNodeCustom {
@@ -718,10 +674,6 @@ pub mod asyncs_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.async_req_per_node_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AsyncsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -755,10 +707,6 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_async_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AsyncsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallAsyncPerNode {
@@ -781,10 +729,6 @@ pub mod asyncs_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_async_per_node_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AsyncsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallAsyncReqCustom {
@@ -800,10 +744,6 @@ pub mod asyncs_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_async_req_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AsyncsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -822,10 +762,6 @@ pub mod asyncs_gorums {
             tally
                 .spec
                 .quorum_call_async_req_per_node_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AsyncsQuorumSpec>::observes_progress(spec)
         }
     }
 

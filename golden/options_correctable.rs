@@ -148,12 +148,6 @@ pub mod correctables_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `options_correctable.Correctables` service on a set of nodes.
@@ -192,8 +186,7 @@ pub mod correctables_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -218,6 +211,28 @@ pub mod correctables_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = CorrectablesNode> + '_ {
             self.0.nodes().map(CorrectablesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(CorrectablesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new(
+                    "/options_correctable.Correctables/each",
+                )
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(CorrectablesNode(node)),
+            )
         }
 
         /// Calls `options_correctable.Correctables/Correctable` on every node; [`CorrectablesQuorumSpec::correctable_qf`] computes each result and its level.
@@ -587,8 +602,7 @@ pub mod correctables_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -602,35 +616,13 @@ pub mod correctables_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`CorrectablesNode`](super::CorrectablesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct CorrectablesHandle(pub(super) super::CorrectablesNode);
-    }
-
-    impl each_::CorrectablesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: CorrectablesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `options_correctable.Correctables/Correctable` on the node.
         pub fn correctable(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Correctable> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableCustom` on the node.
@@ -638,7 +630,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectablePerNode` on the node.
@@ -646,7 +638,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectablePerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectablePerNodeCustom` on the node.
@@ -654,7 +646,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectablePerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableReq` on the node.
@@ -662,7 +654,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableReq> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableReqCustom` on the node.
@@ -670,7 +662,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableReqPerNode` on the node.
@@ -678,7 +670,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableReqPerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableReqPerNodeCustom` on the node.
@@ -686,7 +678,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_correctable.Correctables/CorrectableOrdered` on the node.
@@ -694,29 +686,7 @@ pub mod correctables_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::CorrectableOrdered> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::CorrectablesHandle {
-        type Target = CorrectablesNode;
-        fn deref(&self) -> &CorrectablesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for CorrectablesConfiguration<Q> {
-        type Handle = each_::CorrectablesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/options_correctable.Correctables/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::CorrectablesHandle(
-            CorrectablesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -809,10 +779,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableCustom {
@@ -828,10 +794,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_custom_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -849,10 +811,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_per_node_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePerNodeCustom {
@@ -868,10 +826,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_per_node_custom_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -889,10 +843,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_req_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableReqCustom {
@@ -908,10 +858,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_req_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -929,10 +875,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_req_per_node_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableReqPerNodeCustom {
@@ -948,10 +890,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_req_per_node_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -973,10 +911,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_ordered_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStream {
@@ -996,10 +930,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1021,10 +951,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_custom_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStreamPerNode {
@@ -1044,10 +970,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_per_node_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1069,10 +991,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_per_node_custom_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStreamReq {
@@ -1092,10 +1010,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_req_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1117,10 +1031,6 @@ pub mod correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_req_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStreamReqPerNode {
@@ -1140,10 +1050,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_req_per_node_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1167,10 +1073,6 @@ pub mod correctables_gorums {
                 .spec
                 .correctable_stream_req_per_node_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectableStreamOrdered {
@@ -1191,10 +1093,6 @@ pub mod correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_stream_ordered_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as CorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 }

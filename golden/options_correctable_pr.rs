@@ -90,12 +90,6 @@ pub mod streamed_correctables_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<gorums_runtime::Correction<super::Reply>>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `options_correctable_pr.StreamedCorrectables` service on a set of nodes.
@@ -136,8 +130,7 @@ pub mod streamed_correctables_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -162,6 +155,28 @@ pub mod streamed_correctables_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = StreamedCorrectablesNode> + '_ {
             self.0.nodes().map(StreamedCorrectablesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StreamedCorrectablesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new(
+                    "/options_correctable_pr.StreamedCorrectables/each",
+                )
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(StreamedCorrectablesNode(node)),
+            )
         }
 
         /// Calls `options_correctable_pr.StreamedCorrectables/CorrectablePr` on every node; [`StreamedCorrectablesQuorumSpec::correctable_pr_qf`] computes each result and its level.
@@ -354,8 +369,7 @@ pub mod streamed_correctables_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -368,52 +382,6 @@ pub mod streamed_correctables_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`StreamedCorrectablesNode`](super::StreamedCorrectablesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct StreamedCorrectablesHandle(
-            pub(super) super::StreamedCorrectablesNode,
-        );
-    }
-
-    impl each_::StreamedCorrectablesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: StreamedCorrectablesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::StreamedCorrectablesHandle {
-        type Target = StreamedCorrectablesNode;
-        fn deref(&self) -> &StreamedCorrectablesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for StreamedCorrectablesConfiguration<Q> {
-        type Handle = each_::StreamedCorrectablesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/options_correctable_pr.StreamedCorrectables/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StreamedCorrectablesHandle(
-            StreamedCorrectablesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
         }
     }
 
@@ -474,10 +442,6 @@ pub mod streamed_correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrCustom {
@@ -497,10 +461,6 @@ pub mod streamed_correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_custom_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -522,10 +482,6 @@ pub mod streamed_correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_per_node_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrPerNodeCustom {
@@ -545,10 +501,6 @@ pub mod streamed_correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_per_node_custom_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -570,10 +522,6 @@ pub mod streamed_correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_req_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrReqCustom {
@@ -594,10 +542,6 @@ pub mod streamed_correctables_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_req_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrReqPerNode {
@@ -617,10 +561,6 @@ pub mod streamed_correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_req_per_node_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -644,10 +584,6 @@ pub mod streamed_correctables_gorums {
                 .spec
                 .correctable_pr_req_per_node_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::CorrectablePrOrdered {
@@ -668,10 +604,6 @@ pub mod streamed_correctables_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.correctable_pr_ordered_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StreamedCorrectablesQuorumSpec>::observes_progress(spec)
         }
     }
 }

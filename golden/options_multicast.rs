@@ -29,8 +29,7 @@ pub mod multicasts_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -55,6 +54,28 @@ pub mod multicasts_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = MulticastsNode> + '_ {
             self.0.nodes().map(MulticastsNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(MulticastsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new(
+                    "/options_multicast.Multicasts/each",
+                )
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(MulticastsNode(node)),
+            )
         }
 
         /// Calls `options_multicast.Multicasts/MulticastStream` on every node; there are no replies.
@@ -163,8 +184,7 @@ pub mod multicasts_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -178,32 +198,10 @@ pub mod multicasts_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`MulticastsNode`](super::MulticastsNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct MulticastsHandle(pub(super) super::MulticastsNode);
-    }
-
-    impl each_::MulticastsHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: MulticastsNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Sends `options_multicast.Multicasts/Multicast` to the node without waiting for a reply.
         pub fn multicast(&self, request: super::Request) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Multicast>(&self.0.0, request)
+            gorums_runtime::Unicast::start::<methods::Multicast>(&self.0, request)
         }
 
         /// Sends `options_multicast.Multicasts/MulticastPerNode` to the node without waiting for a reply.
@@ -211,9 +209,7 @@ pub mod multicasts_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<
-                methods::MulticastPerNode,
-            >(&self.0.0, request)
+            gorums_runtime::Unicast::start::<methods::MulticastPerNode>(&self.0, request)
         }
 
         /// Sends `options_multicast.Multicasts/MulticastOrdered` to the node without waiting for a reply.
@@ -221,31 +217,7 @@ pub mod multicasts_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<
-                methods::MulticastOrdered,
-            >(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::MulticastsHandle {
-        type Target = MulticastsNode;
-        fn deref(&self) -> &MulticastsNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for MulticastsConfiguration {
-        type Handle = each_::MulticastsHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/options_multicast.Multicasts/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::MulticastsHandle(
-            MulticastsNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::Unicast::start::<methods::MulticastOrdered>(&self.0, request)
         }
     }
 

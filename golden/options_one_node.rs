@@ -29,8 +29,7 @@ pub mod one_node_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -56,6 +55,26 @@ pub mod one_node_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = OneNodeNode> + '_ {
             self.0.nodes().map(OneNodeNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(OneNodeNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/options_one_node.OneNode/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(OneNodeNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `options_one_node.OneNode` service on one node.
@@ -70,8 +89,7 @@ pub mod one_node_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -151,50 +169,6 @@ pub mod one_node_gorums {
             request: super::Request,
         ) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::UnicastOrdered>(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`OneNodeNode`](super::OneNodeNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct OneNodeHandle(pub(super) super::OneNodeNode);
-    }
-
-    impl each_::OneNodeHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: OneNodeNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::OneNodeHandle {
-        type Target = OneNodeNode;
-        fn deref(&self) -> &OneNodeNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for OneNodeConfiguration {
-        type Handle = each_::OneNodeHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/options_one_node.OneNode/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::OneNodeHandle(
-            OneNodeNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 

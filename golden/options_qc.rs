@@ -90,12 +90,6 @@ pub mod quorum_calls_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `options_qc.QuorumCalls` service on a set of nodes.
@@ -134,8 +128,7 @@ pub mod quorum_calls_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -160,6 +153,26 @@ pub mod quorum_calls_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = QuorumCallsNode> + '_ {
             self.0.nodes().map(QuorumCallsNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(QuorumCallsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/options_qc.QuorumCalls/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(QuorumCallsNode(node)),
+            )
         }
 
         /// Calls `options_qc.QuorumCalls/Qc` on every node; [`QuorumCallsQuorumSpec::qc_qf`] computes the result.
@@ -298,8 +311,7 @@ pub mod quorum_calls_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -313,35 +325,13 @@ pub mod quorum_calls_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`QuorumCallsNode`](super::QuorumCallsNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct QuorumCallsHandle(pub(super) super::QuorumCallsNode);
-    }
-
-    impl each_::QuorumCallsHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: QuorumCallsNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `options_qc.QuorumCalls/Qc` on the node.
         pub fn qc(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Qc> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcCustom` on the node.
@@ -349,7 +339,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcPerNode` on the node.
@@ -357,7 +347,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcPerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcPerNodeCustom` on the node.
@@ -365,7 +355,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcReq` on the node.
@@ -373,7 +363,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcReq> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcReqCustom` on the node.
@@ -381,7 +371,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcReqPerNode` on the node.
@@ -389,7 +379,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcReqPerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcReqPerNodeCustom` on the node.
@@ -397,7 +387,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc.QuorumCalls/QcOrdered` on the node.
@@ -405,29 +395,7 @@ pub mod quorum_calls_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcOrdered> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::QuorumCallsHandle {
-        type Target = QuorumCallsNode;
-        fn deref(&self) -> &QuorumCallsNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for QuorumCallsConfiguration<Q> {
-        type Handle = each_::QuorumCallsHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/options_qc.QuorumCalls/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::QuorumCallsHandle(
-            QuorumCallsNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -483,10 +451,6 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcCustom {
@@ -502,10 +466,6 @@ pub mod quorum_calls_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_custom_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -523,10 +483,6 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_per_node_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcPerNodeCustom {
@@ -543,10 +499,6 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_per_node_custom_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcReq {
@@ -561,10 +513,6 @@ pub mod quorum_calls_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_req_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -582,10 +530,6 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_req_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcReqPerNode {
@@ -602,10 +546,6 @@ pub mod quorum_calls_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_req_per_node_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcReqPerNodeCustom {
@@ -621,10 +561,6 @@ pub mod quorum_calls_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_req_per_node_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -645,10 +581,6 @@ pub mod quorum_calls_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_ordered_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as QuorumCallsQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -90,12 +90,6 @@ pub mod futures_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `options_qc_future.Futures` service on a set of nodes.
@@ -134,8 +128,7 @@ pub mod futures_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -160,6 +153,26 @@ pub mod futures_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = FuturesNode> + '_ {
             self.0.nodes().map(FuturesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(FuturesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/options_qc_future.Futures/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(FuturesNode(node)),
+            )
         }
 
         /// Calls `options_qc_future.Futures/QcFuture` on every node; [`FuturesQuorumSpec::qc_future_qf`] computes the result.
@@ -346,8 +359,7 @@ pub mod futures_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -361,35 +373,13 @@ pub mod futures_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`FuturesNode`](super::FuturesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct FuturesHandle(pub(super) super::FuturesNode);
-    }
-
-    impl each_::FuturesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: FuturesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `options_qc_future.Futures/QcFuture` on the node.
         pub fn qc_future(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureCustom` on the node.
@@ -397,7 +387,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFuturePerNode` on the node.
@@ -405,7 +395,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFuturePerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFuturePerNodeCustom` on the node.
@@ -413,7 +403,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFuturePerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureReq` on the node.
@@ -421,7 +411,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureReq> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureReqCustom` on the node.
@@ -429,7 +419,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureReqPerNode` on the node.
@@ -437,7 +427,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureReqPerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureReqPerNodeCustom` on the node.
@@ -445,7 +435,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_qc_future.Futures/QcFutureOrdered` on the node.
@@ -453,29 +443,7 @@ pub mod futures_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QcFutureOrdered> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::FuturesHandle {
-        type Target = FuturesNode;
-        fn deref(&self) -> &FuturesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for FuturesConfiguration<Q> {
-        type Handle = each_::FuturesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/options_qc_future.Futures/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::FuturesHandle(
-            FuturesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -531,10 +499,6 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_future_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcFutureCustom {
@@ -550,10 +514,6 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_custom_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -571,10 +531,6 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_future_per_node_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcFuturePerNodeCustom {
@@ -590,10 +546,6 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_per_node_custom_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -611,10 +563,6 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_future_req_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcFutureReqCustom {
@@ -630,10 +578,6 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_req_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -651,10 +595,6 @@ pub mod futures_gorums {
         ) -> Option<Self::Output> {
             tally.spec.qc_future_req_per_node_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QcFutureReqPerNodeCustom {
@@ -670,10 +610,6 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_req_per_node_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -694,10 +630,6 @@ pub mod futures_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.qc_future_ordered_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as FuturesQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -88,12 +88,6 @@ pub mod aggregates_gorums {
             request: &super::Request,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Summary>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `options_quorumcall.Aggregates` service on a set of nodes.
@@ -132,8 +126,7 @@ pub mod aggregates_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -158,6 +151,28 @@ pub mod aggregates_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = AggregatesNode> + '_ {
             self.0.nodes().map(AggregatesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(AggregatesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new(
+                    "/options_quorumcall.Aggregates/each",
+                )
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(AggregatesNode(node)),
+            )
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCall` on every node; the caller chooses how to aggregate the replies.
@@ -250,7 +265,10 @@ pub mod aggregates_gorums {
         pub fn quorum_call_stream(
             &self,
             request: super::Request,
-        ) -> gorums_runtime::AggregateCall<methods::QuorumCallStream> {
+        ) -> gorums_runtime::AggregateCall<
+            methods::QuorumCallStream,
+            gorums_runtime::calls::ReplyStream,
+        > {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
@@ -275,7 +293,10 @@ pub mod aggregates_gorums {
                 &super::Request,
                 gorums_runtime::NodeId,
             ) -> Option<super::Request> + Send + 'static,
-        ) -> gorums_runtime::AggregateCall<methods::QuorumCallStreamPerNode> {
+        ) -> gorums_runtime::AggregateCall<
+            methods::QuorumCallStreamPerNode,
+            gorums_runtime::calls::ReplyStream,
+        > {
             gorums_runtime::AggregateCall::per_node(&self.0, request, per_node)
         }
 
@@ -328,7 +349,10 @@ pub mod aggregates_gorums {
         pub fn quorum_call_stream_ordered(
             &self,
             request: super::Request,
-        ) -> gorums_runtime::AggregateCall<methods::QuorumCallStreamOrdered> {
+        ) -> gorums_runtime::AggregateCall<
+            methods::QuorumCallStreamOrdered,
+            gorums_runtime::calls::ReplyStream,
+        > {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
     }
@@ -345,8 +369,7 @@ pub mod aggregates_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -360,35 +383,13 @@ pub mod aggregates_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`AggregatesNode`](super::AggregatesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct AggregatesHandle(pub(super) super::AggregatesNode);
-    }
-
-    impl each_::AggregatesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: AggregatesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCall` on the node.
         pub fn quorum_call(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCall> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallCustom` on the node.
@@ -396,7 +397,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallPerNode` on the node.
@@ -404,7 +405,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallPerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallPerNodeCustom` on the node.
@@ -412,7 +413,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallReqCustom` on the node.
@@ -420,7 +421,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallReqCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallReqPerNodeCustom` on the node.
@@ -428,7 +429,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallReqPerNodeCustom> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `options_quorumcall.Aggregates/QuorumCallOrdered` on the node.
@@ -436,29 +437,7 @@ pub mod aggregates_gorums {
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::QuorumCallOrdered> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::AggregatesHandle {
-        type Target = AggregatesNode;
-        fn deref(&self) -> &AggregatesNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for AggregatesConfiguration<Q> {
-        type Handle = each_::AggregatesHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/options_quorumcall.Aggregates/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::AggregatesHandle(
-            AggregatesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -541,10 +520,6 @@ pub mod aggregates_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AggregatesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallPerNode {
@@ -567,10 +542,6 @@ pub mod aggregates_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_per_node_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AggregatesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallReqCustom {
@@ -587,10 +558,6 @@ pub mod aggregates_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_req_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AggregatesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallReqPerNodeCustom {
@@ -606,10 +573,6 @@ pub mod aggregates_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_req_per_node_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AggregatesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -651,10 +614,6 @@ pub mod aggregates_gorums {
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_stream_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AggregatesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallStreamPerNode {
@@ -687,10 +646,6 @@ pub mod aggregates_gorums {
                 .spec
                 .quorum_call_stream_per_node_custom_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AggregatesQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::QuorumCallStreamReqCustom {
@@ -710,10 +665,6 @@ pub mod aggregates_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.quorum_call_stream_req_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AggregatesQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -736,10 +687,6 @@ pub mod aggregates_gorums {
             tally
                 .spec
                 .quorum_call_stream_req_per_node_custom_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as AggregatesQuorumSpec>::observes_progress(spec)
         }
     }
 

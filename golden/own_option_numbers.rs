@@ -23,8 +23,7 @@ pub mod s_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -51,6 +50,26 @@ pub mod s_gorums {
             self.0.nodes().map(SNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(SNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/own_option_numbers.S/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(SNode(node)),
+            )
+        }
+
         /// Calls `own_option_numbers.S/A` on every node; the caller chooses how to aggregate the replies.
         pub fn a(&self, request: super::M) -> gorums_runtime::AggregateCall<methods::A> {
             gorums_runtime::AggregateCall::new(&self.0, request)
@@ -69,8 +88,7 @@ pub mod s_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -84,54 +102,10 @@ pub mod s_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`SNode`](super::SNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct SHandle(pub(super) super::SNode);
-    }
-
-    impl each_::SHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: SNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `own_option_numbers.S/A` on the node.
         pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::SHandle {
-        type Target = SNode;
-        fn deref(&self) -> &SNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for SConfiguration {
-        type Handle = each_::SHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/own_option_numbers.S/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::SHandle(
-            SNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -71,8 +71,7 @@ pub mod storage_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -99,6 +98,26 @@ pub mod storage_gorums {
             self.0.nodes().map(StorageNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/proto.Storage/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(StorageNode(node)),
+            )
+        }
+
         /// Reads from a quorum.
         pub fn read_qc(
             &self,
@@ -119,7 +138,10 @@ pub mod storage_gorums {
         pub fn read_correctable(
             &self,
             request: super::ReadRequest,
-        ) -> gorums_runtime::AggregateCall<methods::ReadCorrectable> {
+        ) -> gorums_runtime::AggregateCall<
+            methods::ReadCorrectable,
+            gorums_runtime::calls::ReplyStream,
+        > {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
@@ -149,8 +171,7 @@ pub mod storage_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -181,6 +202,22 @@ pub mod storage_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
+        /// Calls `proto.Storage/ReadQC` on the node.
+        pub fn read_qc(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `proto.Storage/WriteQC` on the node.
+        pub fn write_qc(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Writes to one node without waiting for a reply.
         ///
         /// The call starts immediately, without being awaited.
@@ -190,73 +227,13 @@ pub mod storage_gorums {
         ) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::WriteUnicast>(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`StorageNode`](super::StorageNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct StorageHandle(pub(super) super::StorageNode);
-    }
-
-    impl each_::StorageHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: StorageNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `proto.Storage/ReadQC` on the node.
-        pub fn read_qc(
-            &self,
-            request: super::ReadRequest,
-        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-
-        /// Calls `proto.Storage/WriteQC` on the node.
-        pub fn write_qc(
-            &self,
-            request: super::WriteRequest,
-        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
 
         /// Sends `proto.Storage/WriteMulticast` to the node without waiting for a reply.
         pub fn write_multicast(
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::StorageHandle {
-        type Target = StorageNode;
-        fn deref(&self) -> &StorageNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for StorageConfiguration {
-        type Handle = each_::StorageHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/proto.Storage/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StorageHandle(
-            StorageNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0, request)
         }
     }
 

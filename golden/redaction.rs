@@ -328,8 +328,7 @@ pub mod vault_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -356,6 +355,26 @@ pub mod vault_gorums {
             self.0.nodes().map(VaultNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(VaultNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/redaction.Vault/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(VaultNode(node)),
+            )
+        }
+
         /// Calls `redaction.Vault/Echo` on every node; the caller chooses how to aggregate the replies.
         pub fn echo(
             &self,
@@ -377,8 +396,7 @@ pub mod vault_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -395,37 +413,15 @@ pub mod vault_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::vault_client::VaultClient<gorums_runtime::NodeChannel> {
-            super::vault_client::VaultClient::new(self.0.as_node().channel())
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`VaultNode`](super::VaultNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct VaultHandle(pub(super) super::VaultNode);
-    }
-
-    impl each_::VaultHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: VaultNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
+            super::vault_client::VaultClient::new(self.0.channel())
         }
 
         /// Calls `redaction.Vault/Echo` on the node.
@@ -433,29 +429,7 @@ pub mod vault_gorums {
             &self,
             request: super::Login,
         ) -> gorums_runtime::NodeCall<methods::Echo> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::VaultHandle {
-        type Target = VaultNode;
-        fn deref(&self) -> &VaultNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for VaultConfiguration {
-        type Handle = each_::VaultHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/redaction.Vault/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::VaultHandle(
-            VaultNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -115,12 +115,6 @@ pub mod register_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `register_2017.Register` service on a set of nodes.
@@ -159,8 +153,7 @@ pub mod register_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -185,6 +178,26 @@ pub mod register_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = RegisterNode> + '_ {
             self.0.nodes().map(RegisterNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RegisterNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/register_2017.Register/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(RegisterNode(node)),
+            )
         }
 
         /// Reads the latest state of a quorum.
@@ -324,8 +337,7 @@ pub mod register_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -347,35 +359,13 @@ pub mod register_gorums {
         ) -> gorums_runtime::NodeCall<methods::ReadNoQc> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`RegisterNode`](super::RegisterNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct RegisterHandle(pub(super) super::RegisterNode);
-    }
-
-    impl each_::RegisterHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: RegisterNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `register_2017.Register/Read` on the node.
         pub fn read(
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `register_2017.Register/ReadFuture` on the node.
@@ -383,7 +373,7 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `register_2017.Register/ReadCustomReturn` on the node.
@@ -391,7 +381,7 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadCustomReturn> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `register_2017.Register/ReadCorrectable` on the node.
@@ -399,7 +389,7 @@ pub mod register_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `register_2017.Register/Write` on the node.
@@ -407,7 +397,7 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `register_2017.Register/WriteFuture` on the node.
@@ -415,7 +405,7 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::WriteFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `register_2017.Register/WritePerNode` on the node.
@@ -423,29 +413,7 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::WritePerNode> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::RegisterHandle {
-        type Target = RegisterNode;
-        fn deref(&self) -> &RegisterNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for RegisterConfiguration<Q> {
-        type Handle = each_::RegisterHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/register_2017.Register/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RegisterHandle(
-            RegisterNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -874,10 +842,6 @@ pub mod register_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::ReadFuture {
@@ -893,10 +857,6 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_future_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -914,10 +874,6 @@ pub mod register_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_custom_return_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::ReadCorrectable {
@@ -933,10 +889,6 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -958,10 +910,6 @@ pub mod register_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_prelim_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Write {
@@ -976,10 +924,6 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -996,10 +940,6 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_future_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1026,10 +966,6 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_per_node_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -36,12 +36,6 @@ pub mod relab_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Reply>,
         ) -> Option<super::Reply>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `relab_import.Relab` service on a set of nodes.
@@ -80,8 +74,7 @@ pub mod relab_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -108,6 +101,26 @@ pub mod relab_gorums {
             self.0.nodes().map(RelabNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RelabNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/relab_import.Relab/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(RelabNode(node)),
+            )
+        }
+
         /// Calls `relab_import.Relab/Get` on every node; [`RelabQuorumSpec::get_qf`] computes the result.
         pub fn get(
             &self,
@@ -132,8 +145,7 @@ pub mod relab_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -160,57 +172,13 @@ pub mod relab_gorums {
         ) -> super::relab_client::RelabClient<gorums_runtime::NodeChannel> {
             super::relab_client::RelabClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`RelabNode`](super::RelabNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct RelabHandle(pub(super) super::RelabNode);
-    }
-
-    impl each_::RelabHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: RelabNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `relab_import.Relab/Get` on the node.
         pub fn get(
             &self,
             request: super::Request,
         ) -> gorums_runtime::NodeCall<methods::Get> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::RelabHandle {
-        type Target = RelabNode;
-        fn deref(&self) -> &RelabNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for RelabConfiguration<Q> {
-        type Handle = each_::RelabHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/relab_import.Relab/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RelabHandle(
-            RelabNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -264,10 +232,6 @@ pub mod relab_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.get_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RelabQuorumSpec>::observes_progress(spec)
         }
     }
 }

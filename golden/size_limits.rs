@@ -30,8 +30,7 @@ pub mod limited_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -58,6 +57,26 @@ pub mod limited_gorums {
             self.0.nodes().map(LimitedNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(LimitedNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/size_limits.Limited/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(LimitedNode(node)),
+            )
+        }
+
         /// Calls `size_limits.Limited/Both` on every node; the caller chooses how to aggregate the replies.
         pub fn both(
             &self,
@@ -70,7 +89,10 @@ pub mod limited_gorums {
         pub fn download(
             &self,
             request: super::Blob,
-        ) -> gorums_runtime::AggregateCall<methods::Download> {
+        ) -> gorums_runtime::AggregateCall<
+            methods::Download,
+            gorums_runtime::calls::ReplyStream,
+        > {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
@@ -85,7 +107,9 @@ pub mod limited_gorums {
         }
 
         /// A method that is named like the generated function `each`.
-        pub fn each(
+        ///
+        /// The name ends in an underscore because `each` is reserved on this type.
+        pub fn each_(
             &self,
             request: super::Blob,
         ) -> gorums_runtime::AggregateCall<methods::Each> {
@@ -105,8 +129,7 @@ pub mod limited_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -121,6 +144,14 @@ pub mod limited_gorums {
             self.0.as_node().id()
         }
 
+        /// Calls `size_limits.Limited/Both` on the node.
+        pub fn both(
+            &self,
+            request: super::Blob,
+        ) -> gorums_runtime::NodeCall<methods::Both> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Calls `size_limits.Limited/Upload` on the node with a stream of requests.
         pub fn upload(
             &self,
@@ -130,40 +161,10 @@ pub mod limited_gorums {
         ) -> gorums_runtime::NodeCall<methods::Upload> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`LimitedNode`](super::LimitedNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct LimitedHandle(pub(super) super::LimitedNode);
-    }
-
-    impl each_::LimitedHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: LimitedNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `size_limits.Limited/Both` on the node.
-        pub fn both(
-            &self,
-            request: super::Blob,
-        ) -> gorums_runtime::NodeCall<methods::Both> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
 
         /// Sends `size_limits.Limited/Tell` to the node without waiting for a reply.
         pub fn tell(&self, request: super::Blob) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Tell>(&self.0.0, request)
+            gorums_runtime::Unicast::start::<methods::Tell>(&self.0, request)
         }
 
         /// Calls `size_limits.Limited/Each` on the node.
@@ -171,29 +172,7 @@ pub mod limited_gorums {
             &self,
             request: super::Blob,
         ) -> gorums_runtime::NodeCall<methods::Each> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::LimitedHandle {
-        type Target = LimitedNode;
-        fn deref(&self) -> &LimitedNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for LimitedConfiguration {
-        type Handle = each_::LimitedHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/size_limits.Limited/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::LimitedHandle(
-            LimitedNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

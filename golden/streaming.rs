@@ -36,12 +36,6 @@ pub mod transfer_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Receipt>,
         ) -> Option<super::Receipt>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `streaming.Transfer` service on a set of nodes.
@@ -80,8 +74,7 @@ pub mod transfer_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -108,6 +101,26 @@ pub mod transfer_gorums {
             self.0.nodes().map(TransferNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(TransferNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/streaming.Transfer/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(TransferNode(node)),
+            )
+        }
+
         /// Calls `streaming.Transfer/Confirm` on every node; [`TransferQuorumSpec::confirm_qf`] computes the result.
         pub fn confirm(
             &self,
@@ -132,8 +145,7 @@ pub mod transfer_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -178,57 +190,13 @@ pub mod transfer_gorums {
         ) -> gorums_runtime::NodeCall<methods::Upload> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`TransferNode`](super::TransferNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct TransferHandle(pub(super) super::TransferNode);
-    }
-
-    impl each_::TransferHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: TransferNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `streaming.Transfer/Confirm` on the node.
         pub fn confirm(
             &self,
             request: super::Receipt,
         ) -> gorums_runtime::NodeCall<methods::Confirm> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::TransferHandle {
-        type Target = TransferNode;
-        fn deref(&self) -> &TransferNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for TransferConfiguration<Q> {
-        type Handle = each_::TransferHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/streaming.Transfer/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::TransferHandle(
-            TransferNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -384,10 +352,6 @@ pub mod transfer_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.confirm_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as TransferQuorumSpec>::observes_progress(spec)
         }
     }
 }

@@ -25,8 +25,7 @@ pub mod body_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -52,6 +51,26 @@ pub mod body_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = BodyNode> + '_ {
             self.0.nodes().map(BodyNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(BodyNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/tonic_names.Body/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(BodyNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `tonic_names.Body` service on one node.
@@ -66,8 +85,7 @@ pub mod body_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -98,50 +116,6 @@ pub mod body_gorums {
         /// Calls `tonic_names.Body/A` on the node.
         pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`BodyNode`](super::BodyNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct BodyHandle(pub(super) super::BodyNode);
-    }
-
-    impl each_::BodyHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: BodyNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::BodyHandle {
-        type Target = BodyNode;
-        fn deref(&self) -> &BodyNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for BodyConfiguration {
-        type Handle = each_::BodyHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/tonic_names.Body/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::BodyHandle(
-            BodyNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 
@@ -526,8 +500,7 @@ pub mod context_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -553,6 +526,26 @@ pub mod context_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = ContextNode> + '_ {
             self.0.nodes().map(ContextNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(ContextNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/tonic_names.context/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(ContextNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `tonic_names.context` service on one node.
@@ -567,8 +560,7 @@ pub mod context_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -594,50 +586,6 @@ pub mod context_gorums {
             &self,
         ) -> super::context_client::ContextClient<gorums_runtime::NodeChannel> {
             super::context_client::ContextClient::new(self.0.channel())
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`ContextNode`](super::ContextNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct ContextHandle(pub(super) super::ContextNode);
-    }
-
-    impl each_::ContextHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: ContextNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::ContextHandle {
-        type Target = ContextNode;
-        fn deref(&self) -> &ContextNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for ContextConfiguration {
-        type Handle = each_::ContextHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/tonic_names.context/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::ContextHandle(
-            ContextNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 
@@ -1052,12 +1000,6 @@ pub mod t_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::M>,
         ) -> Option<super::M>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `tonic_names.T` service on a set of nodes.
@@ -1096,8 +1038,7 @@ pub mod t_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1122,6 +1063,26 @@ pub mod t_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = TNode> + '_ {
             self.0.nodes().map(TNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(TNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/tonic_names.T/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(TNode(node)),
+            )
         }
 
         /// Calls `tonic_names.T/A` on every node; [`TQuorumSpec::a_qf`] computes the result.
@@ -1153,8 +1114,7 @@ pub mod t_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1179,59 +1139,15 @@ pub mod t_gorums {
         pub fn client(&self) -> super::t_client::TClient<gorums_runtime::NodeChannel> {
             super::t_client::TClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`TNode`](super::TNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct THandle(pub(super) super::TNode);
-    }
-
-    impl each_::THandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: TNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `tonic_names.T/A` on the node.
         pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `tonic_names.T/_1` on the node.
         pub fn _1(&self, request: super::M) -> gorums_runtime::NodeCall<methods::_1> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::THandle {
-        type Target = TNode;
-        fn deref(&self) -> &TNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for TConfiguration<Q> {
-        type Handle = each_::THandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/tonic_names.T/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::THandle(
-            TNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1299,10 +1215,6 @@ pub mod t_gorums {
         ) -> Option<Self::Output> {
             tally.spec.a_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as TQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::_1 {
@@ -1317,10 +1229,6 @@ pub mod t_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec._1_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as TQuorumSpec>::observes_progress(spec)
         }
     }
 }
@@ -1727,8 +1635,7 @@ pub mod b_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1754,6 +1661,26 @@ pub mod b_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = BNode> + '_ {
             self.0.nodes().map(BNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(BNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/tonic_names.B/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(BNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `tonic_names.B` service on one node.
@@ -1768,8 +1695,7 @@ pub mod b_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1793,50 +1719,6 @@ pub mod b_gorums {
         /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(&self) -> super::b_client::BClient<gorums_runtime::NodeChannel> {
             super::b_client::BClient::new(self.0.channel())
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`BNode`](super::BNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct BHandle(pub(super) super::BNode);
-    }
-
-    impl each_::BHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: BNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::BHandle {
-        type Target = BNode;
-        fn deref(&self) -> &BNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for BConfiguration {
-        type Handle = each_::BHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/tonic_names.B/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::BHandle(
-            BNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 
@@ -2237,8 +2119,7 @@ pub mod self_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2264,6 +2145,26 @@ pub mod self_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = SelfNode> + '_ {
             self.0.nodes().map(SelfNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(SelfNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/tonic_names.Self/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(SelfNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `tonic_names.Self` service on one node.
@@ -2278,8 +2179,7 @@ pub mod self_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2310,50 +2210,6 @@ pub mod self_gorums {
         /// Calls `tonic_names.Self/A` on the node.
         pub fn a(&self, request: super::M) -> gorums_runtime::NodeCall<methods::A> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`SelfNode`](super::SelfNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct SelfHandle(pub(super) super::SelfNode);
-    }
-
-    impl each_::SelfHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: SelfNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::SelfHandle {
-        type Target = SelfNode;
-        fn deref(&self) -> &SelfNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for SelfConfiguration {
-        type Handle = each_::SelfHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/tonic_names.Self/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::SelfHandle(
-            SelfNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 
@@ -2740,8 +2596,7 @@ pub mod read_svc_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2767,6 +2622,26 @@ pub mod read_svc_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = ReadSvcNode> + '_ {
             self.0.nodes().map(ReadSvcNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(ReadSvcNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/tonic_names.ReadSvc/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(ReadSvcNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `tonic_names.ReadSvc` service on one node.
@@ -2781,8 +2656,7 @@ pub mod read_svc_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2818,50 +2692,6 @@ pub mod read_svc_gorums {
             > + Send + 'static,
         ) -> gorums_runtime::NodeCall<methods::Read> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`ReadSvcNode`](super::ReadSvcNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct ReadSvcHandle(pub(super) super::ReadSvcNode);
-    }
-
-    impl each_::ReadSvcHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: ReadSvcNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::ReadSvcHandle {
-        type Target = ReadSvcNode;
-        fn deref(&self) -> &ReadSvcNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for ReadSvcConfiguration {
-        type Handle = each_::ReadSvcHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/tonic_names.ReadSvc/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::ReadSvcHandle(
-            ReadSvcNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 

@@ -20,30 +20,6 @@ pub struct Index {
     pub value: u64,
 }
 
-/// Named like the service's handle type.
-#[allow(clippy::empty_docs)]
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
-#[prost(prost_path = "::gorums_runtime::prost")]
-pub struct LogHandle {
-    ///
-    #[prost(uint64, tag = "1")]
-    pub id: u64,
-}
-
-/// Has a module that is named like the method `each`.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
-#[prost(prost_path = "::gorums_runtime::prost")]
-pub struct Each {}
-
-/// Nested message and enum types in `Each`.
-pub mod each {
-    ///
-    #[allow(clippy::empty_docs)]
-    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
-    #[prost(prost_path = "::gorums_runtime::prost")]
-    pub struct Step {}
-}
-
 /// Quorum calls and single-node calls for the `two_services.Log` service.
 pub mod log_gorums {
     #![allow(dead_code)]
@@ -70,12 +46,6 @@ pub mod log_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Index>,
         ) -> Option<super::Index>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `two_services.Log` service on a set of nodes.
@@ -114,8 +84,7 @@ pub mod log_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -140,6 +109,26 @@ pub mod log_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = LogNode> + '_ {
             self.0.nodes().map(LogNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(LogNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/two_services.Log/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(LogNode(node)),
+            )
         }
 
         /// Calls `two_services.Log/Append` on every node; [`LogQuorumSpec::append_qf`] computes the result.
@@ -174,8 +163,7 @@ pub mod log_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -190,66 +178,22 @@ pub mod log_gorums {
             self.0.as_node().id()
         }
 
-        /// Calls `two_services.Log/Clear` on the node.
-        pub fn clear(&self, request: ()) -> gorums_runtime::NodeCall<methods::Clear> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`LogNode`](super::LogNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct LogHandle(pub(super) super::LogNode);
-    }
-
-    impl each_::LogHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: LogNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
         /// Calls `two_services.Log/Append` on the node.
         pub fn append(
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::Append> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `two_services.Log/Last` on the node.
         pub fn last(&self, request: ()) -> gorums_runtime::NodeCall<methods::Last> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
-    }
 
-    impl std::ops::Deref for each_::LogHandle {
-        type Target = LogNode;
-        fn deref(&self) -> &LogNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for LogConfiguration<Q> {
-        type Handle = each_::LogHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/two_services.Log/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::LogHandle(
-            LogNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+        /// Calls `two_services.Log/Clear` on the node.
+        pub fn clear(&self, request: ()) -> gorums_runtime::NodeCall<methods::Clear> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -333,10 +277,6 @@ pub mod log_gorums {
         ) -> Option<Self::Output> {
             tally.spec.append_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as LogQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Last {
@@ -351,10 +291,6 @@ pub mod log_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.last_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as LogQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -382,12 +318,6 @@ pub mod journal_gorums {
     pub trait JournalQuorumSpec: Send + Sync + 'static {
         /// Computes the result of [`JournalConfiguration::clear`].
         fn clear_qf(&self, replies: &mut gorums_runtime::Replies<()>) -> Option<()>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `two_services.Journal` service on a set of nodes.
@@ -426,8 +356,7 @@ pub mod journal_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -454,6 +383,26 @@ pub mod journal_gorums {
             self.0.nodes().map(JournalNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(JournalNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/two_services.Journal/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(JournalNode(node)),
+            )
+        }
+
         /// Calls `two_services.Journal/Clear` on every node; [`JournalQuorumSpec::clear_qf`] computes the result.
         pub fn clear(&self, request: ()) -> gorums_runtime::QuorumCall<methods::Clear, Q>
         where
@@ -475,8 +424,7 @@ pub mod journal_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -503,54 +451,10 @@ pub mod journal_gorums {
         pub fn last(&self, request: ()) -> gorums_runtime::NodeCall<methods::Last> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`JournalNode`](super::JournalNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct JournalHandle(pub(super) super::JournalNode);
-    }
-
-    impl each_::JournalHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: JournalNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `two_services.Journal/Clear` on the node.
         pub fn clear(&self, request: ()) -> gorums_runtime::NodeCall<methods::Clear> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::JournalHandle {
-        type Target = JournalNode;
-        fn deref(&self) -> &JournalNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for JournalConfiguration<Q> {
-        type Handle = each_::JournalHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/two_services.Journal/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::JournalHandle(
-            JournalNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -648,10 +552,6 @@ pub mod journal_gorums {
         ) -> Option<Self::Output> {
             tally.spec.clear_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as JournalQuorumSpec>::observes_progress(spec)
-        }
     }
 }
 
@@ -674,8 +574,7 @@ pub mod nothing_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -701,6 +600,26 @@ pub mod nothing_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = NothingNode> + '_ {
             self.0.nodes().map(NothingNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(NothingNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/two_services.Nothing/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(NothingNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `two_services.Nothing` service on one node.
@@ -715,8 +634,7 @@ pub mod nothing_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -729,50 +647,6 @@ pub mod nothing_gorums {
         /// Returns the node's id.
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`NothingNode`](super::NothingNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct NothingHandle(pub(super) super::NothingNode);
-    }
-
-    impl each_::NothingHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: NothingNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::NothingHandle {
-        type Target = NothingNode;
-        fn deref(&self) -> &NothingNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for NothingConfiguration {
-        type Handle = each_::NothingHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/two_services.Nothing/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::NothingHandle(
-            NothingNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 

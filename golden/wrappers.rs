@@ -41,12 +41,6 @@ pub mod wrappers_gorums {
             request: &u64,
             replies: &mut gorums_runtime::Replies<()>,
         ) -> Option<::gorums_runtime::prost::alloc::string::String>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `wrappers.Wrappers` service on a set of nodes.
@@ -85,8 +79,7 @@ pub mod wrappers_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -111,6 +104,26 @@ pub mod wrappers_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = WrappersNode> + '_ {
             self.0.nodes().map(WrappersNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(WrappersNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/wrappers.Wrappers/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(WrappersNode(node)),
+            )
         }
 
         /// Calls `wrappers.Wrappers/Text` on every node; [`WrappersQuorumSpec::text_qf`] computes the result.
@@ -171,8 +184,7 @@ pub mod wrappers_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -186,35 +198,13 @@ pub mod wrappers_gorums {
         pub fn id(&self) -> gorums_runtime::NodeId {
             self.0.as_node().id()
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`WrappersNode`](super::WrappersNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct WrappersHandle(pub(super) super::WrappersNode);
-    }
-
-    impl each_::WrappersHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: WrappersNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `wrappers.Wrappers/Text` on the node.
         pub fn text(
             &self,
             request: ::gorums_runtime::prost::alloc::string::String,
         ) -> gorums_runtime::NodeCall<methods::Text> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `wrappers.Wrappers/Raw` on the node.
@@ -222,34 +212,12 @@ pub mod wrappers_gorums {
             &self,
             request: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
         ) -> gorums_runtime::NodeCall<methods::Raw> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `wrappers.Wrappers/Number` on the node.
         pub fn number(&self, request: u64) -> gorums_runtime::NodeCall<methods::Number> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::WrappersHandle {
-        type Target = WrappersNode;
-        fn deref(&self) -> &WrappersNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for WrappersConfiguration<Q> {
-        type Handle = each_::WrappersHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/wrappers.Wrappers/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::WrappersHandle(
-            WrappersNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -341,10 +309,6 @@ pub mod wrappers_gorums {
         ) -> Option<Self::Output> {
             tally.spec.text_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as WrappersQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Raw {
@@ -360,10 +324,6 @@ pub mod wrappers_gorums {
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.raw_qf(tally.request, tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as WrappersQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Number {
@@ -378,10 +338,6 @@ pub mod wrappers_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.number_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as WrappersQuorumSpec>::observes_progress(spec)
         }
     }
 }

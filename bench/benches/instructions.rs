@@ -46,7 +46,7 @@ fn decode_envelope(message: Bytes) -> Bytes {
 
 #[library_benchmark]
 #[benches::nodes(args = [3, 9], setup = quorum_function::states)]
-fn decide(states: Vec<(gorums_runtime::NodeId, State)>) -> Option<State> {
+fn decide(states: quorum_function::States) -> Option<State> {
     black_box(quorum_function::decide(states))
 }
 

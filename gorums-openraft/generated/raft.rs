@@ -28,8 +28,7 @@ pub mod raft_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -55,6 +54,26 @@ pub mod raft_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = RaftNode> + '_ {
             self.0.nodes().map(RaftNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RaftNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/raft.Raft/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(RaftNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `raft.Raft` service on one node.
@@ -69,8 +88,7 @@ pub mod raft_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -87,15 +105,15 @@ pub mod raft_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::raft_client::RaftClient<gorums_runtime::NodeChannel> {
-            super::raft_client::RaftClient::new(self.0.as_node().channel())
+            super::raft_client::RaftClient::new(self.0.channel())
         }
 
         /// Heartbeats, and entries. Entries are sent in order, on a lane of their own.
@@ -122,50 +140,6 @@ pub mod raft_gorums {
             > + Send + 'static,
         ) -> gorums_runtime::NodeCall<methods::Install> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`RaftNode`](super::RaftNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct RaftHandle(pub(super) super::RaftNode);
-    }
-
-    impl each_::RaftHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: RaftNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::RaftHandle {
-        type Target = RaftNode;
-        fn deref(&self) -> &RaftNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for RaftConfiguration {
-        type Handle = each_::RaftHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/raft.Raft/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RaftHandle(
-            RaftNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 

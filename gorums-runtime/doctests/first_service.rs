@@ -40,12 +40,6 @@ pub mod register_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::State>,
         ) -> Option<super::State>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `register.Register` service on a set of nodes.
@@ -84,8 +78,7 @@ pub mod register_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -110,6 +103,26 @@ pub mod register_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = RegisterNode> + '_ {
             self.0.nodes().map(RegisterNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RegisterNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/register.Register/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(RegisterNode(node)),
+            )
         }
 
         /// Calls `register.Register/Read` on every node; [`RegisterQuorumSpec::read_qf`] computes the result.
@@ -144,8 +157,7 @@ pub mod register_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -172,35 +184,13 @@ pub mod register_gorums {
         ) -> super::register_client::RegisterClient<gorums_runtime::NodeChannel> {
             super::register_client::RegisterClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`RegisterNode`](super::RegisterNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct RegisterHandle(pub(super) super::RegisterNode);
-    }
-
-    impl each_::RegisterHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: RegisterNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `register.Register/Read` on the node.
         pub fn read(
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `register.Register/Write` on the node.
@@ -208,29 +198,7 @@ pub mod register_gorums {
             &self,
             request: super::State,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::RegisterHandle {
-        type Target = RegisterNode;
-        fn deref(&self) -> &RegisterNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for RegisterConfiguration<Q> {
-        type Handle = each_::RegisterHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/register.Register/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RegisterHandle(
-            RegisterNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -299,10 +267,6 @@ pub mod register_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterQuorumSpec>::observes_progress(spec)
         }
     }
 

@@ -214,7 +214,7 @@ impl<const N: usize> Cluster<N> {
         let (_, disk) = self.connect().await;
         disk.poll(EMPTY).all().await.expect("all are up");
         self.take_request_counts();
-        disk.with_options(CallOptions::new().with_timeout(TIMEOUT))
+        disk.with_options(CallOptions::inherit().with_timeout(TIMEOUT))
     }
 
     /// Locks the state of a replica.

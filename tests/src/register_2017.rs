@@ -182,7 +182,7 @@ impl RegisterQuorumSpec for Quorums {
     }
 
     fn write_per_node_qf(&self, replies: &mut Replies<WriteResponse>) -> Option<WriteResponse> {
-        (replies.len() >= self.write).then(|| replies.take_latest())?
+        (replies.len() >= self.write).then(|| replies.take_first())?
     }
 }
 

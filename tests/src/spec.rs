@@ -1,6 +1,6 @@
 //! A quorum spec that counts replies.
 
-use gorums_runtime::Replies;
+use gorums_runtime::{Correction, Replies};
 
 use crate::numbered;
 use crate::numbered::numbered_gorums::NumberedQuorumSpec;
@@ -10,6 +10,22 @@ use crate::register::{AgreedState, ReadRequest, State, WriteResponse};
 /// Decides after a number of replies; reads return the newest state.
 #[derive(Clone, Copy, Debug)]
 pub struct Count(pub usize);
+
+impl Count {
+    /// Returns a correctable's function that yields the reply that arrived last. Its level is the
+    /// number of nodes that have replied.
+    pub fn levels<T: Clone>(self) -> impl Fn(&mut Replies<T>) -> Option<Correction<T>> {
+        move |replies| {
+            let nodes = replies.distinct_nodes();
+            let (_, reply) = replies.last_arrived()?;
+            Some(if nodes >= self.0 {
+                Correction::last(reply.clone(), nodes as i32)
+            } else {
+                Correction::preliminary(reply.clone(), nodes as i32)
+            })
+        }
+    }
+}
 
 impl RegisterQuorumSpec for Count {
     fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
@@ -25,11 +41,11 @@ impl RegisterQuorumSpec for Count {
         replies: &mut Replies<WriteResponse>,
     ) -> Option<WriteResponse> {
         assert_ne!(request.value, "panic", "asked to panic");
-        (replies.len() >= self.0).then(|| replies.take_latest())?
+        (replies.len() >= self.0).then(|| replies.take_first())?
     }
 
     fn write_per_node_qf(&self, replies: &mut Replies<WriteResponse>) -> Option<WriteResponse> {
-        (replies.len() >= self.0).then(|| replies.take_latest())?
+        (replies.len() >= self.0).then(|| replies.take_first())?
     }
 
     fn read_agreed_qf(&self, replies: &mut Replies<State>) -> Option<AgreedState> {
@@ -52,7 +68,7 @@ impl RegisterQuorumSpec for Count {
 
 impl NumberedQuorumSpec for Count {
     fn quorum_qf(&self, replies: &mut Replies<numbered::Reply>) -> Option<numbered::Reply> {
-        (replies.len() >= self.0).then(|| replies.take_latest())?
+        (replies.len() >= self.0).then(|| replies.take_first())?
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use gorums_runtime::errors::QuorumCallError;
 use gorums_runtime::quorum::{Quorums, Share};
-use gorums_runtime::{CallOptions, Context, Each, Manager, NodeId, Server, Thrifty, Transport};
+use gorums_runtime::{CallOptions, Context, Manager, NodeId, Server, Thrifty, Transport};
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 use tonic::Status;
@@ -176,8 +176,8 @@ impl Client {
         let weights = Quorums::weights(stakes, Share::more_than(2, 3));
         let thrifty = Thrifty::fastest(&majority);
         let options = match case {
-            Case::Metadata => CallOptions::new().with_metadata(work::metadata(0)),
-            _ => CallOptions::new(),
+            Case::Metadata => CallOptions::inherit().with_metadata(work::metadata(0)),
+            _ => CallOptions::inherit(),
         };
 
         Self {

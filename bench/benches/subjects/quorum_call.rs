@@ -55,7 +55,7 @@ struct All(usize);
 
 impl All {
     fn decide(&self, replies: &mut Replies<Payload>) -> Option<Payload> {
-        (replies.len() >= self.0).then(|| replies.take_latest())?
+        (replies.len() >= self.0).then(|| replies.take_first())?
     }
 }
 
@@ -133,7 +133,7 @@ impl Cluster {
     /// Like [`start`](Self::start), but every call has a deadline.
     pub(crate) fn with_deadlines(n: u32) -> Self {
         let mut cluster = Self::start(n);
-        let options = CallOptions::new().with_timeout(Duration::from_secs(60));
+        let options = CallOptions::inherit().with_timeout(Duration::from_secs(60));
         cluster.bench = cluster.bench.with_options(options);
         cluster.call(WARMUP);
         cluster

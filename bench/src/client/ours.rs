@@ -26,7 +26,7 @@ impl Count {
         if replies.len() < self.0 {
             return None;
         }
-        replies.take_latest()
+        replies.take_first()
     }
 }
 
@@ -66,7 +66,7 @@ impl StorageQuorumSpec for Count {
         if replies.len() < self.0 {
             return None;
         }
-        replies.take_latest()
+        replies.take_first()
     }
 }
 

@@ -86,7 +86,7 @@ impl Candidate for Floor {
             Rounds::Led { leaders, .. } => leaders,
             Rounds::Query | Rounds::QueryAndStore => 1,
         };
-        let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
+        let options = CallOptions::inherit().with_timeout(CALL_TIMEOUT);
         Box::new(Caller {
             rounds: self.0,
             replicas: FloorConfiguration::new(replicas).with_options(options),

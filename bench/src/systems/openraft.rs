@@ -88,7 +88,7 @@ impl Candidate for Puts {
 impl Puts {
     /// Returns a client of `group`, or of a replica that was started without `--groups`.
     pub(super) fn writer(self, leader: Node, group: Option<u64>) -> Writer {
-        let mut options = CallOptions::new().with_timeout(CALL_TIMEOUT);
+        let mut options = CallOptions::inherit().with_timeout(CALL_TIMEOUT);
         match self {
             Self::All | Self::AllInMessagePack => {
                 options = options.group(group.unwrap_or(GROUP));

@@ -53,6 +53,6 @@ impl Kind {
             Self::Hedged => hedged(Thrifty::uniform(&majority)),
             Self::FastestHedged => hedged(Thrifty::fastest(&majority)),
         };
-        service.with_options(CallOptions::new().with_thrifty(&thrifty))
+        service.with_options(CallOptions::inherit().with_thrifty(&thrifty))
     }
 }

@@ -212,14 +212,14 @@ mod tests {
             stored(2, 3, "c"),
             stored(2, 3, "c"),
         ];
-        let (newest, holders) = newest(&replies(values));
+        let (newest, holders) = newest(&replies(5, values));
         assert_eq!(newest, stored(2, 3, "c"));
         assert_eq!(holders, [3, 4].map(NodeId::new));
     }
 
     #[test]
     fn replicas_agree_that_a_register_was_never_written() {
-        let (newest, holders) = newest(&replies([Stored::default(), Stored::default()]));
+        let (newest, holders) = newest(&replies(3, [Stored::default(), Stored::default()]));
         assert_eq!(newest.tag, None);
         assert_eq!(holders.len(), 2);
     }

@@ -52,11 +52,11 @@ macro_rules! variant {
 
             impl RegisterServiceQuorumSpec for All {
                 fn read_qf(&self, replies: &mut Replies<ReadResponse>) -> Option<ReadResponse> {
-                    (replies.len() == 3).then(|| replies.take_latest())?
+                    (replies.len() == 3).then(|| replies.take_first())?
                 }
 
                 fn write_qf(&self, replies: &mut Replies<WriteResponse>) -> Option<WriteResponse> {
-                    (replies.len() == 3).then(|| replies.take_latest())?
+                    (replies.len() == 3).then(|| replies.take_first())?
                 }
             }
 

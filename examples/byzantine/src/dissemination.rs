@@ -40,7 +40,7 @@ impl RegisterQuorumSpec for Dissemination {
 
 #[cfg(test)]
 mod tests {
-    use gorums_runtime::NodeId;
+    use gorums_runtime::{NodeId, testing};
 
     use super::*;
     use crate::signing::Writer;
@@ -86,7 +86,7 @@ mod tests {
                 signature: b"nonsense".to_vec(),
             },
         };
-        let mut replies = Replies::default();
+        let mut replies = Replies::of(replicas as usize);
         (1..).zip(answers).find_map(|(number, answer)| {
             let reply = signed(answer);
             writer.verifier().check(&reply).ok()?;
@@ -104,7 +104,7 @@ mod tests {
         let replies = acknowledged
             .iter()
             .map(|&timestamp| WriteResponse { timestamp });
-        let mut replies = (1..).map(NodeId::new).zip(replies).collect();
+        let mut replies = testing::replies(replicas as usize, replies);
         let decided = quorums.write_qf(&writer.sign(&state(3)), &mut replies);
         decided.is_some_and(|reply| reply.timestamp == 3)
     }

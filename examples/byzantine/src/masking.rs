@@ -79,6 +79,8 @@ impl MaskingRegisterQuorumSpec for Masking {
 
 #[cfg(test)]
 mod tests {
+    use gorums_runtime::testing;
+
     use super::*;
 
     /// How a replica answers a read.
@@ -112,7 +114,7 @@ mod tests {
     /// Feeds `answers` to a read in order. Returns its result and the number of replies it needed.
     fn read(replicas: u32, answers: &[Reply]) -> Option<(usize, State)> {
         let quorums = masking(replicas);
-        let mut replies = Replies::default();
+        let mut replies = Replies::of(replicas as usize);
         (1..).zip(answers).find_map(|(number, &answer)| {
             replies.extend([(NodeId::new(number), state(answer))]);
             let decided = quorums.read_qf(&mut replies)?;
@@ -126,7 +128,7 @@ mod tests {
         let replies = acknowledged
             .iter()
             .map(|&timestamp| WriteResponse { timestamp });
-        let mut replies = (1..).map(NodeId::new).zip(replies).collect();
+        let mut replies = testing::replies(replicas as usize, replies);
         let decided = masking(replicas).write_qf(&state(Written(3)), &mut replies);
         decided.is_some_and(|reply| reply.timestamp == 3)
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gorums_runtime::quorum::{Quorums, Verdict, Votes};
-use gorums_runtime::{NodeId, Replies};
+use gorums_runtime::{NodeId, Progress, Replies};
 
 use crate::attributes::Attributes;
 use crate::flaw::Flaw;
@@ -59,14 +59,15 @@ impl Replica {
 /// stragglers.
 pub(crate) fn pre_accept_qf(
     mut tally: PreAccepted<'_>,
-    replies: &mut Replies<proto::Attributes>,
+    replies: &Replies<proto::Attributes>,
+    progress: &mut Progress,
 ) -> Option<Phase1> {
     for (from, reply) in replies.iter() {
         let attributes = Attributes::try_from(reply.clone()).ok();
         tally.count(from, attributes.as_ref());
     }
-    for error in replies.errors() {
-        tally.count(error.node_id(), None);
+    for node in progress.failed() {
+        tally.count(node, None);
     }
 
     if let Some(decision) = tally.decision(false) {
@@ -74,7 +75,7 @@ pub(crate) fn pre_accept_qf(
     }
 
     let slow = tally.decision(true)?;
-    replies.done_waiting(PATIENCE).then_some(slow)
+    progress.done_waiting(PATIENCE).then_some(slow)
 }
 
 /// The leader's tally of PreAccept replies.
@@ -197,18 +198,23 @@ mod tests {
         let quorums = quorums.expect("an odd number");
         let elapsed = if impatient { PATIENCE } else { Duration::ZERO };
 
-        let mut arrived = Replies::default().with_elapsed(elapsed);
+        let mut arrived = Replies::of(replicas as usize);
+        let mut progress = testing::progress().with_elapsed(elapsed);
         for (from, reply) in (1..).map(NodeId::new).zip(replies) {
             match reply {
                 Some(attributes) => arrived.extend([(from, attributes.clone().into())]),
                 None => {
                     let error = testing::node_error(from, Status::unavailable("down"));
-                    arrived = arrived.with_errors([error]);
+                    progress = progress.with_errors([error]);
                 }
             }
         }
 
-        pre_accept_qf(PreAccepted::new(proposed, &quorums, None), &mut arrived)
+        pre_accept_qf(
+            PreAccepted::new(proposed, &quorums, None),
+            &arrived,
+            &mut progress,
+        )
     }
 
     #[test]

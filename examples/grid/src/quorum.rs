@@ -54,6 +54,15 @@ mod tests {
         }
     }
 
+    fn collect<T>(
+        (rows, columns): (u32, u32),
+        replies: impl Iterator<Item = (NodeId, T)>,
+    ) -> Replies<T> {
+        let mut all = Replies::of((rows * columns) as usize);
+        all.extend(replies);
+        all
+    }
+
     /// Returns the timestamp that a read returns after these replies (row, column, timestamp).
     fn read(size: (u32, u32), replies: &[(u32, u32, i64)]) -> Option<i64> {
         let (grid, quorums) = quorums(size);
@@ -61,7 +70,7 @@ mod tests {
             let value = format!("written at {timestamp}");
             (node(grid, row, column), State { value, timestamp })
         });
-        let decided = quorums.read_qf(&mut replies.collect())?;
+        let decided = quorums.read_qf(&mut collect(size, replies))?;
         assert_eq!(decided.value, format!("written at {}", decided.timestamp));
         Some(decided.timestamp)
     }
@@ -72,7 +81,7 @@ mod tests {
         let replies = replies.iter();
         let replies =
             replies.map(|&(row, column, new)| (node(grid, row, column), WriteResponse { new }));
-        let decided = quorums.write_qf(&mut replies.collect())?;
+        let decided = quorums.write_qf(&mut collect(size, replies))?;
         Some(decided.new)
     }
 

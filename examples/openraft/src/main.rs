@@ -48,7 +48,7 @@ fn main() -> Result<ExitCode, Box<dyn Error + Send + Sync>> {
     let args = Args::parse();
     let runtime = Runtime::new()?;
     let (_cluster, manager) = runtime.block_on(start(args.members))?;
-    let options = CallOptions::new()
+    let options = CallOptions::inherit()
         .group(GROUP)
         .with_timeout(Duration::from_secs(5));
     let store = StoreConfiguration::new(manager.configuration()).with_options(options);

@@ -117,7 +117,9 @@ impl Cluster {
 
     /// Returns a client of the process `id`.
     fn client(&self, id: u64, group: u64) -> StoreNode {
-        let options = CallOptions::new().group(group).with_timeout(60 * SECOND);
+        let options = CallOptions::inherit()
+            .group(group)
+            .with_timeout(60 * SECOND);
         let store = self.store.with_options(options);
         store.node(NodeId::new(id as u32)).expect("a process")
     }

@@ -25,7 +25,7 @@ struct Registers(Vec<StoreNode>);
 
 impl Registers {
     fn new(manager: Manager) -> Self {
-        let options = CallOptions::new()
+        let options = CallOptions::inherit()
             .group(GROUP)
             .with_timeout(Duration::from_millis(500));
         Self(

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ed25519_dalek::SigningKey;
 use gorums_runtime::errors::{ManagerError, NodeError, QuorumCallError};
 use gorums_runtime::tonic::Code;
-use gorums_runtime::{CallOptions, Each, Manager, NodeId};
+use gorums_runtime::{CallOptions, Manager, NodeId};
 
 use crate::committee::Committee;
 use crate::proto::validator_gorums::ValidatorConfiguration;
@@ -38,7 +38,7 @@ pub enum PaymentError {
 impl Wallet {
     /// Creates the wallet of a new account. The nodes of `manager` are those of `committee`.
     pub fn new(key: SigningKey, committee: Arc<Committee>, manager: &Manager) -> Self {
-        let options = CallOptions::new().with_timeout(TIMEOUT);
+        let options = CallOptions::inherit().with_timeout(TIMEOUT);
         Self {
             key,
             committee,
@@ -108,7 +108,7 @@ impl Wallet {
         Ok(Certificate {
             epoch: self.committee.epoch,
             order: Some(order),
-            balance: votes.latest().map_or(0, |(_, vote)| vote.balance),
+            balance: votes.last_arrived().map_or(0, |(_, vote)| vote.balance),
             signatures: votes.iter().map(signature).collect(),
         })
     }

@@ -84,7 +84,7 @@ impl Client {
     /// Creates a client whose operations each take at most `timeout`.
     pub fn new(servers: ClientsConfiguration, timeout: Duration) -> Self {
         // One unresponsive server must not use up the whole timeout.
-        let attempt = CallOptions::new().with_timeout(timeout / 3);
+        let attempt = CallOptions::inherit().with_timeout(timeout / 3);
         Self {
             servers: servers.with_options(attempt),
             timeout,

@@ -21,7 +21,7 @@ use crate::sp_sn_store::SpSnStore;
 ///     manager.node(NodeId::new(id), format!("10.0.0.{id}:4000"))
 /// });
 /// let manager = manager.max_message_size(MAX_MESSAGE_BYTES);
-/// let network = Network::new(manager.connect_lazy().await?, CallOptions::new());
+/// let network = Network::new(manager.connect_lazy().await?, CallOptions::inherit());
 /// let session = Session::new(7, network, Blueprint::of([1, 2, 3]));
 /// let register = Client::new(Algorithm::SmartMerge, session);
 /// register.write("hello").await?;

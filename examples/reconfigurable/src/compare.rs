@@ -126,7 +126,7 @@ impl Costs {
     ) -> Result<(), CompareError> {
         let [served, changed] = [(); 2].map(|()| Arc::new(AtomicU64::new(0)));
         let client = |id, requests: &Arc<AtomicU64>| {
-            let options = CallOptions::new().with_timeout(TIMEOUT);
+            let options = CallOptions::inherit().with_timeout(TIMEOUT);
             let access = Counted {
                 network: Network::new(manager.clone(), options),
                 requests: Arc::clone(requests),

@@ -118,7 +118,10 @@ pub(crate) fn run(
         "{} nodes, replicas {initial}",
         manager.configuration().size()
     );
-    let network = Network::new(manager.clone(), CallOptions::new().with_timeout(timeout));
+    let network = Network::new(
+        manager.clone(),
+        CallOptions::inherit().with_timeout(timeout),
+    );
     // Clients that share an id would issue equal tags. Random 64-bit ids make a collision
     // negligible.
     let session = Session::new(prompt::client_id(), network, initial);

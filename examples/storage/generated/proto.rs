@@ -122,12 +122,6 @@ pub mod storage_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::ReadResponse>,
         ) -> Option<gorums_runtime::Correction<super::ReadResponse>>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `proto.Storage` service on a set of nodes.
@@ -166,8 +160,7 @@ pub mod storage_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -192,6 +185,26 @@ pub mod storage_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = StorageNode> + '_ {
             self.0.nodes().map(StorageNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/proto.Storage/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(StorageNode(node)),
+            )
         }
 
         /// Reads the newest value of a key among the replies of a majority.
@@ -276,8 +289,7 @@ pub mod storage_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -294,15 +306,15 @@ pub mod storage_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::storage_client::StorageClient<gorums_runtime::NodeChannel> {
-            super::storage_client::StorageClient::new(self.0.as_node().channel())
+            super::storage_client::StorageClient::new(self.0.channel())
         }
 
         /// Reads one replica's value of a key.
@@ -321,6 +333,22 @@ pub mod storage_gorums {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
 
+        /// Calls `proto.Storage/ReadQC` on the node.
+        pub fn read_qc(
+            &self,
+            request: super::ReadRequest,
+        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `proto.Storage/WriteQC` on the node.
+        pub fn write_qc(
+            &self,
+            request: super::WriteRequest,
+        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
         /// Sends a value to one replica, without waiting for a reply.
         ///
         /// The call starts immediately, without being awaited.
@@ -330,51 +358,13 @@ pub mod storage_gorums {
         ) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::WriteUnicast>(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`StorageNode`](super::StorageNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct StorageHandle(pub(super) super::StorageNode);
-    }
-
-    impl each_::StorageHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: StorageNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `proto.Storage/ReadQC` on the node.
-        pub fn read_qc(
-            &self,
-            request: super::ReadRequest,
-        ) -> gorums_runtime::NodeCall<methods::ReadQc> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-
-        /// Calls `proto.Storage/WriteQC` on the node.
-        pub fn write_qc(
-            &self,
-            request: super::WriteRequest,
-        ) -> gorums_runtime::NodeCall<methods::WriteQc> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
 
         /// Sends `proto.Storage/WriteMulticast` to the node without waiting for a reply.
         pub fn write_multicast(
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0.0, request)
+            gorums_runtime::Unicast::start::<methods::WriteMulticast>(&self.0, request)
         }
 
         /// Calls `proto.Storage/ReadNestedQC` on the node.
@@ -382,7 +372,7 @@ pub mod storage_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadNestedQc> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `proto.Storage/WriteNestedMulticast` on the node.
@@ -390,29 +380,7 @@ pub mod storage_gorums {
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::NodeCall<methods::WriteNestedMulticast> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::StorageHandle {
-        type Target = StorageNode;
-        fn deref(&self) -> &StorageNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for StorageConfiguration<Q> {
-        type Handle = each_::StorageHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/proto.Storage/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StorageHandle(
-            StorageNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -598,10 +566,6 @@ pub mod storage_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qc_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::WriteQc {
@@ -616,10 +580,6 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_qc_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -640,10 +600,6 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1000,12 +956,6 @@ pub mod bulk_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::ReadResponse>,
         ) -> Option<super::ReadResponse>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `proto.Bulk` service on a set of nodes.
@@ -1044,8 +994,7 @@ pub mod bulk_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1070,6 +1019,26 @@ pub mod bulk_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = BulkNode> + '_ {
             self.0.nodes().map(BulkNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(BulkNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/proto.Bulk/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(BulkNode(node)),
+            )
         }
 
         /// Starts to read the newest value of a key among the replies of a majority.
@@ -1113,8 +1082,7 @@ pub mod bulk_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1131,37 +1099,15 @@ pub mod bulk_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::bulk_client::BulkClient<gorums_runtime::NodeChannel> {
-            super::bulk_client::BulkClient::new(self.0.as_node().channel())
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`BulkNode`](super::BulkNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct BulkHandle(pub(super) super::BulkNode);
-    }
-
-    impl each_::BulkHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: BulkNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
+            super::bulk_client::BulkClient::new(self.0.channel())
         }
 
         /// Calls `proto.Bulk/ReadFuture` on the node.
@@ -1169,7 +1115,7 @@ pub mod bulk_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::ReadFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `proto.Bulk/Scatter` on the node.
@@ -1177,29 +1123,7 @@ pub mod bulk_gorums {
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::NodeCall<methods::Scatter> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::BulkHandle {
-        type Target = BulkNode;
-        fn deref(&self) -> &BulkNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for BulkConfiguration<Q> {
-        type Handle = each_::BulkHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/proto.Bulk/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::BulkHandle(
-            BulkNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1268,10 +1192,6 @@ pub mod bulk_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_future_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as BulkQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1447,8 +1367,7 @@ pub mod membership_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1475,6 +1394,26 @@ pub mod membership_gorums {
             self.0.nodes().map(MembershipNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(MembershipNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/proto.Membership/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(MembershipNode(node)),
+            )
+        }
+
         /// Lists the members of the replica's system, and which of them it is connected to.
         pub fn peers(
             &self,
@@ -1496,8 +1435,7 @@ pub mod membership_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1514,15 +1452,20 @@ pub mod membership_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::membership_client::MembershipClient<gorums_runtime::NodeChannel> {
-            super::membership_client::MembershipClient::new(self.0.as_node().channel())
+            super::membership_client::MembershipClient::new(self.0.channel())
+        }
+
+        /// Calls `proto.Membership/Peers` on the node.
+        pub fn peers(&self, request: ()) -> gorums_runtime::NodeCall<methods::Peers> {
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Reports each new value of a key to the caller from now on, as a call of `Written`.
@@ -1531,55 +1474,6 @@ pub mod membership_gorums {
             request: super::WatchRequest,
         ) -> gorums_runtime::NodeCall<methods::Watch> {
             gorums_runtime::NodeCall::new(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`MembershipNode`](super::MembershipNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct MembershipHandle(pub(super) super::MembershipNode);
-    }
-
-    impl each_::MembershipHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: MembershipNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-
-        /// Calls `proto.Membership/Peers` on the node.
-        pub fn peers(&self, request: ()) -> gorums_runtime::NodeCall<methods::Peers> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::MembershipHandle {
-        type Target = MembershipNode;
-        fn deref(&self) -> &MembershipNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for MembershipConfiguration {
-        type Handle = each_::MembershipHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/proto.Membership/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::MembershipHandle(
-            MembershipNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 
@@ -1814,8 +1708,7 @@ pub mod watcher_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1840,6 +1733,26 @@ pub mod watcher_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = WatcherNode> + '_ {
             self.0.nodes().map(WatcherNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(WatcherNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/proto.Watcher/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(WatcherNode(node)),
+            )
         }
 
         /// Reports a new value of a key that the client watches.
@@ -1868,8 +1781,7 @@ pub mod watcher_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1886,64 +1798,20 @@ pub mod watcher_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::watcher_client::WatcherClient<gorums_runtime::NodeChannel> {
-            super::watcher_client::WatcherClient::new(self.0.as_node().channel())
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`WatcherNode`](super::WatcherNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct WatcherHandle(pub(super) super::WatcherNode);
-    }
-
-    impl each_::WatcherHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: WatcherNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
+            super::watcher_client::WatcherClient::new(self.0.channel())
         }
 
         /// Sends `proto.Watcher/Written` to the node without waiting for a reply.
         pub fn written(&self, request: super::WriteRequest) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Written>(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::WatcherHandle {
-        type Target = WatcherNode;
-        fn deref(&self) -> &WatcherNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for WatcherConfiguration {
-        type Handle = each_::WatcherHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/proto.Watcher/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::WatcherHandle(
-            WatcherNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::Unicast::start::<methods::Written>(&self.0, request)
         }
     }
 

@@ -96,7 +96,7 @@ mod tests {
     #[test]
     fn a_read_waits_for_a_majority_and_returns_the_newest() {
         let spec = majority_of(4);
-        let mut replies = testing::replies([at(2), at(3)]);
+        let mut replies = testing::replies(4, [at(2), at(3)]);
         assert_eq!(spec.read_qc_qf(&mut replies), None);
 
         replies.extend([(NodeId::new(3), at(1))]);
@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn the_level_of_a_correctable_read_is_the_number_of_replies_up_to_a_majority() {
         let spec = majority_of(3);
-        let mut replies = testing::replies([at(2)]);
+        let mut replies = testing::replies(3, [at(2)]);
         let first = spec.read_correctable_qf(&mut replies).expect("a level");
         assert_eq!(first, Correction::preliminary(at(2), 1));
 
@@ -118,7 +118,7 @@ mod tests {
     #[test]
     fn a_register_that_was_written_before_1970_counts_more_than_one_that_never_was() {
         let spec = majority_of(3);
-        let mut replies = testing::replies([ReadResponse::default(), at(-5)]);
+        let mut replies = testing::replies(3, [ReadResponse::default(), at(-5)]);
         assert_eq!(spec.read_qc_qf(&mut replies), Some(at(-5)));
     }
 
@@ -127,7 +127,7 @@ mod tests {
         let spec = majority_of(3);
         for (second, new) in [(true, true), (false, false)] {
             let replies = [true, second].map(|new| WriteResponse { new });
-            let mut replies = testing::replies(replies);
+            let mut replies = testing::replies(3, replies);
             assert_eq!(spec.write_qc_qf(&mut replies), Some(WriteResponse { new }));
         }
     }

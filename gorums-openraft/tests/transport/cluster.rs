@@ -513,7 +513,7 @@ pub(crate) fn sites(hosts: impl IntoIterator<Item = (u64, Host)>) -> BTreeMap<u6
 
 /// Returns a client of a member's Raft service.
 pub(crate) fn raw_client(manager: &Manager, id: u32) -> Result<RaftNode> {
-    let options = CallOptions::new().group(GROUP).with_timeout(TIMEOUT);
+    let options = CallOptions::inherit().group(GROUP).with_timeout(TIMEOUT);
     Ok(RaftNode::new(manager.node(NodeId::new(id))?).with_options(options))
 }
 

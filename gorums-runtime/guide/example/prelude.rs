@@ -18,8 +18,8 @@ pub use crate::tonic::codec::CompressionEncoding;
 pub use crate::tonic::metadata::MetadataMap;
 pub use crate::tonic::{Code, Status, Streaming};
 pub use crate::{
-    CallOptions, Configuration, Context, Correction, Each, Manager, Membership, NodeId, Replies,
-    ReplySink, Retry, Server, System, Thrifty,
+    CallOptions, Configuration, Context, Correction, Manager, Membership, NodeId, Progress,
+    Replies, ReplySink, Retry, Server, System, Thrifty,
 };
 
 pub use crate::{guide_handlers as handlers, guide_quorum_functions as quorum_functions};

@@ -42,7 +42,7 @@ macro_rules! guide_quorum_functions {
     };
     (@read_correctable) => {
         fn read_correctable_qf(&self, replies: &mut Replies<Entry>) -> Option<Correction<Entry>> {
-            let level = replies.len() as i32;
+            let level = replies.distinct_nodes() as i32;
             let newest = replies.messages().max_by_key(|entry| entry.version)?.clone();
             Some(if replies.form(&self.quorums) {
                 Correction::last(newest, level)

@@ -65,10 +65,6 @@ pub struct Majority {
 }
 
 impl StorageQuorumSpec for Majority {
-    fn observes_progress(&self) -> bool {
-        true
-    }
-
     quorum_functions! {
         read write write_shards write_future read_agreed read_correctable
     }

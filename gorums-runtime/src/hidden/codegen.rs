@@ -6,19 +6,15 @@ pub use futures::Stream;
 pub use tonic_prost::ProstCodec;
 
 pub use crate::client::call::{
-    Caller, Correct, CorrectableCall, HasEnding, HasOneResult, MulticastCall, NodeCaller, Started,
-    WithoutEnding,
+    Caller, Correct, CorrectableCall, CountsReplies, HasEnding, HasOneResult, MulticastCall,
+    NodeCaller, Started, WithoutEnding,
 };
-pub use crate::client::decide::AllowsGrace;
+pub use crate::client::decide::{AllowsGrace, Decider};
 pub use crate::server::service::{Handlers, Serve};
 
 /// A marker that generated code refers to, so that the compile error with an older runtime names
 /// the required version.
 pub const NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER: () = ();
-
-/// The marker of checked-in code from an earlier generator. Remove it when that code stops
-/// compiling with this runtime.
-pub const NEEDS_GORUMS_RUNTIME_0_1_1_OR_LATER: () = ();
 
 /// The body of a function that a mock does not implement.
 ///

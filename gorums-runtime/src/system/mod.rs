@@ -150,8 +150,8 @@ impl System {
         self.0.manager.membership()
     }
 
-    /// Returns a snapshot of all members except this process. A majority of them need not be a
-    /// majority of the cluster.
+    /// Returns a snapshot of all members except this process. It is a [subset](Configuration), so
+    /// its majorities are also majorities of all members.
     ///
     /// # Errors
     ///

@@ -58,7 +58,7 @@ pub fn quorum_call_error<M: Method>(
 /// use gorums_runtime::{NodeId, testing};
 /// use register::register_gorums::methods::Read;
 ///
-/// let replies = testing::replies([register::State::default()]);
+/// let replies = testing::replies(3, [register::State::default()]);
 /// let error = testing::undecided_call::<Read>(QuorumCallErrorKind::Closed, replies, [], [2]);
 /// assert_eq!((error.replied(), error.unanswered()), (&[NodeId::new(1)][..], &[NodeId::new(2)][..]));
 /// ```

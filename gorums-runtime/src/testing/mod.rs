@@ -84,28 +84,53 @@ pub use replicas::{Replicas, replicas};
 pub use servers::Servers;
 pub use systems::{Systems, systems, systems_on, systems_with};
 
-use crate::client::decide::Replies;
+use crate::client::decide::{Progress, Replies};
 use crate::rpc::NodeId;
 
-/// Wraps `messages` as replies from the nodes 1, 2, 3 and so on, for testing a quorum function.
+/// Wraps `messages` as the replies of the nodes 1, 2 and so on, in a configuration of `nodes` nodes.
+/// Use it to test a quorum function.
 ///
 /// ```
-/// use gorums_runtime::quorum::Quorums;
+/// use gorums_runtime::Replies;
 /// use gorums_runtime::testing::replies;
-/// use gorums_runtime::{NodeId, Replies};
 ///
-/// /// Returns the greatest reply of a quorum.
-/// fn read_qf(quorums: &Quorums<NodeId>, replies: &mut Replies<u64>) -> Option<u64> {
-///     if !replies.form(quorums) {
+/// /// Returns the greatest reply of a majority.
+/// fn read_qf(replies: &mut Replies<u64>) -> Option<u64> {
+///     if !replies.is_majority() {
 ///         return None;
 ///     }
 ///     replies.take_max_by_key(|reply| *reply)
 /// }
 ///
-/// let majority = Quorums::majority([1, 2, 3].map(NodeId::new));
-/// assert_eq!(read_qf(&majority, &mut replies([3])), None);
-/// assert_eq!(read_qf(&majority, &mut replies([3, 5])), Some(5));
+/// assert_eq!(read_qf(&mut replies(3, [3])), None);
+/// assert_eq!(read_qf(&mut replies(3, [3, 5])), Some(5));
 /// ```
-pub fn replies<T>(messages: impl IntoIterator<Item = T>) -> Replies<T> {
-    (1..).map(NodeId::new).zip(messages).collect()
+///
+/// # Panics
+///
+/// Panics if there are more messages than nodes.
+#[track_caller]
+pub fn replies<T>(nodes: usize, messages: impl IntoIterator<Item = T>) -> Replies<T> {
+    let mut replies = Replies::of(nodes);
+    replies.extend((1..).map(NodeId::new).zip(messages));
+
+    let count = replies.len();
+    assert!(count <= nodes, "got {count} messages for {nodes} nodes");
+    replies
+}
+
+/// Creates the progress of a call that has just started. Use it to test a quorum function.
+///
+/// ```
+/// use gorums_runtime::tonic::Status;
+/// use gorums_runtime::{NodeId, testing};
+///
+/// let down = testing::node_error(NodeId::new(2), Status::unavailable("down"));
+/// let progress = testing::progress().with_errors([down]);
+///
+/// let votes = testing::replies(3, ["no"]);
+/// assert!(!progress.can_form(&votes, &votes.majority(), |vote| *vote == "yes"));
+/// ```
+pub fn progress() -> Progress {
+    Progress::of_test()
 }

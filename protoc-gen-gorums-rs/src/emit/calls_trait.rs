@@ -167,14 +167,20 @@ impl Call {
                 returns_future(quote!(Result<#output, gorums_runtime::errors::QuorumCallError>)),
                 quote!(std::future::IntoFuture::into_future(#call)),
             ),
-            Form::Aggregate(_) => (
-                " and collects replies until `aggregation` is satisfied.",
-                quote!(#arguments aggregation: gorums_runtime::calls::Aggregation,),
-                returns_future(
-                    quote!(Result<gorums_runtime::Replies<#reply>, gorums_runtime::errors::QuorumCallError>),
-                ),
-                quote!(#call.replies(aggregation)),
-            ),
+            Form::Aggregate(_) => {
+                let is_streamed = code.method.shape.server_stream;
+                let counting =
+                    is_streamed.then(|| quote!(counting: gorums_runtime::calls::StreamCounting,));
+                let counted = is_streamed.then(|| quote!(.counting(counting)));
+                (
+                    " and collects replies until `aggregation` is satisfied.",
+                    quote!(#arguments #counting aggregation: gorums_runtime::calls::Aggregation,),
+                    returns_future(
+                        quote!(Result<gorums_runtime::Replies<#reply>, gorums_runtime::errors::QuorumCallError>),
+                    ),
+                    quote!(#call #counted.replies(aggregation)),
+                )
+            }
             Form::Correctable => (
                 ".",
                 arguments,

@@ -23,7 +23,7 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
         service.service.full_name
     )]);
     let name = &names.configuration;
-    let common = common(names);
+    let common = common(service, names);
     let calls = service.methods.iter().filter_map(|code| call(code, names));
 
     if !service.service.has_quorum_functions() {
@@ -94,13 +94,13 @@ pub(super) fn configuration(service: &ServiceCode<'_>, names: &Names) -> TokenSt
 }
 
 /// Emits the functions that all configuration types share.
-fn common(names: &Names) -> TokenStream {
+fn common(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
     let node = &names.node;
+    let each_path = format!("/{}/each", service.service.full_name);
     quote! {
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -125,6 +125,20 @@ fn common(names: &Names) -> TokenStream {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = #node> + '_ {
             self.0.nodes().map(#node)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(#node) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const { gorums_runtime::MethodDescriptor::new(#each_path) };
+            gorums_runtime::calls::EachCall::new(&self.0, method, move |node| steps(#node(node)))
         }
     }
 }
@@ -153,6 +167,11 @@ fn call(code: &MethodCode<'_>, names: &Names) -> Option<TokenStream> {
             quote!(gorums_runtime::calls::QuorumCallHandle<#output>),
             quote!(gorums_runtime::QuorumCall::<methods::#marker, Q>),
             Some(quote!(.start())),
+        ),
+        Form::Aggregate(Start::Awaited) if code.method.shape.server_stream => (
+            quote!(gorums_runtime::AggregateCall<methods::#marker, gorums_runtime::calls::ReplyStream>),
+            quote!(gorums_runtime::AggregateCall),
+            None,
         ),
         Form::Aggregate(Start::Awaited) => (
             quote!(gorums_runtime::AggregateCall<methods::#marker>),

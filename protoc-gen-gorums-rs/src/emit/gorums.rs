@@ -10,9 +10,10 @@ use crate::parameters::Parameters;
 use crate::{names, runtime_version};
 
 /// Names taken by the configuration type's own functions and by prelude traits.
-const CONFIGURATION_FUNCTIONS: [&str; 10] = [
+const CONFIGURATION_FUNCTIONS: [&str; 11] = [
     "clone",
     "configuration",
+    "each",
     "into",
     "new",
     "node",
@@ -41,8 +42,6 @@ pub(super) struct Names {
     pub(super) quorum_spec: Ident,
     pub(super) configuration: Ident,
     pub(super) node: Ident,
-    /// The node type in the steps of `each`.
-    pub(super) handle: Ident,
     /// The trait for mocks.
     pub(super) calls: Ident,
     /// The trait that replicas implement.
@@ -60,7 +59,6 @@ impl Names {
             quorum_spec: format_ident!("{name}QuorumSpec"),
             configuration: format_ident!("{name}Configuration"),
             node: format_ident!("{name}Node"),
-            handle: format_ident!("{name}Handle"),
             calls: format_ident!("{name}Calls"),
             replica: format_ident!("{name}Replica"),
             service: format_ident!("{name}Service"),
@@ -108,7 +106,6 @@ pub(crate) fn module(
         .then(|| quorum_spec::quorum_spec(service, &names));
     let configuration = configuration::configuration(service, &names);
     let node = node::node(service, &names, parameters);
-    let handle = node::handle(service, &names);
     let calls_trait = parameters
         .calls_trait
         .then(|| calls_trait::calls_trait(service, &names));
@@ -130,7 +127,6 @@ pub(crate) fn module(
             #quorum_spec
             #configuration
             #node
-            #handle
             #calls_trait
             #replica
             #methods

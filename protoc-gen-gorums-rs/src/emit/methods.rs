@@ -124,17 +124,25 @@ fn decide(code: &MethodCode<'_>, names: &Names) -> TokenStream {
     };
     let request = code.method.shows_request().then(|| quote!(tally.request,));
 
+    let has_progress = code.method.qf_with_progress;
+    let progress = has_progress.then(|| quote!(, tally.progress));
+    let decider = has_progress.then(|| {
+        quote! {
+            fn decider(_: &Q) -> gorums_runtime::codegen::Decider {
+                gorums_runtime::codegen::Decider::FunctionWithProgress
+            }
+        }
+    });
+
     quote! {
         impl<Q: #quorum_spec> #trait_path<Q> for methods::#marker {
             type Output = #output;
 
             fn #trait_fn(tally: gorums_runtime::calls::Tally<'_, Self, Q>) -> Option<#decision> {
-                tally.spec.#function(#request tally.replies)
+                tally.spec.#function(#request tally.replies #progress)
             }
 
-            fn observes_progress(spec: &Q) -> bool {
-                <Q as #quorum_spec>::observes_progress(spec)
-            }
+            #decider
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Emits `{Service}Node` and `{Service}Handle`, the clients for one node.
+//! Emits `{Service}Node`, the client for one node.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
@@ -26,13 +26,8 @@ pub(super) fn node(
     let calls = service
         .methods
         .iter()
-        .filter(|code| {
-            matches!(
-                code.method.form(),
-                Form::Node | Form::Upload | Form::Unicast
-            )
-        })
-        .map(|code| call(code, names, &quote!(self.0)));
+        .filter(|code| code.method.shape.is_unary() || code.method.form() == Form::Upload)
+        .map(|code| call(code, names));
 
     quote! {
         #type_doc
@@ -47,8 +42,7 @@ pub(super) fn node(
 
             /// Returns a client that uses `options` for every call.
             ///
-            /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-            /// including the timeout.
+            /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
             pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
                 Self(self.0.with_options(options))
             }
@@ -66,80 +60,6 @@ pub(super) fn node(
             #client
 
             #(#calls)*
-        }
-    }
-}
-
-/// Emits the handle type, and the trait implementation that passes it to the steps of `each`.
-///
-/// Neither adds an inherent method to the node or configuration type, where it could clash with one
-/// of the user's. The type has its own module, because a name such as `LockHandle` is likely to be
-/// a message too, and glob imports would make it ambiguous. No proto name maps to one that ends
-/// with an underscore, so the module is safe from that.
-pub(super) fn handle(service: &ServiceCode<'_>, names: &Names) -> TokenStream {
-    let Names {
-        handle,
-        node,
-        configuration,
-        ..
-    } = names;
-    let type_doc = doc(&[format!(
-        "A [`{node}`](super::{node}) that can also call the methods that are meant for many nodes."
-    )]);
-    let calls = service
-        .methods
-        .iter()
-        .filter(|code| code.method.shape.is_unary() && code.method.has_many_nodes())
-        .map(|code| call(code, names, &quote!(self.0.0)));
-    let path = format!("/{}/each", service.service.full_name);
-    let (generics, spec) = if service.service.has_quorum_functions() {
-        (quote!(<Q>), quote!(Q))
-    } else {
-        (quote!(), quote!(()))
-    };
-
-    quote! {
-        /// The client for the steps of `each`.
-        pub mod each_ {
-            #type_doc
-            #[derive(Clone, Debug)]
-            pub struct #handle(pub(super) super::#node);
-        }
-
-        impl each_::#handle {
-            /// Creates a handle for `node`.
-            pub fn new(node: #node) -> Self {
-                Self(node)
-            }
-
-            /// Returns a handle that uses `options` for every call.
-            ///
-            /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-            /// including the timeout.
-            pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-                Self(self.0.with_options(options))
-            }
-
-            #(#calls)*
-        }
-
-        impl std::ops::Deref for each_::#handle {
-            type Target = #node;
-
-            fn deref(&self) -> &#node {
-                &self.0
-            }
-        }
-
-        impl #generics gorums_runtime::Each for #configuration #generics {
-            type Handle = each_::#handle;
-            type Spec = #spec;
-            const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(#path);
-            const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::#handle(#node(node));
-
-            fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<#spec> {
-                &configuration.0
-            }
         }
     }
 }
@@ -166,8 +86,8 @@ fn client(service: &ServiceCode<'_>, parameters: &Parameters) -> TokenStream {
     }
 }
 
-/// Emits a call through `caller`, an expression of the type `NodeCaller`.
-fn call(code: &MethodCode<'_>, names: &Names, caller: &TokenStream) -> TokenStream {
+/// Emits the function that calls a method on the node.
+fn call(code: &MethodCode<'_>, names: &Names) -> TokenStream {
     let MethodCode {
         full_name,
         marker,
@@ -198,7 +118,7 @@ fn call(code: &MethodCode<'_>, names: &Names, caller: &TokenStream) -> TokenStre
         Form::Unicast => quote! {
             #doc
             pub fn #function(&self, request: #request) -> gorums_runtime::Unicast {
-                gorums_runtime::Unicast::start::<methods::#marker>(&#caller, request)
+                gorums_runtime::Unicast::start::<methods::#marker>(&self.0, request)
             }
         },
         Form::Upload => quote! {
@@ -207,13 +127,13 @@ fn call(code: &MethodCode<'_>, names: &Names, caller: &TokenStream) -> TokenStre
                 &self,
                 requests: impl gorums_runtime::codegen::Stream<Item = #request> + Send + 'static,
             ) -> gorums_runtime::NodeCall<methods::#marker> {
-                gorums_runtime::NodeCall::upload(&#caller, requests)
+                gorums_runtime::NodeCall::upload(&self.0, requests)
             }
         },
         _ => quote! {
             #doc
             pub fn #function(&self, request: #request) -> gorums_runtime::NodeCall<methods::#marker> {
-                gorums_runtime::NodeCall::new(&#caller, request)
+                gorums_runtime::NodeCall::new(&self.0, request)
             }
         },
     }

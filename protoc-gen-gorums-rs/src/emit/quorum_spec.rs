@@ -29,7 +29,6 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
         "A quorum function runs after each reply, with all replies so far in order of arrival. It returns",
         "the result of the call, or `None` to wait for more replies.",
     ]);
-    let observes_progress = observes_progress();
 
     let missing = format!(
         "`{{Self}}` has no quorum functions for the service `{}`",
@@ -47,21 +46,6 @@ pub(super) fn quorum_spec(service: &ServiceCode<'_>, names: &Names) -> TokenStre
         pub trait #quorum_spec: Send + Sync + 'static {
             #(#types)*
             #(#functions)*
-            #observes_progress
-        }
-    }
-}
-
-fn observes_progress() -> TokenStream {
-    let doc = doc(&[
-        "Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.",
-        "All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].",
-    ]);
-
-    quote! {
-        #doc
-        fn observes_progress(&self) -> bool {
-            false
         }
     }
 }
@@ -84,16 +68,25 @@ fn function(code: &MethodCode<'_>, names: &Names) -> TokenStream {
         Form::Correctable => "Computes the current result and level of",
         _ => "Computes the result of",
     };
-    let doc = doc(&[format!("{verb} {}.", link(code, names))]);
+    let mut lines = vec![format!("{verb} {}.", link(code, names))];
+    if code.method.qf_with_progress {
+        lines.push("It also runs without a new reply, so `replies` may be empty.".to_owned());
+    }
+    let doc = doc(&lines);
 
     let request = code.method.shows_request().then(|| {
         let request = request.reference();
         quote!(request: #request,)
     });
 
+    let progress = code
+        .method
+        .qf_with_progress
+        .then(|| quote!(, progress: &mut gorums_runtime::Progress));
+
     quote! {
         #doc
-        fn #function(&self, #request replies: &mut gorums_runtime::Replies<#reply>) -> Option<#decision>;
+        fn #function(&self, #request replies: &mut gorums_runtime::Replies<#reply> #progress) -> Option<#decision>;
     }
 }
 

@@ -11,6 +11,8 @@ pub(crate) struct Method {
     pub(crate) shape: Shape,
     /// Whether the quorum function receives the request.
     pub(crate) qf_with_req: bool,
+    /// Whether the quorum function receives the call's progress.
+    pub(crate) qf_with_progress: bool,
     /// Whether each node gets its own request.
     pub(crate) per_node_arg: bool,
     pub(crate) custom_return_type: Option<ReturnType>,

@@ -7,7 +7,7 @@ use super::rules::Declared;
 use super::{MessageNames, Method, Package, ReturnType, Service, Shape};
 use crate::descriptor::{Element, Source, Sources, mirror};
 use crate::options::{MethodOption, Registry};
-use crate::parameters::Parameters;
+use crate::parameters::{Parameters, any_matches};
 use crate::problems::Problems;
 
 /// Reads the packages to generate and reports invalid methods.
@@ -19,6 +19,7 @@ pub(crate) fn read<'a>(
     let reader = Reader {
         registry: Registry::new(sources),
         messages: MessageNames::new(sources),
+        parameters,
     };
 
     sources
@@ -35,12 +36,13 @@ pub(crate) fn read<'a>(
         .collect()
 }
 
-struct Reader {
+struct Reader<'a> {
     registry: Registry,
     messages: MessageNames,
+    parameters: &'a Parameters,
 }
 
-impl Reader {
+impl Reader<'_> {
     fn services(&self, file: &Source, problems: &mut Problems) -> Vec<Service> {
         file.element()
             .services()
@@ -70,7 +72,7 @@ impl Reader {
 
         let mut methods = Vec::with_capacity(mirror.method.len());
         for (method, mirror) in service.methods().iter().zip(&mirror.method) {
-            match self.method(file, method.proto, &mirror.options, &available) {
+            match self.method(file, method, &mirror.options, &available) {
                 Ok(method) => methods.push(method),
                 Err(errors) => {
                     let subject = format!("{}.{}", service.proto.name(), method.proto.name());
@@ -87,10 +89,11 @@ impl Reader {
     fn method(
         &self,
         file: &Source,
-        method: &MethodDescriptorProto,
+        element: &Element<'_, MethodDescriptorProto>,
         options: &[u8],
         available: &[MethodOption],
     ) -> Result<Method, Vec<String>> {
+        let method = element.proto;
         let options = self.registry.read(file, options)?;
         let shape = Shape {
             client_stream: method.client_streaming(),
@@ -125,6 +128,8 @@ impl Reader {
             call_type,
             shape,
             qf_with_req: options.has(MethodOption::QfWithReq),
+            qf_with_progress: options.has(MethodOption::QfWithProgress)
+                || any_matches(&self.parameters.qf_with_progress, &element.full_name),
             per_node_arg: options.has(MethodOption::PerNodeArg),
             custom_return_type,
             concurrent: options.has(MethodOption::Concurrent),

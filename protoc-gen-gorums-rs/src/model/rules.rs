@@ -84,7 +84,11 @@ impl Declared<'_> {
         let mut violations = Vec::new();
 
         let has_custom_type = self.options.has(MethodOption::CustomReturnType);
-        for option in [MethodOption::QfWithReq, MethodOption::CustomReturnType] {
+        for option in [
+            MethodOption::QfWithReq,
+            MethodOption::QfWithProgress,
+            MethodOption::CustomReturnType,
+        ] {
             if self.options.has(option) && !call_type.has_quorum_function(has_custom_type) {
                 violations.push(Violation::NoQuorumFunction(option));
             }

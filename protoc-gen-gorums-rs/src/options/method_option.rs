@@ -35,6 +35,7 @@ options! {
     QuorumCall = "quorumcall",
     Async = "async",
     QfWithReq = "qf_with_req",
+    QfWithProgress = "qf_with_progress",
     PerNodeArg = "per_node_arg",
     CustomReturnType = "custom_return_type",
     Ordered = "ordered",

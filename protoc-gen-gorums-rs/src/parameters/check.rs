@@ -26,6 +26,7 @@ impl Parameters {
     fn check_proto_paths(&self, errors: &mut ParameterErrors) {
         for (name, paths) in [
             ("hash_map", &self.hash_map),
+            ("qf_with_progress", &self.qf_with_progress),
             ("bytes", &self.bytes),
             ("boxed", &self.boxed),
             ("skip_debug", &self.skip_debug),

@@ -161,7 +161,10 @@ fn golden_protos_cover_every_valid_option_combination() {
     const TOGETHER: [&str; 3] = ["ordered", "concurrent", "lane"];
     // gorums-build tests that these generate the same code as the options that they stand for.
     const ALIASES: [&str; 3] = ["remotecall", "scatter", "correctable_stream"];
-    let options = options();
+    // It only adds an argument, which `progress.proto` pins for each call type.
+    const PROGRESS: &str = "qf_with_progress";
+    let mut options = options();
+    options.retain(|(name, _)| *name != PROGRESS);
     assert!(options.len() > 10, "{options:?}");
     let others: Vec<_> = options
         .iter()

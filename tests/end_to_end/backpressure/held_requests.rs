@@ -2,7 +2,7 @@
 
 use futures::future::{join_all, try_join_all};
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{Each, Manager, ManagerBuilder, NodeId, Transport};
+use gorums_runtime::{Manager, ManagerBuilder, NodeId, Transport};
 use tests::golden::one_way::Entry;
 use tests::golden::one_way::one_way_gorums::{OneWayConfiguration, OneWayReplicaServer};
 use tests::register::State;

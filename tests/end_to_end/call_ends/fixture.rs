@@ -255,7 +255,7 @@ pub(super) fn node(manager: &Manager) -> RowsNode {
 }
 
 fn options(timeout: Option<Duration>) -> CallOptions {
-    CallOptions::new().with_timeout(timeout.unwrap_or(Duration::MAX))
+    CallOptions::replace().with_timeout(timeout.unwrap_or(Duration::MAX))
 }
 
 fn request<T>(message: T, timeout: Option<Duration>) -> Request<T> {

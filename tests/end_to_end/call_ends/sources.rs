@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::{Arc, Mutex};
 
 use futures::{FutureExt, StreamExt, stream};
-use gorums_runtime::{Each, Manager, Transport};
+use gorums_runtime::{Manager, Transport};
 use tests::generated::rows::Row;
 use tests::generated::rows::rows_gorums::{RowsConfiguration, RowsReplicaServer};
 use tests::network::Network;

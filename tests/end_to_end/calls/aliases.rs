@@ -53,6 +53,7 @@ async fn one_server_is_not_a_majority_of_three() {
         };
         service
             .watch(streamed)
+            .first_replies()
             .majority()
             .await
             .expect_err("one server");
@@ -225,7 +226,7 @@ async fn connection_to_a_stale_address_ends_when_another_identity_is_proved() {
         cluster.event().await;
 
         *record.lock().expect("not poisoned") = servers[1].address();
-        let lane = node.with_options(CallOptions::new().with_lane("other"));
+        let lane = node.with_options(CallOptions::replace().with_lane("other"));
         lane.call(request(2)).await.expect("a reply");
         assert_eq!(cluster.began_at(2), [2]);
         let stale = soon("the end of the stale connection", stale).await;

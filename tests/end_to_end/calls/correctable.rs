@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::calls::CorrectableCall;
+use gorums_runtime::calls::ReplyStream;
 use gorums_runtime::calls::Tally;
 use gorums_runtime::codegen::{Caller, Correct};
 use gorums_runtime::errors::QuorumCallErrorKind;
@@ -136,7 +137,7 @@ async fn updates_start_with_the_latest_value() {
         let (_cluster, gates, call) = gated(transport, 3, &[1, 2, 3]).await;
         gates[0].open();
         assert!(call.reached(1).await);
-        let mut updates = std::pin::pin!(call.updates());
+        let mut updates = std::pin::pin!(call.updates().map(Result::unwrap));
         assert_eq!(updates.next().await, Some((Arc::new(1), 1)));
         gates[1].open();
         assert_eq!(updates.next().await, Some((Arc::new(2), 2)));
@@ -145,7 +146,7 @@ async fn updates_start_with_the_latest_value() {
         assert_eq!(updates.next().await, None);
         // A `select!` loop polls the stream again after its end.
         assert_eq!(updates.next().await, None);
-        let all: Vec<_> = call.updates().collect().await;
+        let all: Vec<_> = call.updates().map(Result::unwrap).collect().await;
         assert_eq!(all, [(Arc::new(3), 3)]);
     })
     .await;
@@ -163,8 +164,9 @@ async fn failed_correctable_keeps_its_latest_value_and_error() {
         assert!(call.error().is_some());
         assert_eq!(call.latest(), Some((Arc::new(1), 1)));
         assert!(!call.reached(2).await);
-        let updates: Vec<_> = call.updates().collect().await;
-        assert_eq!(updates, [(Arc::new(1), 1)]);
+        let updates = call.updates().map(|update| update.map_err(|it| it.kind()));
+        let updates: Vec<_> = updates.collect().await;
+        assert_eq!(updates, [Ok((Arc::new(1), 1)), Err(error.kind())]);
     })
     .await;
 }
@@ -197,11 +199,14 @@ async fn the_levels_of_an_aggregate_call_count_its_replies() {
         let cluster = Cluster::answering(transport, 3);
         let manager = cluster.network.manager(3).connect().await.expect("all up");
         let caller = Caller::new(manager.configuration(), ());
-        let call = AggregateCall::<Read>::new(&caller, ReadRequest {}).correctable(2);
+        let call = AggregateCall::<Read>::new(&caller, ReadRequest {})
+            .correctable(tests::spec::Count(2).levels());
         let (value, level) = call.done().await.expect("two replies");
         assert_eq!((&*value, level), (&State::default(), 2));
         let call = AggregateCall::<Read>::new(&caller, ReadRequest {});
-        let call = call.with_timeout(Duration::from_secs(1)).correctable(4);
+        let call = call
+            .with_timeout(Duration::from_secs(1))
+            .correctable(tests::spec::Count(4).levels());
         let error = call.done().await.expect_err("three nodes");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
         assert_eq!(call.level(), Some(3));
@@ -304,7 +309,7 @@ impl TransferReplica for Streamer {
     }
 }
 
-fn download(caller: &Caller<()>, length: u64) -> AggregateCall<Download> {
+fn download(caller: &Caller<()>, length: u64) -> AggregateCall<Download, ReplyStream> {
     AggregateCall::new(caller, Receipt { length })
 }
 
@@ -319,17 +324,21 @@ async fn streaming_nodes_count_once_and_the_call_ends_with_their_streams() {
         let caller = Caller::new(manager.configuration(), ());
         let responses: Vec<_> = download(&caller, 3).responses().collect().await;
         assert_eq!(responses.len(), 6);
-        let correctable = download(&caller, 3).correctable(2);
+        let correctable = download(&caller, 3).correctable(tests::spec::Count(2).levels());
         let (_, level) = correctable.done().await.expect("two nodes");
         assert_eq!(level, 2);
         for call in [
-            download(&caller, 3).threshold(2),
-            download(&caller, 3).majority(),
+            download(&caller, 3).first_replies().threshold(2),
+            download(&caller, 3).first_replies().majority(),
         ] {
             let replies = call.await.expect("two nodes");
             assert_eq!(replies.distinct_nodes(), 2);
         }
-        let replies = download(&caller, 3).all().await.expect("two nodes");
+        let replies = download(&caller, 3)
+            .first_replies()
+            .all()
+            .await
+            .expect("two nodes");
         assert_eq!(replies.distinct_nodes(), 2);
 
         let start = tokio::time::Instant::now();
@@ -338,7 +347,10 @@ async fn streaming_nodes_count_once_and_the_call_ends_with_their_streams() {
         let error = error.await.expect_err("there are six replies");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
         assert_eq!(error.replies(), 6);
-        let error = download(&caller, 3).correctable(3).done().await;
+        let error = download(&caller, 3)
+            .correctable(tests::spec::Count(3).levels())
+            .done()
+            .await;
         let error = error.expect_err("there are two nodes");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
         assert_eq!(start.elapsed(), Duration::ZERO);

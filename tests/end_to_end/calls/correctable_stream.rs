@@ -82,7 +82,7 @@ struct LastAt(i32);
 
 impl CorrectablesQuorumSpec for LastAt {
     fn read_prelim_qf(&self, replies: &mut Replies<Value>) -> Option<Correction<Value>> {
-        let latest = replies.take_latest()?;
+        let latest = replies.take_first()?;
         let level = latest.text.parse().unwrap_or(self.0);
         Some(if level >= self.0 {
             Correction::last(latest, level)

@@ -39,7 +39,7 @@ async fn all_call_types_are_routed_to_their_group() {
         }
         let manager = connect(transport, &groups).await;
         for (group, events) in &mut receivers {
-            let options = CallOptions::new().group(*group);
+            let options = CallOptions::replace().group(*group);
             let node = node(&manager, options.clone());
             node.send(chunk("method")).await.expect("a reply");
             let uploaded = node.upload(stream::iter([chunk("piece")])).await;
@@ -72,11 +72,14 @@ async fn groups_can_be_added_and_removed_while_serving() {
             let sent = node(&manager, options).send(chunk("")).await;
             sent.map_err(|error| error.code())
         };
-        let seven = || CallOptions::new().group(7);
+        let seven = || CallOptions::replace().group(7);
         assert_eq!(send(seven()).await, Err(Code::NotFound));
         groups.insert(7, Replica::new().0);
         assert!(send(seven()).await.is_ok());
-        assert_eq!(send(CallOptions::new()).await, Err(Code::InvalidArgument));
+        assert_eq!(
+            send(CallOptions::replace()).await,
+            Err(Code::InvalidArgument)
+        );
         assert!(groups.get(7).is_some());
         assert!(groups.remove(7).is_some());
         assert_eq!(send(seven()).await, Err(Code::NotFound));

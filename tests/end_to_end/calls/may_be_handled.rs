@@ -3,7 +3,7 @@
 use futures::poll;
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
-use gorums_runtime::{CallOptions, Each, testing};
+use gorums_runtime::{CallOptions, testing};
 use tests::network::Network;
 use tests::numbered::Wish;
 use tests::numbered_replica::{Cluster, request, wish};
@@ -106,7 +106,7 @@ fn mock_error_may_be_handled_if_it_names_a_node() {
     let errors = [
         testing::quorum_call_error::<Read>(kind, 1, []),
         testing::quorum_call_error::<Read>(kind, 0, [aborted]),
-        testing::undecided_call::<Read>(kind, testing::replies([]), [], [2]),
+        testing::undecided_call::<Read>(kind, testing::replies(3, []), [], [2]),
         testing::quorum_call_error::<Read>(kind, 0, []),
     ];
     let handled = errors.map(|error| error.may_be_handled());

@@ -148,8 +148,8 @@ async fn quorum_function_can_decide_on_a_node_failure() {
         );
         let manager = cluster.network.manager(3).connect_lazy().await;
         let caller = Caller::new(manager.expect("a manager").configuration(), ());
-        let call = write(&caller).quorum(|replies| {
-            let failed = replies.failed().to_vec();
+        let call = write(&caller).quorum_with_progress(|replies, progress| {
+            let failed = Vec::from_iter(progress.failed());
             (!failed.is_empty()).then_some((replies.len(), failed))
         });
         let call = call.start();

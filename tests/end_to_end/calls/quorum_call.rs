@@ -72,7 +72,7 @@ impl RegisterQuorumSpec for Recorder {
         assert_eq!(replies.len(), calls, "one more reply at each call");
         assert_eq!(
             replies.node_ids().last(),
-            replies.latest().map(|(node, _)| node)
+            replies.last_arrived().map(|(node, _)| node)
         );
         None
     }

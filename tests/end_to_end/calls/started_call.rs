@@ -79,7 +79,7 @@ async fn stub_options_apply_to_every_call() {
         let mut cluster =
             Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
         let register = cluster.register(3, Count(2)).await;
-        let options = CallOptions::new().with_timeout(Duration::from_millis(50));
+        let options = CallOptions::replace().with_timeout(Duration::from_millis(50));
         let with_timeout = register.with_options(options);
 
         let error = with_timeout.read(ReadRequest {}).await.expect_err("late");
@@ -107,7 +107,7 @@ async fn call_timeout_overrides_the_stub_timeout() {
         let cluster = Cluster::start(transport, vec![Behaviour::AnswerAfter(Gate::closed()); 3]);
         let register = cluster.register(3, Count(2)).await;
         let register =
-            register.with_options(CallOptions::new().with_timeout(Duration::from_secs(60)));
+            register.with_options(CallOptions::replace().with_timeout(Duration::from_secs(60)));
         let start = tokio::time::Instant::now();
         let call = register
             .read(ReadRequest {})

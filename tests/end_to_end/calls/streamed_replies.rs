@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures::StreamExt;
+use gorums_runtime::calls::ReplyStream;
 use gorums_runtime::codegen::{Caller, Handlers, Serve};
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::server::{ReplicaServer, ServiceName};
@@ -78,7 +79,7 @@ async fn one_of_three(transport: Transport, bad: TransferReplicaServer) -> Manag
     builder.connect().await.expect("all up")
 }
 
-fn download(manager: &Manager) -> AggregateCall<Download> {
+fn download(manager: &Manager) -> AggregateCall<Download, ReplyStream> {
     let caller = Caller::new(manager.configuration(), ());
     AggregateCall::new(&caller, Receipt { length: 0 })
 }
@@ -94,17 +95,29 @@ async fn repeated_replies_from_one_node_are_not_a_majority() {
         let manager = network.manager(3).connect().await.expect("all up");
         let second = Duration::from_secs(1);
         let calls = [
-            download(&manager).with_timeout(second).majority(),
-            download(&manager).with_timeout(second).threshold(2),
+            download(&manager)
+                .with_timeout(second)
+                .first_replies()
+                .majority(),
+            download(&manager)
+                .with_timeout(second)
+                .first_replies()
+                .threshold(2),
         ];
         for call in calls {
             let error = call.await.expect_err("one node");
             assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
             assert_eq!(error.replies(), 50);
         }
-        let all = download(&manager).with_timeout(second).all().await;
+        let all = download(&manager)
+            .with_timeout(second)
+            .first_replies()
+            .all()
+            .await;
         assert_eq!(all.expect_err("one node").replies(), 50);
-        let correctable = download(&manager).with_timeout(second).correctable(2);
+        let correctable = download(&manager)
+            .with_timeout(second)
+            .correctable(tests::spec::Count(2).levels());
         correctable.done().await.expect_err("one node");
         assert_eq!(correctable.level(), Some(1));
     })
@@ -273,9 +286,9 @@ async fn watch_fails_once_too_few_nodes_can_still_reply() {
             let manager = network.manager(3).connect().await.expect("all up");
 
             let watch = if is_majority {
-                download(&manager).majority().start()
+                download(&manager).first_replies().majority().start()
             } else {
-                download(&manager).all().start()
+                download(&manager).first_replies().all().start()
             };
             settle().await;
             network.kill(2);

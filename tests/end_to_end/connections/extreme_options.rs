@@ -102,11 +102,13 @@ async fn exercise(
     }
     let nodes = builder.connect_lazy().await.expect("valid").configuration();
     let options = match setter {
-        Setter::CallTimeout => CallOptions::new().with_timeout(time),
-        Setter::Hedge(set) => {
-            CallOptions::new().with_thrifty(&set(Thrifty::fastest(&nodes.majority()), time, size))
-        }
-        _ => CallOptions::new(),
+        Setter::CallTimeout => CallOptions::replace().with_timeout(time),
+        Setter::Hedge(set) => CallOptions::replace().with_thrifty(&set(
+            Thrifty::fastest(&nodes.majority()),
+            time,
+            size,
+        )),
+        _ => CallOptions::replace(),
     };
     let numbered = NumberedConfiguration::new(nodes).with_options(options);
     for size in [1, 100_000] {

@@ -26,7 +26,7 @@ async fn lane_falls_back_if_a_go_server_refuses_a_second_connection() {
         ready(io::Result::Ok(client))
     });
     let (_manager, node) = connect(builder.serve(Cluster::start(0).router(2))).await;
-    let lane = node.with_options(CallOptions::new().with_lane("bulk"));
+    let lane = node.with_options(CallOptions::replace().with_lane("bulk"));
     for number in 0..3 {
         lane.call(request(number)).await.expect("a reply");
     }

@@ -41,6 +41,7 @@ async fn unanswered_ping_closes_the_connection() {
             .address("10.0.0.1:4000")
             .transport(transport)
             .stream_keep_alive(None)
+            .default_timeout(Duration::MAX)
             .connector(|_| async {
                 let (client, mut server) = tokio::io::duplex(64 * 1024);
                 tokio::spawn(async move {

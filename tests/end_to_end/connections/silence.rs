@@ -82,8 +82,8 @@ async fn unused_silent_connection_is_replaced_before_the_first_call() {
 #[tokio::test(start_paused = true)]
 async fn silence_before_a_lanes_first_response_is_noticed() {
     let (host, builder) = Host::go(60 * SECOND);
-    let (_manager, node) = connect(builder).await;
-    let lane = node.with_options(CallOptions::new().with_lane("bulk"));
+    let (_manager, node) = connect(builder.default_timeout(Duration::MAX)).await;
+    let lane = node.with_options(CallOptions::replace().with_lane("bulk"));
     lane.unicast(request(0)).await.expect("sent");
     assert_redials("lane", &host, &lane).await;
 }
@@ -103,7 +103,7 @@ async fn silence_behind_a_blocked_write_is_noticed() {
 #[tokio::test(start_paused = true)]
 async fn slow_or_idle_go_server_stays_connected() {
     let (host, builder) = Host::go(600 * SECOND);
-    let (_manager, node) = connect(builder).await;
+    let (_manager, node) = connect(builder.default_timeout(Duration::MAX)).await;
     for number in 0..2 {
         sleep(600 * SECOND).await;
         node.call(request(number)).await.expect("a late reply");

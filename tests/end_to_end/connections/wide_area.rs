@@ -45,6 +45,7 @@ fn register_server(bytes: usize) -> Server {
 }
 
 async fn connect(builder: ManagerBuilder) -> Register {
+    let builder = builder.default_timeout(std::time::Duration::MAX);
     let manager = builder.connect().await.expect("the server is up");
     RegisterConfiguration::new(manager.configuration()).with_spec(Count(1))
 }

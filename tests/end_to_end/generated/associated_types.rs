@@ -208,7 +208,7 @@ async fn correctables_publish_the_type_of_the_spec() {
 fn quorum_spec_can_be_a_trait_object() {
     let spec: &dyn PaxosQuorumSpec<Prepared = _, Count = _, Ballots = _> = &Everyone;
 
-    let mut replies = testing::replies([Promise { promised: 7 }]);
+    let mut replies = testing::replies(1, [Promise { promised: 7 }]);
     let prepared = spec.prepare_qf(&ballot(6), &mut replies);
     assert_eq!(prepared, Some(Err(Outbid(7))));
 }

@@ -296,7 +296,7 @@ impl CorrectablesQuorumSpec for All {
         &self,
         replies: &mut Replies<correctables::Value>,
     ) -> Option<Correction<correctables::Value>> {
-        let (_, latest) = replies.latest()?;
+        let (_, latest) = replies.last_arrived()?;
         let (latest, level) = (latest.clone(), replies.len() as i32);
         Some(if all(replies) {
             Correction::last(latest, level)
@@ -309,7 +309,7 @@ impl CorrectablesQuorumSpec for All {
         &self,
         replies: &mut Replies<correctables::Value>,
     ) -> Option<Correction<correctables::Value>> {
-        let (_, latest) = replies.latest()?;
+        let (_, latest) = replies.last_arrived()?;
         let (latest, level) = (latest.clone(), replies.len() as i32);
         Some(if level == 2 * i32::from(REPLICAS) {
             Correction::last(latest, level)

@@ -117,7 +117,8 @@ fn awaiting_a_call_without_an_ending_suggests_one() {
 
 #[test]
 fn awaiting_a_correctable_suggests_done() {
-    let owned = "aggregates.read_qc(Default::default()).correctable(2)";
+    let owned =
+        "aggregates.read_qc(Default::default()).correctable(tests::spec::Count(2).levels())";
     for call in [owned, &format!("(&{owned})")] {
         assert_says(
             &format!("{call}.await"),
@@ -137,23 +138,74 @@ fn grace_on_a_quorum_function_suggests_done_waiting() {
         assert_says(
             &format!("{call}.grace(|elapsed| elapsed)"),
             call,
-            &["`grace` needs an ending", "`replies.done_waiting(limit)`"],
+            &["`grace` needs an ending", "`progress.done_waiting(limit)`"],
         );
     }
 }
 
 #[test]
-fn grace_infers_the_result_of_a_closure() {
-    let collect = "quorum(|replies| Some(replies.take_all().into_iter().collect()))";
-    for call in ["aggregates.read_qc(Default::default())", "each"] {
+fn ending_that_counts_streaming_nodes_needs_a_choice() {
+    let call = "aggregates.watch(Default::default())";
+    for ending in [
+        "majority()",
+        "all()",
+        "threshold(2)",
+        "quorum_of(&configuration.majority())",
+    ] {
         assert_says(
-            &format!("{call}.{collect}.await.map(|all| all.is_majority())"),
-            &format!(
-                "{call}.{collect}.grace(|elapsed| elapsed).await.map(|all| all.is_majority())"
-            ),
-            &["type annotations needed"],
+            &format!("{call}.{ending}"),
+            &format!("({call}.whole_streams().{ending}, {call}.first_replies().{ending})"),
+            &["add `.whole_streams()` or `.first_replies()` before this"],
         );
     }
+}
+
+#[test]
+fn filtered_replies_cannot_become_a_collection_of_their_own() {
+    let function =
+        |body| format!("each.quorum(|replies| {{ {body}; Some(replies.is_majority()) }})");
+    for (wrong, right, part) in [
+        (
+            "*replies = replies.take_all().into_iter().filter(|it| it.1 > 0).collect()",
+            "replies.retain(|_, reply| *reply > 0)",
+            "cannot be built from an iterator",
+        ),
+        (
+            "std::mem::take(replies)",
+            "replies.take_collection()",
+            "Default",
+        ),
+    ] {
+        assert_says(&function(wrong), &function(right), &[part]);
+    }
+}
+
+#[test]
+fn options_say_whether_they_keep_those_of_the_handle() {
+    let options =
+        |name| format!("register.with_options(tests::gorums_runtime::CallOptions::{name}())");
+    for (wrong, right) in [("new", "inherit"), ("default", "replace")] {
+        assert_says(&options(wrong), &options(right), &["error[E0599]"]);
+    }
+}
+
+#[test]
+fn updates_cannot_outlive_their_correctable() {
+    let call = "aggregates.read_qc(Default::default()).correctable(tests::spec::Count(2).levels())";
+    assert_says(
+        &format!("{{ let updates = {call}.updates(); drop(updates) }}"),
+        &format!("{{ let read = {call}; drop(read.updates()) }}"),
+        &["temporary value dropped while borrowed"],
+    );
+}
+
+#[test]
+fn node_has_the_unary_methods_of_its_configuration() {
+    assert_says(
+        "aggregates.nodes().map(|node| node.watch(Default::default()))",
+        "register.nodes().map(|node| node.write(State::default()))",
+        &["no method named `watch`"],
+    );
 }
 
 #[test]
@@ -166,9 +218,9 @@ fn code_for_a_newer_runtime_fails_with_the_required_version() {
     assert!(TROUBLESHOOTING.contains(&error("0_2_0")));
 
     // A newer generator also implements methods that this runtime's traits lack.
-    let code = include_str!("../../../golden/register.rs")
+    let code = include_str!("../../../golden/progress.rs")
         .replace("_RUNTIME_0_2_0_", "_RUNTIME_99_0_0_")
-        .replace("fn observes_progress(", "fn later_method(");
+        .replace("fn decider(", "fn later_method(");
     let code = format!(
         "extern crate self as gorums_runtime; pub use tests::gorums_runtime::*; mod generated {{ {code} }}"
     );

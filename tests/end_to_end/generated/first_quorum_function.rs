@@ -23,7 +23,7 @@ macro_rules! caller {
             impl Caller {
                 pub(crate) fn new(members: impl Into<Membership>) -> Self {
                     let counter = CounterConfiguration::new(members);
-                    let counter = counter.with_options(CallOptions::new().cancel_rest());
+                    let counter = counter.with_options(CallOptions::replace().cancel_rest());
                     Self { counter }
                 }
 
@@ -54,7 +54,7 @@ macro_rules! caller {
                     amount: Amount,
                     _: Aggregation,
                 ) -> Result<Replies<Amount>, QuorumCallError> {
-                    Ok(testing::replies([amount]))
+                    Ok(testing::replies(3, [amount]))
                 }
             }
         }

@@ -100,7 +100,7 @@ async fn slow_and_failing_replicas_cause_a_timeout() {
 #[tokio::test(start_paused = true)]
 async fn call_with_an_expired_deadline_has_no_replies() {
     let (_replicas, register) = serve(|_| Replica::default()).await;
-    let late = register.with_options(CallOptions::new().with_timeout(Duration::ZERO));
+    let late = register.with_options(CallOptions::replace().with_timeout(Duration::ZERO));
     let error = late.read(ReadRequest {}).await.expect_err("too late");
     assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
     assert_eq!(error.replies(), 0);
@@ -147,6 +147,7 @@ async fn streamed_replies_raise_the_level_one_by_one() {
     let read = register.read_prelim(ReadRequest {});
     let updates = read
         .updates()
+        .map(|update| update.expect("all are up"))
         .map(|(state, level)| (state.timestamp, level));
     assert_eq!(
         updates.collect::<Vec<_>>().await,

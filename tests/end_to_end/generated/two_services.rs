@@ -161,12 +161,3 @@ async fn a_service_without_methods_has_the_nodes_of_its_configuration() {
     })
     .await;
 }
-
-#[test]
-fn glob_imports_of_messages_and_service_do_not_clash() {
-    use tests::golden::two_services::{log_gorums::*, *};
-
-    assert_eq!(LogHandle::default(), LogHandle { id: 0 });
-    assert_eq!(size_of::<each::Step>(), 0);
-    let _: fn(LogNode) -> each_::LogHandle = each_::LogHandle::new;
-}

@@ -20,7 +20,7 @@ async fn every_kind_of_call_works_while_other_lanes_are_stalled() {
         let (manager, _) = connect(builder.transport(transport).default_timeout(SECOND)).await;
         let all = NumberedConfiguration::new(manager.configuration()).with_spec(Count(1));
         for lane in ["default", "a", "b"] {
-            let all = all.with_options(CallOptions::new().with_lane(lane));
+            let all = all.with_options(CallOptions::replace().with_lane(lane));
             let node = all.nodes().next().expect("a node");
             node.call(request(1)).await.expect(lane);
             all.quorum(request(2)).await.expect(lane);
@@ -87,7 +87,8 @@ async fn each_lane_stays_ordered_across_goaways() {
     let server = Server::new(cluster.router(1)).configure(|it| it.max_connection_age(SECOND));
     let (connections, builder) = Connections::to(server);
     let (manager, node) = connect(builder.serve(cluster.router(2))).await;
-    let lanes = ["default", "a", "b"].map(|it| node.with_options(CallOptions::new().with_lane(it)));
+    let lanes =
+        ["default", "a", "b"].map(|it| node.with_options(CallOptions::replace().with_lane(it)));
     let mut rng = fastrand::Rng::with_seed(1);
     let mut sent = [const { Vec::new() }; 3];
     for number in 0..600 {

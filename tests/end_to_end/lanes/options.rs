@@ -39,12 +39,12 @@ async fn default_timeout_applies_to_calls_without_their_own() {
     let builder = cluster.network.manager(1).intercept(recorder.clone());
     let (manager, _) = connect(builder.default_timeout(SECOND)).await;
     for (options, expected) in [
-        (CallOptions::new(), Some(SECOND)),
+        (CallOptions::replace(), Some(SECOND)),
         (
-            CallOptions::new().with_timeout(9 * SECOND),
+            CallOptions::replace().with_timeout(9 * SECOND),
             Some(9 * SECOND),
         ),
-        (CallOptions::new().with_timeout(Duration::MAX), None),
+        (CallOptions::replace().with_timeout(Duration::MAX), None),
     ] {
         let all = NumberedConfiguration::new(manager.configuration()).with_options(options);
         let node = all.nodes().next().expect("a node");
@@ -57,11 +57,11 @@ async fn default_timeout_applies_to_calls_without_their_own() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn inherited_options_extend_a_handle_and_new_ones_replace() {
+async fn inherited_options_extend_a_handle_and_others_replace_them() {
     let (cluster, recorder) = (Cluster::start(1), Recorder::default());
     let mut metadata = MetadataMap::new();
     metadata.insert("token", 1.into());
-    let base = CallOptions::new()
+    let base = CallOptions::replace()
         .with_timeout(SECOND)
         .with_metadata(metadata)
         .with_interceptor(recorder.clone());
@@ -73,7 +73,7 @@ async fn inherited_options_extend_a_handle_and_new_ones_replace() {
             CallOptions::inherit().with_timeout(2 * SECOND),
             vec![(Some(2 * SECOND), 1); 2],
         ),
-        (CallOptions::new().group(2), vec![(None, 1)]),
+        (CallOptions::replace().group(2), vec![(None, 1)]),
     ] {
         let options = options.with_interceptor(recorder.clone());
         all.with_options(options.clone())

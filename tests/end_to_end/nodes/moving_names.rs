@@ -165,7 +165,7 @@ async fn rolling_restart_fails_no_majority_call() {
                 }
             };
 
-            let options = CallOptions::new().with_timeout(SECOND);
+            let options = CallOptions::replace().with_timeout(SECOND);
             let replicas = NumberedConfiguration::new(manager.configuration());
             let replicas = replicas.with_options(options);
             let call = async {
@@ -268,7 +268,7 @@ async fn attempts_of_several_lanes_make_one_lookup_at_a_time_and_all_switch() {
 
     let calls = [(0, "a"), (70, "b"), (140, "c")].map(async |(millis, lane)| {
         sleep(millis * MS).await;
-        let node = first_node(&manager).with_options(CallOptions::new().with_lane(lane));
+        let node = first_node(&manager).with_options(CallOptions::replace().with_lane(lane));
         node.call(request(1)).await.expect("the new address");
     });
     let restart = async {

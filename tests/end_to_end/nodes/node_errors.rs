@@ -123,7 +123,7 @@ async fn a_one_way_call_that_cannot_be_sent_or_is_refused_is_reported() {
         cluster.network.silence(3);
         let manager = manager(&cluster, 3).await;
         let mut errors = manager.node_errors();
-        let options = CallOptions::new().with_timeout(Duration::from_millis(50));
+        let options = CallOptions::replace().with_timeout(Duration::from_millis(50));
         let caller = Caller::new(manager.configuration(), ()).with_options(options);
         MulticastCall::<Write>::new(&caller, state("new", 1))
             .start()
@@ -155,7 +155,7 @@ async fn detached_call_dropped_at_capacity_is_reported() {
     let send = || Unicast::start::<Write>(&node, state("new", 1));
     send().await.expect("sent");
     cluster.wait_for(&[1], arrived).await;
-    drop(send());
+    assert!(send().now_or_never().is_none());
     assert_eq!(past(&mut errors), []);
     send().detach();
     let error = errors.next().await.expect("open");

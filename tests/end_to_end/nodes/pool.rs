@@ -141,7 +141,7 @@ async fn removing_a_node_fails_its_in_flight_calls() {
         assert_eq!(error.errors()[0].status().message(), "the node was removed");
         // Node 1 was not removed, so the quorum call still waits for it.
         assert!(
-            tokio::time::timeout(Duration::from_secs(60), &mut quorum_call)
+            tokio::time::timeout(Duration::from_secs(20), &mut quorum_call)
                 .await
                 .is_err()
         );

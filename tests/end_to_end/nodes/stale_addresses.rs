@@ -283,7 +283,7 @@ async fn lanes_share_one_lookup_that_ends_with_its_manager_or_node() {
 
         *site.answer() = Answer::Silence;
         let calls = ["a", "b", "c"].map(|lane| {
-            let node = node(&manager).with_options(CallOptions::new().with_lane(lane));
+            let node = node(&manager).with_options(CallOptions::replace().with_lane(lane));
             node.call(request(1)).into_future()
         });
         for reply in join_all(calls).await {

@@ -374,7 +374,7 @@ async fn prometheus_text_has_the_names_units_and_labels() {
     let fixture = Fixture::start(Transport::NodeStream, 1);
     let manager = fixture.manager(1);
     let numbered = connect(manager, Count(1)).await;
-    let numbered = numbered.with_options(CallOptions::new().with_timeout(SECOND));
+    let numbered = numbered.with_options(CallOptions::replace().with_timeout(SECOND));
     numbered.quorum(request(1)).await.expect("a reply");
     numbered
         .quorum(wish(2, Wish::Panic))

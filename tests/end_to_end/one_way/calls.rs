@@ -84,7 +84,7 @@ async fn the_deadline_of_a_multicast_holds_while_connecting() {
         cluster.network.silence(3);
         let caller = caller(&cluster, 3).await;
         let with_timeout =
-            caller.with_options(CallOptions::new().with_timeout(Duration::from_millis(50)));
+            caller.with_options(CallOptions::replace().with_timeout(Duration::from_millis(50)));
         let error = multicast(&with_timeout, state("new", 1))
             .await
             .expect_err("one is silent");
@@ -96,13 +96,17 @@ async fn the_deadline_of_a_multicast_holds_while_connecting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn dropping_a_multicast_cancels_unsent_messages_unless_detached() {
+async fn dropping_a_polled_multicast_cancels_unsent_messages_unless_detached() {
     on_both(async |transport| {
         let mut cluster = Cluster::answering(transport, 3);
         let manager = cluster.network.manager(3).connect_lazy().await;
         let caller = Caller::new(manager.expect("a manager").configuration(), ());
         // No connection is made until the test yields.
-        drop(multicast(&caller, state("dropped", 1)));
+        assert!(
+            multicast(&caller, state("dropped", 1))
+                .now_or_never()
+                .is_none()
+        );
         settle().await;
         assert_eq!(cluster.past_events(), []);
         multicast(&caller, state("detached", 2)).detach();
@@ -169,7 +173,7 @@ async fn the_deadline_of_a_one_way_call_holds_at_the_replica() {
         let mut cluster = Cluster::start(transport, [Behaviour::AnswerAfter(Gate::closed())]);
         let caller = caller(&cluster, 1).await;
         let with_timeout =
-            caller.with_options(CallOptions::new().with_timeout(Duration::from_millis(50)));
+            caller.with_options(CallOptions::replace().with_timeout(Duration::from_millis(50)));
         multicast(&with_timeout, state("new", 1))
             .await
             .expect("sent");

@@ -198,7 +198,7 @@ async fn nested_call_succeeds_after_the_deadline_of_a_one_way_message() {
             let relay = Relay::to(&cluster.network).await;
             let host = Host::start(Server::new(relay.service()));
             let manager = host.connect(|it| it.transport(transport)).await;
-            let hurried = stub(&manager).with_options(CallOptions::new().with_timeout(SECOND));
+            let hurried = stub(&manager).with_options(CallOptions::replace().with_timeout(SECOND));
             assert!(kind.send(&hurried, wish(1, Wish::Wait)).await);
             sleep(2 * WORK).await;
             assert_eq!(relay.outcomes(), [1, 0, 0], "{kind:?}");
@@ -449,7 +449,7 @@ async fn orphaned_handlers_beyond_the_limit_are_cancelled() {
         manager.shutdown(SECOND).await.expect("confirmed");
         sleep(SECOND).await;
     };
-    let for_an_hour = || CallOptions::new().with_timeout(3600 * SECOND);
+    let for_an_hour = || CallOptions::replace().with_timeout(3600 * SECOND);
     for _ in 0..17 {
         send_and_leave(1000, for_an_hour()).await;
     }

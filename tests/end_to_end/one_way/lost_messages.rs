@@ -29,7 +29,7 @@ async fn unanswered_grpc_calls_are_reported_at_their_deadline_and_on_removal() {
 
     let timeout = Duration::from_millis(50);
     let service = NumberedConfiguration::new(manager.configuration());
-    let timed = service.with_options(CallOptions::new().with_timeout(timeout));
+    let timed = service.with_options(CallOptions::replace().with_timeout(timeout));
     timed.multicast(request(1)).await.expect("accepted");
     service.multicast(request(2)).await.expect("accepted");
     sleep(2 * timeout).await;
@@ -60,7 +60,7 @@ async fn streaming_multicasts_reach_their_group_in_order() {
         let service = cluster.numbered(1).await;
         for number in 0..3 {
             for group in 0..GROUPS {
-                let group = service.with_options(CallOptions::new().group(group.into()));
+                let group = service.with_options(CallOptions::replace().group(group.into()));
                 group.multicast_stream(request(number)).detach();
             }
         }

@@ -174,7 +174,8 @@ async fn revoked_callers_messages_do_not_pass_under_a_later_token() {
 
         let service = NumberedConfiguration::new(manager.configuration());
         let send = |token, number| {
-            let service = service.with_options(CallOptions::new().with_metadata(with_token(token)));
+            let service =
+                service.with_options(CallOptions::replace().with_metadata(with_token(token)));
             service.multicast_stream(request(number))
         };
         send("revoked", 0).detach();
@@ -257,7 +258,8 @@ async fn message_with_a_bad_token_does_not_spoil_the_later_ones() {
         let service = NumberedConfiguration::new(manager.configuration());
 
         for (number, token) in (0..).zip([SECRET, "bad", SECRET, "bad", SECRET]) {
-            let service = service.with_options(CallOptions::new().with_metadata(with_token(token)));
+            let service =
+                service.with_options(CallOptions::replace().with_metadata(with_token(token)));
             service.multicast_stream(request(number)).detach();
             sleep(SECOND).await;
         }

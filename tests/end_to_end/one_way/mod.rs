@@ -9,3 +9,4 @@ mod message_streams;
 mod multicast_stream;
 mod receipts;
 mod resending;
+mod unattended;

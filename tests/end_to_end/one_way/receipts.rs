@@ -174,7 +174,7 @@ async fn count_equals_the_accepted_messages_that_were_not_handled() {
         })
         .await;
         let service = NumberedConfiguration::new(fixture.manager.configuration());
-        let expired = service.with_options(CallOptions::new().with_timeout(Duration::ZERO));
+        let expired = service.with_options(CallOptions::replace().with_timeout(Duration::ZERO));
         let (stop_at, mut stopped, mut accepted) = (rng.usize(..100), None, 0);
         for index in 0..50 {
             if index == stop_at {

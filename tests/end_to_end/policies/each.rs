@@ -8,10 +8,10 @@ use futures::StreamExt;
 use futures::future::try_join_all;
 use gorums_runtime::errors::{NodeError, QuorumCallErrorKind};
 use gorums_runtime::metrics::Metrics;
-use gorums_runtime::{Context, Each, Transport, testing};
+use gorums_runtime::{Context, Transport, testing};
 use tests::disk_replica::{Cluster, EMPTY, FOREVER, IDS, TIMEOUT};
 use tests::generated::disk::Job;
-use tests::generated::disk::disk_gorums::each_::DiskHandle;
+use tests::generated::disk::disk_gorums::DiskNode;
 use tests::generated::disk::disk_gorums::{DiskConfiguration, DiskReplica, DiskReplicaServer};
 use tests::{MS, SECOND, on_both, reported, soon};
 use tokio::time::{sleep, timeout};
@@ -20,7 +20,7 @@ use tonic::{Code, Status};
 use crate::policies::endings::senders;
 
 /// Makes two calls with a pause between them.
-async fn twice(node: DiskHandle) -> Result<Job, NodeError> {
+async fn twice(node: DiskNode) -> Result<Job, NodeError> {
     node.write(EMPTY).await?;
     sleep(node.id().get() * 50 * MS).await;
     node.write(EMPTY).await

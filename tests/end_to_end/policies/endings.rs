@@ -198,9 +198,9 @@ async fn thrifty_call_that_can_never_succeed_has_no_grace_period() {
     let disk = cluster.client().await;
     let thrifty = Thrifty::in_order(&disk.configuration().majority(), IDS);
     let call = disk.read(EMPTY).with_thrifty(&thrifty).threshold(4);
+    let start = Instant::now();
     call.grace(|_| SECOND).await.unwrap_err();
-    sleep(SECOND).await;
-    assert_eq!(cluster.take_request_counts(), [0, 0, 0]);
+    assert_eq!(start.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]

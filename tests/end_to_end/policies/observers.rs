@@ -64,7 +64,11 @@ async fn every_kind_of_call_on_a_closed_manager_is_observed() {
 
         let call = || numbered.aggregate(request(1));
         assert!(!call().all().await.expect_err("closed").may_be_handled());
-        call().correctable(2).done().await.expect_err("closed");
+        call()
+            .correctable(tests::spec::Count(2).levels())
+            .done()
+            .await
+            .expect_err("closed");
         assert_eq!(call().responses().count().await, 2);
         let error = node.call(request(1)).await.expect_err("closed");
         assert!(!error.may_be_handled());
@@ -86,7 +90,7 @@ async fn every_kind_of_call_on_a_closed_manager_is_observed() {
 async fn interceptors_check_the_rest_and_see_the_time_of_the_decision() {
     let cluster = Cluster::start(Transport::NodeStream, [2, 4, 100]);
     let (sender, ends) = channel();
-    let options = CallOptions::new().with_interceptor(Recorder(sender));
+    let options = CallOptions::replace().with_interceptor(Recorder(sender));
     let disk = cluster.client().await.with_options(options);
     let decided = disk.read(EMPTY).majority().with_rest().await;
     let (_, rest) = decided.expect("a majority");

@@ -8,7 +8,7 @@ use fastrand::Rng;
 use futures::future::join_all;
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{Each, Replies, Thrifty, Transport};
+use gorums_runtime::{Progress, Replies, Thrifty, Transport};
 use tests::closure_replica::{first_node, service};
 use tests::disk_replica::{Cluster, EMPTY, FOREVER, TIMEOUT};
 use tests::numbered::Request;
@@ -17,46 +17,16 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 use tonic::Code;
 
-/// The ways in which a function may treat its collection.
-#[derive(Clone, Copy, Debug)]
-enum Habit {
-    Keeps,
-    ReplacesFirst,
-    ReplacesAfterwards,
-    AsksTheTakenOne,
-}
-
-fn rebuild<T>(replies: &mut Replies<T>) {
-    *replies = replies.take_all().into_iter().collect();
-}
-
 /// Returns a function that needs two replies, and waits up to `limit` for five. Its result is the
 /// number of replies.
-fn patient<T>(limit: Duration, habit: Habit) -> impl Fn(&mut Replies<T>) -> Option<usize> {
-    move |replies| {
+fn patient<T>(limit: Duration) -> impl Fn(&mut Replies<T>, &mut Progress) -> Option<usize> {
+    move |replies, progress| {
         let count = replies.len();
         if count < 2 {
             return None;
         }
 
-        let settles = match habit {
-            Habit::Keeps => replies.done_waiting(limit),
-            Habit::ReplacesFirst => {
-                rebuild(replies);
-                replies.done_waiting(limit)
-            }
-            Habit::ReplacesAfterwards => {
-                let settles = replies.done_waiting(limit);
-                rebuild(replies);
-                settles
-            }
-            Habit::AsksTheTakenOne => {
-                let mut taken = std::mem::take(replies);
-                let settles = taken.done_waiting(limit);
-                replies.extend(taken);
-                settles
-            }
-        };
+        let settles = progress.done_waiting(limit);
         (count == 5 || settles).then_some(count)
     }
 }
@@ -91,22 +61,15 @@ async fn check_patient_call(seed: u64, transport: Transport) {
 
     let limits = [Duration::ZERO, 38 * MS, 68 * MS, TIMEOUT, Duration::MAX];
     let limit = rng.choice(limits).expect("a limit");
-    let habits = [
-        Habit::Keeps,
-        Habit::ReplacesFirst,
-        Habit::ReplacesAfterwards,
-        Habit::AsksTheTakenOne,
-    ];
-    let habit = rng.choice(habits).expect("a habit");
 
     let start = Instant::now();
-    let call = disk.read(EMPTY).quorum(patient(limit, habit));
+    let call = disk.read(EMPTY).quorum_with_progress(patient(limit));
     let each = disk.each(async |node| node.read(EMPTY).await);
     let result = match rng.u32(..4) {
         0 => call.await,
         1 => call.start().await,
         2 => call.with_rest().await.map(|(count, _)| count),
-        _ => each.quorum(patient(limit, habit)).await,
+        _ => each.quorum_with_progress(patient(limit)).await,
     };
 
     let latest_end = last_response_at.min(TIMEOUT);
@@ -140,23 +103,23 @@ async fn function_runs_at_each_limit_and_gives_up_at_the_deadline() {
         let start = Instant::now();
         let runs = Arc::new(Mutex::new(Vec::new()));
         let log = Arc::clone(&runs);
-        let call = disk.read(EMPTY).quorum(move |replies| {
+        let call = disk.read(EMPTY).quorum_with_progress(move |_, progress| {
             let mut log = log.lock().expect("not poisoned");
             if log.is_empty() {
                 for limit in [30, 10, 20, 10] {
-                    assert!(!replies.done_waiting(limit * MS));
+                    assert!(!progress.done_waiting(limit * MS));
                 }
             }
             log.push(start.elapsed().as_millis());
 
-            if replies.done_waiting(FOREVER) {
-                return replies.give_up::<Replies<_>>();
+            if progress.done_waiting(FOREVER) {
+                return progress.give_up::<Replies<_>>();
             }
             None
         });
 
         let error = call.grace(|_| FOREVER).await.expect_err("it gives up");
-        assert_eq!(*runs.lock().expect("not poisoned"), [2, 10, 20, 30, 500]);
+        assert_eq!(*runs.lock().expect("not poisoned"), [0, 2, 10, 20, 30, 500]);
         assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
         assert!(error.to_string().contains("the quorum function gave up"));
     })
@@ -170,16 +133,13 @@ async fn panic_in_a_run_without_a_response_fails_the_call() {
     cluster.replica(1).delay = FOREVER;
 
     for limit in [10 * MS, FOREVER] {
-        let call = disk.read(EMPTY).quorum(move |replies| {
-            assert!(!replies.done_waiting(limit), "asked to panic");
+        let call = disk.read(EMPTY).quorum_with_progress(move |_, progress| {
+            assert!(!progress.done_waiting(limit), "asked to panic");
             None::<()>
         });
         let error = call.await.expect_err("it panics");
         assert_eq!(error.panic_message(), Some("asked to panic"));
     }
-
-    // The thread no longer belongs to a call.
-    assert!(!Replies::<()>::default().done_waiting(10 * MS));
 }
 
 #[tokio::test(start_paused = true)]
@@ -190,27 +150,25 @@ async fn waiting_thrifty_call_contacts_its_other_nodes() {
         let thrifty = Thrifty::uniform(&disk.configuration().majority());
 
         let call = disk.read(EMPTY).with_thrifty(&thrifty);
-        let count = call.quorum(patient(FOREVER, Habit::Keeps)).await;
+        let count = call.quorum_with_progress(patient(FOREVER)).await;
         assert_eq!(count.expect("all reply"), 3);
     })
     .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn closed_manager_fails_a_waiting_call() {
+async fn closed_manager_ends_the_wait_of_a_call_that_has_its_quorum() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [2; 3]);
         let (manager, disk) = cluster.connect().await;
         cluster.replica(2).delay = FOREVER;
 
-        let call = disk.read(EMPTY).quorum(patient(FOREVER, Habit::Keeps));
+        let call = disk.read(EMPTY).quorum_with_progress(patient(FOREVER));
         let call = call.start();
         sleep(50 * MS).await;
         manager.close();
 
-        let error = call.await.expect_err("no further run");
-        assert_eq!(error.kind(), QuorumCallErrorKind::Closed);
-        assert_eq!(error.replies(), 2);
+        assert_eq!(call.await.expect("the last run decides"), 2);
     })
     .await;
 }
@@ -224,7 +182,7 @@ async fn cancelled_parent_fails_a_waiting_call() {
 
         let (report, mut results) = mpsc::unbounded_channel();
         let proxy = service(move |_, _| {
-            let call = disk.read(EMPTY).quorum(patient(FOREVER, Habit::Keeps));
+            let call = disk.read(EMPTY).quorum_with_progress(patient(FOREVER));
             let report = report.clone();
             async move {
                 report.send(call.await).expect("the test waits");
@@ -258,10 +216,13 @@ async fn call_that_a_function_starts_has_its_own_state() {
     // These steps are ready at once, so the inner function runs inside the outer one.
     let inner = disk.clone();
     let start = Instant::now();
-    let outer = disk.read(EMPTY).quorum(move |replies| {
+    let outer = disk.read(EMPTY).quorum_with_progress(move |_, progress| {
         let steps = inner.each(async |_| Ok::<_, tonic::Status>(()));
-        steps.quorum(Replies::give_up::<()>).start().detach();
-        replies.done_waiting(20 * MS).then_some(())
+        steps
+            .quorum_with_progress(|_, inner| inner.give_up::<()>())
+            .start()
+            .detach();
+        progress.done_waiting(20 * MS).then_some(())
     });
 
     outer.await.expect("only the inner function gives up");
@@ -276,21 +237,51 @@ async fn concurrent_calls_on_many_threads_keep_their_own_state() {
         cluster.set_powered_off(2, true);
 
         let calls = (0..200).map(|number| {
-            let call = disk.read(EMPTY).quorum(move |replies| {
-                if !replies.is_majority() || !replies.done_waiting(number % 20 * MS) {
-                    return None;
-                }
-                if number % 2 == 1 {
-                    return replies.give_up();
-                }
-                Some(number)
-            });
+            let call = disk
+                .read(EMPTY)
+                .quorum_with_progress(move |replies, progress| {
+                    if !replies.is_majority() || !progress.done_waiting(number % 20 * MS) {
+                        return None;
+                    }
+                    if number % 2 == 1 {
+                        return progress.give_up();
+                    }
+                    Some(number)
+                });
             call.start()
         });
 
         let results = soon("the calls", join_all(calls)).await;
         let decided = Vec::from_iter(results.into_iter().flatten());
         assert_eq!(decided, Vec::from_iter((0..200).step_by(2)));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn graceful_shutdown_lets_a_waiting_call_decide() {
+    on_both(async |transport| {
+        // The function waits for five replies, so all three do not end its wait.
+        let cluster = Cluster::start(transport, [2, 4, 6]);
+        let (manager, disk) = cluster.connect().await;
+
+        let call = disk.read(EMPTY).quorum_with_progress(patient(FOREVER));
+        let mut call = call.into_future();
+        assert!(futures::poll!(&mut call).is_pending());
+
+        let (stopped, decided) = tokio::join!(biased; manager.shutdown(TIMEOUT), call);
+        stopped.expect("all reply");
+        assert_eq!(decided.expect("the last run decides"), 3);
+
+        // The shutdown's own timeout ends the wait for a hung node.
+        let (manager, disk) = cluster.connect().await;
+        cluster.replica(2).delay = FOREVER;
+        let call = disk
+            .read(EMPTY)
+            .quorum_with_progress(patient(FOREVER))
+            .start();
+        manager.shutdown(TIMEOUT).await.expect_err("one hangs");
+        assert_eq!(call.await.expect("the last run decides"), 2);
     })
     .await;
 }

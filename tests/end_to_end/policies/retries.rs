@@ -84,7 +84,7 @@ async fn retries_respect_attempts_codes_and_the_deadline() {
 async fn non_idempotent_methods_are_not_retried() {
     on_both(async |transport| {
         let cluster = Cluster::start(transport, [2; 3]);
-        let options = CallOptions::new().with_retry(retry(3));
+        let options = CallOptions::replace().with_retry(retry(3));
         let disk = cluster.client().await.with_options(options);
         cluster.replica(0).failures = vec![Code::Unavailable; 2];
         disk.write(EMPTY).all().await.expect_err("not retried");
@@ -148,7 +148,7 @@ async fn closing_the_manager_ends_the_back_off() {
         let manager = builder.connect_lazy().await.expect("a manager");
         let slow = retry(2).with_backoff(Backoff::new(60 * SECOND, 60 * SECOND));
         let disk = DiskConfiguration::new(manager.configuration())
-            .with_options(CallOptions::new().with_retry(slow));
+            .with_options(CallOptions::replace().with_retry(slow));
         let node = disk.node(Network::id(1)).expect("a node");
         let single = tokio::spawn(node.get(EMPTY).into_future());
         let quorum = tokio::spawn(disk.read(EMPTY).all().into_future());

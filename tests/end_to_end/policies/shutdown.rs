@@ -98,7 +98,7 @@ async fn shutdown_does_not_wait_for_probes() {
         let (manager, disk) = cluster.connect().await;
         cluster.replica(0).delay = FOREVER;
         let thrifty = Thrifty::in_order(&Quorums::majority(IDS), IDS).hedge_after(20 * MS);
-        let disk = disk.with_options(CallOptions::new().cancel_rest());
+        let disk = disk.with_options(CallOptions::replace().cancel_rest());
         read(&disk, &thrifty, 50).await;
         assert!(cluster.take_request_counts()[0] > 3);
         manager

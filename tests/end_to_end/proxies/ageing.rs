@@ -22,7 +22,11 @@ fn ageing(cluster: &Cluster) -> Server {
 /// Starts a reply stream that stays open until the gate opens. Its handler ignores cancellation.
 pub(crate) fn watch(manager: &Manager) -> JoinHandle<bool> {
     let numbered = NumberedConfiguration::new(manager.configuration());
-    let call = numbered.watch(wish(0, Wish::Release)).all().into_future();
+    let call = numbered
+        .watch(wish(0, Wish::Release))
+        .first_replies()
+        .all()
+        .into_future();
     tokio::spawn(async { call.await.is_ok() })
 }
 

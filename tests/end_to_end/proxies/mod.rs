@@ -16,6 +16,8 @@ use tests::numbered::numbered_gorums::NumberedNode;
 
 /// Returns the manager and a stub for its only node.
 async fn connect(builder: ManagerBuilder) -> (Manager, NumberedNode) {
+    // Many of these calls wait for minutes.
+    let builder = builder.default_timeout(std::time::Duration::MAX);
     let manager = builder.connect().await.expect("the node is up");
     let node = NumberedNode::new(manager.nodes().next().expect("a node"));
     (manager, node)

@@ -13,7 +13,7 @@ use prost::bytes::{Buf, BufMut};
 use prost::encoding::{DecodeContext, WireType, skip_field};
 use tests::golden::size_limits::Blob;
 use tests::golden::size_limits::limited_gorums::{
-    LimitedConfiguration, LimitedReplica, LimitedReplicaServer, each_::LimitedHandle,
+    LimitedConfiguration, LimitedNode, LimitedReplica, LimitedReplicaServer,
 };
 use tests::network::Network;
 use tests::on_both;
@@ -81,12 +81,12 @@ impl Serve<Echo> for Unlimited {
 async fn connect(
     transport: Transport,
     router: impl Into<Router>,
-) -> (Network, LimitedConfiguration, LimitedHandle) {
+) -> (Network, LimitedConfiguration, LimitedNode) {
     let network = Network::new(transport);
     network.serve(1, router);
     let manager = network.manager(1).connect().await.unwrap();
     let all = LimitedConfiguration::new(manager.configuration());
-    let one = LimitedHandle::new(all.node(Network::id(1)).unwrap());
+    let one = all.node(Network::id(1)).unwrap();
     (network, all, one)
 }
 
@@ -117,7 +117,7 @@ async fn sender_checks_the_limits_of_its_method() {
             assert_eq!(error.code(), Code::OutOfRange, "{error}");
         }
         one.upload(stream::iter([blob(95, 197)])).await.unwrap();
-        all.each(blob(5000, 5000)).all().await.unwrap();
+        all.each_(blob(5000, 5000)).all().await.unwrap();
     })
     .await;
 }
@@ -126,7 +126,7 @@ async fn sender_checks_the_limits_of_its_method() {
 async fn request_beyond_a_limit_of_the_client_is_not_handled() {
     let mut metadata = MetadataMap::new();
     metadata.insert("note", "x".repeat(1 << 20).parse().unwrap());
-    let with_large_metadata = CallOptions::new().with_metadata(metadata);
+    let with_large_metadata = CallOptions::replace().with_metadata(metadata);
 
     on_both(async |transport| {
         let network = Network::new(transport);
@@ -137,7 +137,7 @@ async fn request_beyond_a_limit_of_the_client_is_not_handled() {
         let all = LimitedConfiguration::new(manager.configuration());
 
         for (request, options, code) in [
-            (blob(5 << 20, 0), CallOptions::new(), Code::OutOfRange),
+            (blob(5 << 20, 0), CallOptions::replace(), Code::OutOfRange),
             (
                 blob(0, 0),
                 with_large_metadata.clone(),
@@ -145,13 +145,13 @@ async fn request_beyond_a_limit_of_the_client_is_not_handled() {
             ),
         ] {
             let all = all.with_options(options);
-            let one = LimitedHandle::new(all.node(Network::id(1)).unwrap());
+            let one = all.node(Network::id(1)).unwrap();
 
             // The first two calls end before they have seen each node's error.
             for error in [
-                all.each(request.clone()).all().await.unwrap_err(),
-                all.each(request.clone()).majority().await.unwrap_err(),
-                all.each(request.clone()).first().await.unwrap_err(),
+                all.each_(request.clone()).all().await.unwrap_err(),
+                all.each_(request.clone()).majority().await.unwrap_err(),
+                all.each_(request.clone()).first().await.unwrap_err(),
             ] {
                 assert!(!error.may_be_handled(), "{error}");
             }
@@ -223,7 +223,7 @@ async fn limits_apply_to_the_uncompressed_size() {
             .accept_compressed(gzip)
             .send_compressed(gzip);
         let all = LimitedConfiguration::new(manager.connect().await.unwrap().configuration());
-        let [one, liar] = [1, 2].map(|id| LimitedHandle::new(all.node(Network::id(id)).unwrap()));
+        let [one, liar] = [1, 2].map(|id| all.node(Network::id(id)).unwrap());
 
         one.both(blob(95, 197)).await.unwrap();
         one.upload(stream::iter([blob(95, 197)])).await.unwrap();

@@ -140,7 +140,8 @@ fn in_flight_operations_fail() {
         assert!(correctable.is_done());
         let error = correctable.error().expect("it has ended");
         assert_ended(&error);
-        assert_eq!(updates.count().await, 0);
+        let updates: Vec<_> = updates.collect().await;
+        assert!(matches!(updates[..], [Err(_)]), "{updates:?}");
         let error = handle.await.expect_err("it has ended");
         assert_ended(&error);
         let error = call.await.expect("no panic").expect_err("it has ended");
@@ -166,7 +167,7 @@ fn later_operations_fail_immediately() {
     each(async |manager, ends| {
         let configuration = manager.configuration();
         ends();
-        let options = || CallOptions::new().with_timeout(LONG);
+        let options = || CallOptions::replace().with_timeout(LONG);
         let caller = caller(configuration.clone()).with_options(options());
         let register = RegisterConfiguration::new(configuration.clone()).with_spec(Count(1));
         let register = register.with_options(options());
@@ -211,7 +212,7 @@ fn deadline_survives_shutdown_of_the_runtime_that_started_the_call() {
         let manager = own.block_on(builder.connect_lazy()).expect("an address");
         let configuration = manager.configuration();
         let short = Duration::from_millis(200);
-        let options = CallOptions::new().with_timeout(short);
+        let options = CallOptions::replace().with_timeout(short);
         let register = RegisterConfiguration::new(configuration.clone()).with_spec(Count(1));
         let register = register.with_options(options.clone());
         let node = register.node(manager.nodes().next().expect("a node").id());

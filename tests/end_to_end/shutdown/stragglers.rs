@@ -72,7 +72,13 @@ async fn shutdown_waits_for_messages_but_not_for_reply_streams() {
         let (manager, service) = connect(&cluster).await;
         let mut errors = manager.node_errors();
         send(&service, 1).await;
-        let _endless = tokio::spawn(service.watch(wish(9, Wish::Release)).all().into_future());
+        let _endless = tokio::spawn(
+            service
+                .watch(wish(9, Wish::Release))
+                .first_replies()
+                .all()
+                .into_future(),
+        );
         settle().await;
         cluster.past_events();
         send(&service, 2).await;

@@ -64,7 +64,7 @@ async fn assert_reaches(system: &System, id: u32) {
     let node = courier(system.manager(), id);
     call(&node).await.expect("the default lane works");
     check_health(&node).await.expect("the channel works");
-    let lane = node.with_options(CallOptions::new().with_lane("bulk"));
+    let lane = node.with_options(CallOptions::replace().with_lane("bulk"));
     call(&lane).await.expect("the named lane works");
 }
 
@@ -170,7 +170,7 @@ async fn names_that_resolve_to_valid_addresses_in_turn_break_no_connection() {
             sleep(500 * MS).await;
 
             let node = courier(first.manager(), 2);
-            let lane = node.with_options(CallOptions::new().with_lane("bulk"));
+            let lane = node.with_options(CallOptions::replace().with_lane("bulk"));
             let polls = [node, lane].map(|node| {
                 let poll = node.call(parcel(Task::Release, 10));
                 poll.with_timeout(60 * SECOND).into_future()

@@ -126,7 +126,12 @@ async fn two_way_calls_are_refused_as_unhandled() {
 
             let client = members.client(configure).await;
             let nodes = NumberedConfiguration::new(client.configuration());
-            let error = nodes.watch(request(2)).all().await.unwrap_err();
+            let error = nodes
+                .watch(request(2))
+                .first_replies()
+                .all()
+                .await
+                .unwrap_err();
             assert_refused(&error.errors()[0]);
         }
         members.assert_no_handler_ran().await;

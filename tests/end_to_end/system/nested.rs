@@ -287,7 +287,7 @@ async fn independent_call_outlives_its_parent() {
 #[tokio::test(start_paused = true)]
 async fn call_options_can_be_marked_independent() {
     let mut fixture = fixture(Default::default()).await;
-    let independent = CallOptions::new().independent();
+    let independent = CallOptions::replace().independent();
     assert!(format!("{independent:?}").contains("is_independent: true"));
     fixture.gate.open();
     let reply = call(
@@ -378,7 +378,9 @@ impl PingerReplica for Delegating {
             }
             CallKind::Quorum => Ok(own.first().start().await?),
             CallKind::Correctable => {
-                own.correctable(1).done().await?;
+                own.correctable(tests::spec::Count(1).levels())
+                    .done()
+                    .await?;
                 Ok(Pong::default())
             }
         }

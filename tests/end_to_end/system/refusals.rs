@@ -64,7 +64,7 @@ async fn refused_call_of_any_type_is_unhandled() {
         let system = FullSystem::start(false).await;
         let client = system.client(transport).await;
         let node = courier(&client);
-        let lane = node.with_options(CallOptions::new().with_lane("bulk"));
+        let lane = node.with_options(CallOptions::replace().with_lane("bulk"));
         let all = NumberedConfiguration::new(client.configuration());
 
         // The pauses outlast the back-off, so that each request is sent.

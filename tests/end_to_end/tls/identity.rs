@@ -12,14 +12,14 @@ use gorums_runtime::errors::{CredentialsError, NodeError, TlsError};
 use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
 use gorums_runtime::testing::{self, Link};
 use gorums_runtime::{
-    CallOptions, Context, Credentials, CredentialsBuilder, Each, Manager, ManagerBuilder, NodeId,
+    CallOptions, Context, Credentials, CredentialsBuilder, Manager, ManagerBuilder, NodeId,
     RotatingCredentials, Server, System, SystemBuilder, Transport,
 };
 use rcgen::{CertificateParams, KeyPair, PKCS_ED25519, PublicKeyData, SanType};
 use tests::authority::Authority;
 use tests::generated::disk::Job;
 use tests::generated::disk::disk_gorums::{
-    DiskConfiguration, DiskNode, DiskReplica, DiskReplicaServer, each_::DiskHandle,
+    DiskConfiguration, DiskNode, DiskReplica, DiskReplicaServer,
 };
 use tests::{SECOND, on_both};
 use tokio::time::sleep;
@@ -90,13 +90,13 @@ fn serve(transport: Transport, server: Server) -> ManagerBuilder {
         })
 }
 
-async fn node(builder: ManagerBuilder, id: u32) -> DiskHandle {
+async fn node(builder: ManagerBuilder, id: u32) -> DiskNode {
     let manager = builder
         .node(NodeId::new(id), "host:1")
         .connect_lazy()
         .await
         .unwrap();
-    DiskHandle::new(DiskNode::new(manager.node(NodeId::new(id)).unwrap()))
+    DiskNode::new(manager.node(NodeId::new(id)).unwrap())
 }
 
 /// The keys of the nodes from 1 on.
@@ -186,7 +186,9 @@ async fn copied_address_fails_the_copier_and_not_its_owner() {
                     .unwrap();
                 assert_eq!(Vec::from_iter(replies.node_ids()), [NodeId::new(2)]);
             }
-            let error = DiskHandle::new(disk.node(NodeId::new(1)).unwrap())
+            let error = disk
+                .node(NodeId::new(1))
+                .unwrap()
                 .write(JOB)
                 .await
                 .unwrap_err();
@@ -276,7 +278,9 @@ async fn bad_untrusted_address_is_one_node_that_is_down() {
             manager.set_untrusted_nodes(nodes).unwrap();
             let disk = DiskConfiguration::new(manager.configuration());
             disk.write(JOB).first().await.unwrap();
-            let error = DiskHandle::new(disk.node(NodeId::new(2)).unwrap())
+            let error = disk
+                .node(NodeId::new(2))
+                .unwrap()
                 .write(JOB)
                 .await
                 .unwrap_err();
@@ -529,7 +533,7 @@ async fn waiting_one_way_message_outlasts_its_timeout_but_not_its_key() {
         let node = node(builder.tls(keys.credentials(2, [1])), 1).await;
         let _busy = node.poll(JOB).with_lane("other").start();
         sleep(SECOND / 10).await;
-        let brief = node.with_options(CallOptions::new().with_timeout(SECOND / 10));
+        let brief = node.with_options(CallOptions::replace().with_timeout(SECOND / 10));
         brief.note(JOB).await.unwrap();
         sleep(SECOND / 2).await;
         if is_revoked {
@@ -566,8 +570,8 @@ async fn handlers_of_one_identity_are_limited_across_its_lanes() {
             .max_handlers_per_identity(8);
         let builder = serve(transport, server.tls(keys.credentials(1, 1..=3)).unwrap());
         let greedy = node(builder.clone().tls(keys.credentials(2, [1])), 1).await;
-        let lanes =
-            ["a", "b", "c", "d"].map(|it| greedy.with_options(CallOptions::new().with_lane(it)));
+        let lanes = ["a", "b", "c", "d"]
+            .map(|it| greedy.with_options(CallOptions::replace().with_lane(it)));
         let calls = Vec::from_iter(lanes.iter().cycle().take(64).map(|it| it.poll(JOB).start()));
         sleep(SECOND / 2).await;
         assert_eq!(decoded.0.load(Ordering::Relaxed), 8);

@@ -88,7 +88,7 @@ async fn metadata_values_are_never_printed() {
         network.serve(1, PingerReplicaServer::new(Rejecting));
         let builder = network.manager(1).metadata(token("of-manager"));
         let manager = builder.clone().connect().await.expect("it is up");
-        let options = CallOptions::new().with_metadata(token("of-call"));
+        let options = CallOptions::replace().with_metadata(token("of-call"));
         let pinger =
             PingerConfiguration::new(manager.configuration()).with_options(options.clone());
         let node = pinger.nodes().next().expect("a node");

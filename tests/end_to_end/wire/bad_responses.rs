@@ -129,7 +129,7 @@ impl Correct<()> for ReadCorrectable {
     type Output = State;
 
     fn correct(tally: Tally<'_, Self, ()>) -> Option<Correction<State>> {
-        Some(Correction::last(tally.replies.take_latest()?, 1))
+        Some(Correction::last(tally.replies.take_first()?, 1))
     }
 }
 
@@ -156,7 +156,7 @@ impl CorrectablesQuorumSpec for Undecided {
     }
 
     fn read_prelim_qf(&self, replies: &mut Replies<Value>) -> Option<Correction<Value>> {
-        let value = replies.take_latest()?;
+        let value = replies.take_first()?;
         Some(Correction::preliminary(value, replies.len() as i32))
     }
 

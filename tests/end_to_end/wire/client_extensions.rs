@@ -180,7 +180,7 @@ async fn go_reply_stream_ends_when_the_call_is_decided() {
     let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Go).await;
     let call = storage.read_correctable(key("k"));
     let call = call.quorum(|replies| {
-        let (_, newest) = replies.latest()?;
+        let (_, newest) = replies.last_arrived()?;
         (newest.value == "second").then(|| newest.value.clone())
     });
     let reading = tokio::spawn(async { call.await });

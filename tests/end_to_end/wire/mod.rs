@@ -12,6 +12,7 @@ mod documentation;
 mod go_goaway;
 mod go_headers;
 mod go_server;
+mod go_streams;
 mod hostile_node;
 mod interoperability;
 mod legacy_protocol;
@@ -35,7 +36,10 @@ use tests::network::Network;
 
 /// Returns a manager and a storage stub for the replicas `1..=replicas`.
 async fn storage(network: &Network, replicas: u8) -> (Manager, StorageConfiguration) {
-    let manager = network.manager(replicas).connect_lazy().await;
+    let builder = network
+        .manager(replicas)
+        .default_timeout(std::time::Duration::MAX);
+    let manager = builder.connect_lazy().await;
     let manager = manager.expect("a manager");
     let storage = StorageConfiguration::new(manager.configuration());
     (manager, storage)

@@ -29,7 +29,7 @@ struct Two;
 
 impl StorageQuorumSpec for Two {
     fn read_qc_qf(&self, replies: &mut Replies<ReadResponse>) -> Option<ReadResponse> {
-        (replies.len() >= 2).then(|| replies.take_latest())?
+        (replies.len() >= 2).then(|| replies.take_first())?
     }
 
     fn write_qc_qf(
@@ -37,7 +37,7 @@ impl StorageQuorumSpec for Two {
         _: &WriteRequest,
         replies: &mut Replies<WriteResponse>,
     ) -> Option<WriteResponse> {
-        (replies.len() >= 2).then(|| replies.take_latest())?
+        (replies.len() >= 2).then(|| replies.take_first())?
     }
 }
 

@@ -114,7 +114,7 @@ impl Client {
 }
 
 async fn call_gorums(store: &StoreConfiguration, call: &Call) -> Result<(), String> {
-    let mut options = CallOptions::new();
+    let mut options = CallOptions::inherit();
     if let Some(timeout) = call.timeout {
         options = options.with_timeout(timeout);
     }

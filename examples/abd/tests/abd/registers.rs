@@ -19,7 +19,7 @@ impl Registers {
     pub(crate) fn new(manager: &Manager, flaw: Option<Flaw>) -> Self {
         let replicas = manager.configuration();
         let quorums = ReadWrite::of_writes(replicas.majority());
-        let options = CallOptions::new().with_timeout(TIMEOUT);
+        let options = CallOptions::inherit().with_timeout(TIMEOUT);
         let replicas = RegistersConfiguration::new(replicas).with_options(options);
         // A unique client id.
         let id = fastrand::u64(1..);

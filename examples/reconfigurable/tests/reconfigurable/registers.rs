@@ -28,7 +28,7 @@ pub(crate) fn clients(algorithm: Algorithm, flaw: Option<Flaw>) -> impl Fn(Manag
     let last = AtomicU32::new(0);
     move |manager| {
         let number = last.fetch_add(1, Ordering::Relaxed) + 1;
-        let network = Network::new(manager, CallOptions::new().with_timeout(TIMEOUT));
+        let network = Network::new(manager, CallOptions::inherit().with_timeout(TIMEOUT));
         // A unique client id.
         let id = fastrand::u64(1..);
         let session = Session::new(id, network, Blueprint::of(1..=3)).with_flaw(flaw);

@@ -38,12 +38,15 @@ pub struct Commands {
 }
 
 /// A command of a snapshot, or its end.
+#[allow(missing_docs)]
 #[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
 pub struct Part {
-    /// Unset in the final message.
     #[prost(message, optional, tag = "1")]
     pub command: ::core::option::Option<Command>,
+    /// Set in the final message, which has no command.
+    #[prost(bool, tag = "2")]
+    pub is_last: bool,
 }
 
 /// A part of a consensus library's message.
@@ -80,8 +83,7 @@ pub mod log_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -106,6 +108,26 @@ pub mod log_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = LogNode> + '_ {
             self.0.nodes().map(LogNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(LogNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/log.Log/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(LogNode(node)),
+            )
         }
 
         /// Appends an entry on all members. The leader calls it.
@@ -137,8 +159,7 @@ pub mod log_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -178,62 +199,18 @@ pub mod log_gorums {
         pub fn read(&self, request: ()) -> gorums_runtime::NodeCall<methods::Read> {
             gorums_runtime::NodeCall::new(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`LogNode`](super::LogNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct LogHandle(pub(super) super::LogNode);
-    }
-
-    impl each_::LogHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: LogNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `log.Log/Append` on the node.
         pub fn append(
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::Append> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `log.Log/Fetch` on the node.
         pub fn fetch(&self, request: ()) -> gorums_runtime::NodeCall<methods::Fetch> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::LogHandle {
-        type Target = LogNode;
-        fn deref(&self) -> &LogNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for LogConfiguration {
-        type Handle = each_::LogHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/log.Log/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::LogHandle(
-            LogNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -549,8 +526,7 @@ pub mod snapshots_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -576,6 +552,26 @@ pub mod snapshots_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = SnapshotsNode> + '_ {
             self.0.nodes().map(SnapshotsNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(SnapshotsNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/log.Snapshots/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(SnapshotsNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `log.Snapshots` service on one node.
@@ -590,8 +586,7 @@ pub mod snapshots_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -627,50 +622,6 @@ pub mod snapshots_gorums {
             > + Send + 'static,
         ) -> gorums_runtime::NodeCall<methods::Install> {
             gorums_runtime::NodeCall::upload(&self.0, requests)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`SnapshotsNode`](super::SnapshotsNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct SnapshotsHandle(pub(super) super::SnapshotsNode);
-    }
-
-    impl each_::SnapshotsHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: SnapshotsNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::SnapshotsHandle {
-        type Target = SnapshotsNode;
-        fn deref(&self) -> &SnapshotsNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for SnapshotsConfiguration {
-        type Handle = each_::SnapshotsHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/log.Snapshots/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::SnapshotsHandle(
-            SnapshotsNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 
@@ -869,8 +820,7 @@ pub mod follower_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -897,6 +847,26 @@ pub mod follower_gorums {
             self.0.nodes().map(FollowerNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(FollowerNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/log.Follower/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(FollowerNode(node)),
+            )
+        }
+
         /// Calls `log.Follower/Appended` on every node; there are no replies.
         ///
         /// The call starts immediately, without being awaited.
@@ -920,8 +890,7 @@ pub mod follower_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -948,54 +917,10 @@ pub mod follower_gorums {
         ) -> super::follower_client::FollowerClient<gorums_runtime::NodeChannel> {
             super::follower_client::FollowerClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`FollowerNode`](super::FollowerNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct FollowerHandle(pub(super) super::FollowerNode);
-    }
-
-    impl each_::FollowerHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: FollowerNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Sends `log.Follower/Appended` to the node without waiting for a reply.
         pub fn appended(&self, request: super::Entry) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Appended>(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::FollowerHandle {
-        type Target = FollowerNode;
-        fn deref(&self) -> &FollowerNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for FollowerConfiguration {
-        type Handle = each_::FollowerHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/log.Follower/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::FollowerHandle(
-            FollowerNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::Unicast::start::<methods::Appended>(&self.0, request)
         }
     }
 
@@ -1188,8 +1113,7 @@ pub mod pieces_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1215,6 +1139,26 @@ pub mod pieces_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = PiecesNode> + '_ {
             self.0.nodes().map(PiecesNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(PiecesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/log.Pieces/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(PiecesNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `log.Pieces` service on one node.
@@ -1229,8 +1173,7 @@ pub mod pieces_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1263,50 +1206,6 @@ pub mod pieces_gorums {
         /// The call starts immediately, without being awaited.
         pub fn carry(&self, request: super::Piece) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Carry>(&self.0, request)
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`PiecesNode`](super::PiecesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct PiecesHandle(pub(super) super::PiecesNode);
-    }
-
-    impl each_::PiecesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: PiecesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::PiecesHandle {
-        type Target = PiecesNode;
-        fn deref(&self) -> &PiecesNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for PiecesConfiguration {
-        type Handle = each_::PiecesHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/log.Pieces/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::PiecesHandle(
-            PiecesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 

@@ -50,17 +50,13 @@ pub mod paxos_gorums {
         type Prepared: Send + 'static;
 
         /// Computes the result of [`PaxosConfiguration::prepare`].
+        /// It also runs without a new reply, so `replies` may be empty.
         fn prepare_qf(
             &self,
             request: &super::Ballot,
             replies: &mut gorums_runtime::Replies<super::Promise>,
+            progress: &mut gorums_runtime::Progress,
         ) -> Option<Self::Prepared>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `paxos.Paxos` service on a set of nodes.
@@ -99,8 +95,7 @@ pub mod paxos_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -127,6 +122,26 @@ pub mod paxos_gorums {
             self.0.nodes().map(PaxosNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(PaxosNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/paxos.Paxos/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(PaxosNode(node)),
+            )
+        }
+
         /// Calls `paxos.Paxos/Prepare` on every node; [`PaxosQuorumSpec::prepare_qf`] computes the result.
         pub fn prepare(
             &self,
@@ -151,8 +166,7 @@ pub mod paxos_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -179,57 +193,13 @@ pub mod paxos_gorums {
         ) -> super::paxos_client::PaxosClient<gorums_runtime::NodeChannel> {
             super::paxos_client::PaxosClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`PaxosNode`](super::PaxosNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct PaxosHandle(pub(super) super::PaxosNode);
-    }
-
-    impl each_::PaxosHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: PaxosNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `paxos.Paxos/Prepare` on the node.
         pub fn prepare(
             &self,
             request: super::Ballot,
         ) -> gorums_runtime::NodeCall<methods::Prepare> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::PaxosHandle {
-        type Target = PaxosNode;
-        fn deref(&self) -> &PaxosNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for PaxosConfiguration<Q> {
-        type Handle = each_::PaxosHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/paxos.Paxos/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::PaxosHandle(
-            PaxosNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -282,11 +252,11 @@ pub mod paxos_gorums {
         fn decide(
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
-            tally.spec.prepare_qf(tally.request, tally.replies)
+            tally.spec.prepare_qf(tally.request, tally.replies, tally.progress)
         }
 
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as PaxosQuorumSpec>::observes_progress(spec)
+        fn decider(_: &Q) -> gorums_runtime::codegen::Decider {
+            gorums_runtime::codegen::Decider::FunctionWithProgress
         }
     }
 }

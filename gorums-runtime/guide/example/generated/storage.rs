@@ -112,12 +112,6 @@ pub mod storage_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::Entry>,
         ) -> Option<gorums_runtime::Correction<super::Entry>>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `storage.Storage` service on a set of nodes.
@@ -156,8 +150,7 @@ pub mod storage_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -182,6 +175,26 @@ pub mod storage_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = StorageNode> + '_ {
             self.0.nodes().map(StorageNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(StorageNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/storage.Storage/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(StorageNode(node)),
+            )
         }
 
         /// All nodes, decided by a quorum function.
@@ -270,7 +283,10 @@ pub mod storage_gorums {
         pub fn history(
             &self,
             request: super::Key,
-        ) -> gorums_runtime::AggregateCall<methods::History> {
+        ) -> gorums_runtime::AggregateCall<
+            methods::History,
+            gorums_runtime::calls::ReplyStream,
+        > {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
@@ -314,8 +330,7 @@ pub mod storage_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -357,35 +372,13 @@ pub mod storage_gorums {
         pub fn hint(&self, request: super::Entry) -> gorums_runtime::Unicast {
             gorums_runtime::Unicast::start::<methods::Hint>(&self.0, request)
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`StorageNode`](super::StorageNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct StorageHandle(pub(super) super::StorageNode);
-    }
-
-    impl each_::StorageHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: StorageNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `storage.Storage/Read` on the node.
         pub fn read(
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `storage.Storage/Write` on the node.
@@ -393,7 +386,7 @@ pub mod storage_gorums {
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `storage.Storage/WriteShards` on the node.
@@ -401,7 +394,7 @@ pub mod storage_gorums {
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::WriteShards> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `storage.Storage/ReadAgreed` on the node.
@@ -409,7 +402,7 @@ pub mod storage_gorums {
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::ReadAgreed> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `storage.Storage/WriteFuture` on the node.
@@ -417,7 +410,7 @@ pub mod storage_gorums {
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::WriteFuture> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `storage.Storage/Collect` on the node.
@@ -425,7 +418,7 @@ pub mod storage_gorums {
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::Collect> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `storage.Storage/CollectAsync` on the node.
@@ -433,7 +426,7 @@ pub mod storage_gorums {
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::CollectAsync> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `storage.Storage/ReadCorrectable` on the node.
@@ -441,34 +434,12 @@ pub mod storage_gorums {
             &self,
             request: super::Key,
         ) -> gorums_runtime::NodeCall<methods::ReadCorrectable> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Sends `storage.Storage/Spread` to the node without waiting for a reply.
         pub fn spread(&self, request: super::Entry) -> gorums_runtime::Unicast {
-            gorums_runtime::Unicast::start::<methods::Spread>(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::StorageHandle {
-        type Target = StorageNode;
-        fn deref(&self) -> &StorageNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for StorageConfiguration<Q> {
-        type Handle = each_::StorageHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/storage.Storage/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::StorageHandle(
-            StorageNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::Unicast::start::<methods::Spread>(&self.0, request)
         }
     }
 
@@ -594,6 +565,7 @@ pub mod storage_gorums {
         fn history(
             &self,
             request: super::Key,
+            counting: gorums_runtime::calls::StreamCounting,
             aggregation: gorums_runtime::calls::Aggregation,
         ) -> impl std::future::Future<
             Output = Result<
@@ -730,6 +702,7 @@ pub mod storage_gorums {
         fn history(
             &self,
             request: super::Key,
+            counting: gorums_runtime::calls::StreamCounting,
             aggregation: gorums_runtime::calls::Aggregation,
         ) -> impl std::future::Future<
             Output = Result<
@@ -737,7 +710,7 @@ pub mod storage_gorums {
                 gorums_runtime::errors::QuorumCallError,
             >,
         > + Send {
-            Self::history(self, request).replies(aggregation)
+            Self::history(self, request).counting(counting).replies(aggregation)
         }
 
         fn read_correctable(
@@ -980,10 +953,6 @@ pub mod storage_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Write {
@@ -998,10 +967,6 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_qf(tally.request, tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1019,10 +984,6 @@ pub mod storage_gorums {
         ) -> Option<Self::Output> {
             tally.spec.write_shards_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::ReadAgreed {
@@ -1037,10 +998,6 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.read_agreed_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1057,10 +1014,6 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_future_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1105,10 +1058,6 @@ pub mod storage_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<gorums_runtime::Correction<Self::Output>> {
             tally.spec.read_correctable_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as StorageQuorumSpec>::observes_progress(spec)
         }
     }
 
@@ -1492,8 +1441,7 @@ pub mod watch_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1520,6 +1468,26 @@ pub mod watch_gorums {
             self.0.nodes().map(WatchNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(WatchNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/storage.Watch/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(WatchNode(node)),
+            )
+        }
+
         /// Calls `storage.Watch/Write` on every node; the caller chooses how to aggregate the replies.
         pub fn write(
             &self,
@@ -1532,7 +1500,10 @@ pub mod watch_gorums {
         pub fn follow(
             &self,
             request: super::Subscription,
-        ) -> gorums_runtime::AggregateCall<methods::Follow> {
+        ) -> gorums_runtime::AggregateCall<
+            methods::Follow,
+            gorums_runtime::calls::ReplyStream,
+        > {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
     }
@@ -1549,8 +1520,7 @@ pub mod watch_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1577,57 +1547,13 @@ pub mod watch_gorums {
         ) -> super::watch_client::WatchClient<gorums_runtime::NodeChannel> {
             super::watch_client::WatchClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`WatchNode`](super::WatchNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct WatchHandle(pub(super) super::WatchNode);
-    }
-
-    impl each_::WatchHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: WatchNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `storage.Watch/Write` on the node.
         pub fn write(
             &self,
             request: super::Entry,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::WatchHandle {
-        type Target = WatchNode;
-        fn deref(&self) -> &WatchNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for WatchConfiguration {
-        type Handle = each_::WatchHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/storage.Watch/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::WatchHandle(
-            WatchNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -1663,6 +1589,7 @@ pub mod watch_gorums {
         fn follow(
             &self,
             request: super::Subscription,
+            counting: gorums_runtime::calls::StreamCounting,
             aggregation: gorums_runtime::calls::Aggregation,
         ) -> impl std::future::Future<
             Output = Result<
@@ -1695,6 +1622,7 @@ pub mod watch_gorums {
         fn follow(
             &self,
             request: super::Subscription,
+            counting: gorums_runtime::calls::StreamCounting,
             aggregation: gorums_runtime::calls::Aggregation,
         ) -> impl std::future::Future<
             Output = Result<
@@ -1702,7 +1630,7 @@ pub mod watch_gorums {
                 gorums_runtime::errors::QuorumCallError,
             >,
         > + Send {
-            Self::follow(self, request).replies(aggregation)
+            Self::follow(self, request).counting(counting).replies(aggregation)
         }
     }
 
@@ -1943,8 +1871,7 @@ pub mod keys_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -1970,6 +1897,26 @@ pub mod keys_gorums {
         pub fn nodes(&self) -> impl Iterator<Item = KeysNode> + '_ {
             self.0.nodes().map(KeysNode)
         }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(KeysNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/storage.Keys/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(KeysNode(node)),
+            )
+        }
     }
 
     /// A client that calls the `storage.Keys` service on one node.
@@ -1984,8 +1931,7 @@ pub mod keys_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2011,50 +1957,6 @@ pub mod keys_gorums {
             &self,
         ) -> super::keys_client::KeysClient<gorums_runtime::NodeChannel> {
             super::keys_client::KeysClient::new(self.0.channel())
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`KeysNode`](super::KeysNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct KeysHandle(pub(super) super::KeysNode);
-    }
-
-    impl each_::KeysHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: KeysNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
-    }
-
-    impl std::ops::Deref for each_::KeysHandle {
-        type Target = KeysNode;
-        fn deref(&self) -> &KeysNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for KeysConfiguration {
-        type Handle = each_::KeysHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/storage.Keys/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::KeysHandle(
-            KeysNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
         }
     }
 
@@ -2256,8 +2158,7 @@ pub mod batches_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2282,6 +2183,26 @@ pub mod batches_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = BatchesNode> + '_ {
             self.0.nodes().map(BatchesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(BatchesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/storage.Batches/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(BatchesNode(node)),
+            )
         }
 
         /// Calls `storage.Batches/WriteBatch` on every node; the caller chooses how to aggregate the replies.
@@ -2311,8 +2232,7 @@ pub mod batches_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -2339,57 +2259,13 @@ pub mod batches_gorums {
         ) -> super::batches_client::BatchesClient<gorums_runtime::NodeChannel> {
             super::batches_client::BatchesClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`BatchesNode`](super::BatchesNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct BatchesHandle(pub(super) super::BatchesNode);
-    }
-
-    impl each_::BatchesHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: BatchesNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `storage.Batches/WriteBatch` on the node.
         pub fn write_batch(
             &self,
             request: super::Batch,
         ) -> gorums_runtime::NodeCall<methods::WriteBatch> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::BatchesHandle {
-        type Target = BatchesNode;
-        fn deref(&self) -> &BatchesNode {
-            &self.0
-        }
-    }
-
-    impl gorums_runtime::Each for BatchesConfiguration {
-        type Handle = each_::BatchesHandle;
-        type Spec = ();
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/storage.Batches/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::BatchesHandle(
-            BatchesNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<()> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 

@@ -38,16 +38,12 @@ pub mod zyzzyva_gorums {
         type Path: Send + 'static;
 
         /// Computes the result of [`ZyzzyvaConfiguration::execute`].
+        /// It also runs without a new reply, so `replies` may be empty.
         fn execute_qf(
             &self,
             replies: &mut gorums_runtime::Replies<super::Execution>,
+            progress: &mut gorums_runtime::Progress,
         ) -> Option<Self::Path>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `zyzzyva.Zyzzyva` service on a set of nodes.
@@ -86,8 +82,7 @@ pub mod zyzzyva_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -114,6 +109,26 @@ pub mod zyzzyva_gorums {
             self.0.nodes().map(ZyzzyvaNode)
         }
 
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(ZyzzyvaNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/zyzzyva.Zyzzyva/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(ZyzzyvaNode(node)),
+            )
+        }
+
         /// Calls `zyzzyva.Zyzzyva/Execute` on every node; [`ZyzzyvaQuorumSpec::execute_qf`] computes the result.
         pub fn execute(
             &self,
@@ -138,8 +153,7 @@ pub mod zyzzyva_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -166,57 +180,13 @@ pub mod zyzzyva_gorums {
         ) -> super::zyzzyva_client::ZyzzyvaClient<gorums_runtime::NodeChannel> {
             super::zyzzyva_client::ZyzzyvaClient::new(self.0.channel())
         }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`ZyzzyvaNode`](super::ZyzzyvaNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct ZyzzyvaHandle(pub(super) super::ZyzzyvaNode);
-    }
-
-    impl each_::ZyzzyvaHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: ZyzzyvaNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
-        }
 
         /// Calls `zyzzyva.Zyzzyva/Execute` on the node.
         pub fn execute(
             &self,
             request: super::Operation,
         ) -> gorums_runtime::NodeCall<methods::Execute> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::ZyzzyvaHandle {
-        type Target = ZyzzyvaNode;
-        fn deref(&self) -> &ZyzzyvaNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for ZyzzyvaConfiguration<Q> {
-        type Handle = each_::ZyzzyvaHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/zyzzyva.Zyzzyva/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::ZyzzyvaHandle(
-            ZyzzyvaNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -271,11 +241,11 @@ pub mod zyzzyva_gorums {
         fn decide(
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
-            tally.spec.execute_qf(tally.replies)
+            tally.spec.execute_qf(tally.replies, tally.progress)
         }
 
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as ZyzzyvaQuorumSpec>::observes_progress(spec)
+        fn decider(_: &Q) -> gorums_runtime::codegen::Decider {
+            gorums_runtime::codegen::Decider::FunctionWithProgress
         }
     }
 }

@@ -11,7 +11,7 @@ use super::not_a_future::not_awaitable;
 use super::quorum::QuorumCall;
 use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
-use crate::client::decide::{Decide, Tally};
+use crate::client::decide::{Decide, Decider, Tally};
 use crate::rpc::{Method, MethodDescriptor, NodeId};
 use crate::util::{catch_panic_async, debug_fields};
 
@@ -110,39 +110,34 @@ impl<T> Correctable<T> {
         end.unwrap_or_else(|| Err(self.closed()))
     }
 
-    /// Returns a stream of values and levels that starts at the latest value and ends with the
-    /// call.
+    /// Returns a stream of values and levels that starts at the latest value. Its last item is the
+    /// final value, or the call's error.
     ///
-    /// A slow reader may miss intermediate values, but never the latest. The stream also ends if
-    /// the call fails, so check [`done`](Self::done) afterwards.
-    ///
-    /// The stream does not keep the call running, so calling this on a temporary correctable
-    /// cancels the call.
-    pub fn updates(&self) -> impl Stream<Item = (Arc<T>, i32)> + Send + 'static
+    /// A slow reader may miss intermediate values, but never the latest.
+    pub fn updates(&self) -> impl Stream<Item = Result<(Arc<T>, i32), QuorumCallError>> + Send + '_
     where
-        T: Send + Sync + 'static,
+        T: Send + Sync,
     {
-        let seen_version = 0;
-        let watcher = (
-            self.progress.clone(),
-            seen_version,
-            self.task.waiter().clone(),
-        );
-        futures::stream::unfold(watcher, |(mut receiver, seen_version, waiter)| async move {
-            let (latest, version) = {
-                let changed = receiver
-                    .wait_for(|progress| progress.version > seen_version || progress.end.is_some());
-                let progress = waiter.wait(changed).await.ok()?;
-                (progress.latest.clone(), progress.version)
-            };
-
-            if version <= seen_version {
-                // The call has ended without a new value.
-                return None;
+        // The state is the version of the last item, or `None` after an error.
+        futures::stream::unfold(Some(0), move |seen| async move {
+            match self.update_after(seen?).await {
+                Some((latest, version)) => Some((Ok(latest), Some(version))),
+                None => Some((Err(self.error()?), None)),
             }
-            Some((latest?, (receiver, version, waiter)))
         })
         .fuse()
+    }
+
+    /// Waits for a value that is newer than the version `seen`, and returns it with its version.
+    /// Returns `None` if the call ends without one.
+    async fn update_after(&self, seen: u64) -> Option<(Leveled<T>, u64)> {
+        let mut receiver = self.progress.clone();
+        let changed =
+            receiver.wait_for(|progress| progress.version > seen || progress.end.is_some());
+        let progress = self.task.waiter().wait(changed).await.ok()?;
+
+        let latest = progress.latest.clone()?;
+        (progress.version > seen).then_some((latest, progress.version))
     }
 
     /// Returns whether the call's task was dropped before it published a result.
@@ -157,8 +152,8 @@ impl<T> Correctable<T> {
 
     /// Lets the call continue in the background.
     ///
-    /// Give the call a timeout. Otherwise, an unresponsive node keeps the call and its connections
-    /// alive forever.
+    /// If its nodes stream their replies, give the call a timeout. Otherwise, a hung handler keeps
+    /// the call and its connections alive forever.
     pub fn detach(mut self) {
         self.task.detach();
     }
@@ -282,7 +277,12 @@ impl<M: Correct<Q>, Q> Decide<Publisher<Q, M::Output>> for Corrected<M> {
 
     fn decide(tally: Tally<'_, Self, Publisher<Q, M::Output>>) -> Option<Leveled<M::Output>> {
         let publisher = tally.spec;
-        let tally = Tally::new(&*publisher.spec, tally.request, tally.replies);
+        let tally = Tally::new(
+            &*publisher.spec,
+            tally.request,
+            tally.replies,
+            tally.progress,
+        );
         let Correction { value, level, last } = M::correct(tally)?;
 
         let mut published = None;
@@ -294,8 +294,8 @@ impl<M: Correct<Q>, Q> Decide<Publisher<Q, M::Output>> for Corrected<M> {
         if last { published } else { None }
     }
 
-    fn observes_progress(publisher: &Publisher<Q, M::Output>) -> bool {
-        M::observes_progress(&publisher.spec)
+    fn decider(publisher: &Publisher<Q, M::Output>) -> Decider {
+        M::decider(&publisher.spec)
     }
 }
 
@@ -310,10 +310,9 @@ pub trait Correct<Q>: Method {
     /// [`Decide::decide`].
     fn correct(tally: Tally<'_, Self, Q>) -> Option<Correction<Self::Output>>;
 
-    /// See [`Decide::observes_progress`].
-    #[doc(hidden)]
-    fn observes_progress(_spec: &Q) -> bool {
-        false
+    /// See [`Decide::decider`].
+    fn decider(_spec: &Q) -> Decider {
+        Decider::Function
     }
 }
 

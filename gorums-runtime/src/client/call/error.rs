@@ -28,6 +28,8 @@ struct ErrorDetails {
     held: Option<Arc<dyn Any + Send + Sync>>,
     /// The quorum requirement that the replies did not meet, if known.
     shortage: Option<Shortage>,
+    /// The sizes of the call's configuration and of its base, if known.
+    sizes: Option<(usize, usize)>,
     errors: Vec<NodeError>,
     unanswered: Vec<NodeId>,
     /// The number of nodes contacted. `None` if it is unknown because the call's task was lost.
@@ -45,9 +47,9 @@ struct ErrorDetails {
 #[non_exhaustive]
 pub enum QuorumCallErrorKind {
     /// The replies did not decide the call, and the remaining nodes cannot change that, or the
-    /// quorum function [gave up](Replies::give_up).
+    /// quorum function [gave up](crate::Progress::give_up).
     Incomplete,
-    /// The call's deadline passed.
+    /// The call's deadline passed, or its [default limit](crate::CallOptions::with_timeout).
     DeadlineExceeded,
     /// The manager of the configuration was closed.
     Closed,
@@ -116,6 +118,7 @@ impl QuorumCallError {
             replied: Vec::new(),
             held: None,
             shortage: None,
+            sizes: None,
             errors,
             unanswered: Vec::new(),
             contacted: None,
@@ -182,6 +185,7 @@ impl QuorumCallError {
     ) {
         self.0.replies = arrived;
         self.0.shortage = held.shortage();
+        self.0.sizes = Some((held.voters().nodes().len(), held.voters().base_size()));
         self.0.held = Some(Arc::new(held));
     }
 
@@ -196,13 +200,13 @@ impl QuorumCallError {
         Some(message)
     }
 
-    /// Returns the number of replies that the quorum function saw. A reply counts again each time
-    /// that the function puts it back with `extend`.
+    /// Returns the number of replies that the quorum function saw.
     pub fn replies(&self) -> usize {
         self.0.replies
     }
 
-    /// Returns the nodes that replied, in arrival order.
+    /// Returns the nodes that replied, in arrival order. With `whole_streams`, these are the nodes
+    /// whose streams were whole.
     pub fn replied(&self) -> &[NodeId] {
         &self.0.replied
     }
@@ -247,7 +251,7 @@ impl QuorumCallError {
     ///
     /// A call fails as soon as it cannot succeed, which may be before enough errors have arrived.
     /// To wait for more, give a built-in ending a [grace period](crate::QuorumCall::grace), and let
-    /// a quorum function [wait](Replies::done_waiting) before it gives up. If an error such as
+    /// a quorum function [wait](crate::Progress::done_waiting) before it gives up. If an error such as
     /// `NotFound` is an answer in your protocol, turn it into a reply with
     /// [`each`](crate::guide::call_types#each-several-steps-per-node) instead.
     ///
@@ -357,6 +361,18 @@ impl fmt::Display for QuorumCallError {
             separator = ';';
         }
 
+        if let Some((nodes, base)) = self.0.sizes
+            && self.kind().lacks_replies()
+            && (nodes / 2 + 1..=base / 2).contains(&nodes.saturating_sub(failed + skipped))
+        {
+            write!(
+                f,
+                "{separator} a majority of this subset must be one of the {base} nodes that it \
+                 was cut from, and only `Manager::configuration_of` defines a new set"
+            )?;
+            separator = ';';
+        }
+
         if replied.is_empty() || !self.kind().lacks_replies() {
             return Ok(());
         }
@@ -367,6 +383,10 @@ impl fmt::Display for QuorumCallError {
             Some(Shortage::Nodes(required)) => write!(
                 f,
                 "got {count} of {required} required replies (from {senders})"
+            ),
+            Some(Shortage::Streams(required)) => write!(
+                f,
+                "got {count} of {required} required whole streams (from {senders})"
             ),
             Some(Shortage::Quorum(nodes)) => write!(
                 f,

@@ -11,7 +11,7 @@ use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::CallOptions;
-use crate::rpc::{CallOutcome, DynMessage, Envelope, Method, MethodDescriptor, NodeId};
+use crate::rpc::{CallOutcome, Deadline, DynMessage, Envelope, Method, MethodDescriptor, NodeId};
 use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 
 /// A started one-way call to all nodes.
@@ -29,9 +29,13 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 ///
 /// # Cancel safety
 ///
-/// Dropping the future cancels the requests that are still queued; use [`detach`](Self::detach) to
-/// keep them.
-#[must_use = "dropping a multicast cancels its unsent requests; use `detach` to keep it running"]
+/// Dropping a future that was never polled [detaches](Self::detach) it. After a poll, dropping it
+/// cancels the requests that are still queued.
+///
+/// In a handler, the call does not inherit the deadline of its parent call. If that deadline ends
+/// the wait, the queued requests continue as if they were detached, and only those that still wait
+/// for capacity fail. An earlier cancellation of the parent cancels all queued requests.
+#[must_use = "await a multicast to learn of its failures, or `detach` it"]
 pub struct Multicast {
     method: &'static str,
     nodes: usize,
@@ -44,6 +48,9 @@ pub struct Multicast {
     /// Set for a step of `each`, which could otherwise retry a call that fails at once without ever
     /// yielding.
     must_yield: bool,
+    /// Whether the caller has neither polled nor detached the call.
+    is_unattended: bool,
+    parent_deadline: Deadline,
     scope: CallScope,
 }
 
@@ -85,6 +92,8 @@ impl Multicast {
             rejected: Vec::new(),
             panicked: None,
             must_yield: matches!(kind, CallKind::Unicast(node) if node.steps().is_some()),
+            is_unattended: true,
+            parent_deadline: options.parent_deadline(),
             scope: CallScope::new(method, kind, &options),
         };
 
@@ -120,20 +129,34 @@ impl Multicast {
 
     /// Waits until every request has been sent or has failed, and returns the failures.
     fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Vec<NodeError>> {
+        self.is_unattended = false;
         let _span = self.scope.enter();
         if self.poll_outcomes(cx).is_pending() {
             ready!(self.scope.poll_parent_cancelled(cx));
             // A request that was sent must not fail as cancelled.
             let _ = poll_unconstrained(cx, |cx| self.poll_outcomes(cx));
 
-            let status = ParentCancelled::status();
-            for mut sending in self.sending.drain(..) {
+            self.stop_waiting();
+        }
+
+        Poll::Ready(std::mem::take(&mut self.failed))
+    }
+
+    /// Detaches or cancels the unsent requests, because the parent call has ended.
+    #[cold]
+    fn stop_waiting(&mut self) {
+        let is_parent_late = self.parent_deadline.has_passed();
+        let status = ParentCancelled::status();
+
+        for mut sending in self.sending.drain(..) {
+            if is_parent_late && sending.had_capacity() {
+                self.scope.observer.sent(sending.node_id(), Ok(()));
+                sending.detach();
+            } else {
                 self.scope.observer.sent(sending.node_id(), Err(&status));
                 self.failed.push(sending.cancel(status.clone()));
             }
         }
-
-        Poll::Ready(std::mem::take(&mut self.failed))
     }
 
     /// Records the requests that have been sent or have failed, until none is left.
@@ -167,6 +190,11 @@ impl Multicast {
     /// An interceptor's rejection appears in [`node_errors`](crate::Manager::node_errors), but does
     /// not count as a lost message.
     pub fn detach(mut self) {
+        self.let_go();
+    }
+
+    fn let_go(&mut self) {
+        self.is_unattended = false;
         let _span = self.scope.enter();
         self.sending.drain(..).for_each(PendingSend::detach);
 
@@ -176,6 +204,14 @@ impl Multicast {
                 .report(self.scope.started_at, error.into_status());
         }
         self.scope.end(CallOutcome::Detached);
+    }
+}
+
+impl Drop for Multicast {
+    fn drop(&mut self) {
+        if self.is_unattended {
+            self.let_go();
+        }
     }
 }
 
@@ -270,7 +306,7 @@ debug_fields!([M: Method] MulticastCall<M>, |call| {
 ///
 /// The future completes once the request has been handed to the transport or has failed. See
 /// [`Multicast`].
-#[must_use = "dropping a unicast cancels its request if it is unsent; use `detach` to keep it running"]
+#[must_use = "await a unicast to learn of its failure, or `detach` it"]
 pub struct Unicast(Multicast);
 
 impl Unicast {
@@ -291,6 +327,7 @@ impl Future for Unicast {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         if std::mem::take(&mut self.0.must_yield) {
+            self.0.is_unattended = false;
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }

@@ -16,14 +16,14 @@
 //! the call. During a grace period, step 3 is postponed, so that later replies join the result.
 //!
 //! A user's function can also give up, or ask to run again later. Those requests reach the call
-//! through its [`FunctionState`](crate::client::decide::FunctionState).
+//! through its [`Progress`].
 
 use std::sync::Arc;
 
 use super::error::QuorumCallError;
-use crate::client::decide::{Losses, Outage, Outstanding, Replies, ReplyLimitExceeded};
+use crate::client::decide::{Decider, Outage, Outstanding, Progress, Replies, ReplyLimitExceeded};
 use crate::client::fan_out::{AnySlot, Slot};
-use crate::rpc::{DynMessage, NodeId};
+use crate::rpc::{DynMessage, NodeId, StreamCounting};
 use crate::wire::Capacity;
 
 /// The request, replies and quorum function of a call. [`Decide`](crate::calls::Decide) describes the last
@@ -37,9 +37,9 @@ pub(super) trait Plan {
     fn inbox(&mut self) -> &mut dyn AnyInbox;
 
     /// Runs the quorum function, and keeps its result. Returns whether it has decided.
-    fn decide(&mut self) -> bool;
+    fn decide(&mut self, progress: &mut Progress) -> bool;
 
-    fn observes_progress(&self) -> bool;
+    fn decider(&self) -> Decider;
 
     fn is_complete(&mut self) -> Option<bool>;
 
@@ -58,16 +58,14 @@ pub(super) struct Inbox<R> {
 pub(super) trait AnyInbox {
     fn set_outage(&mut self, outage: Arc<Outage>);
 
-    fn set_losses(&mut self, losses: Losses);
-
-    fn allow_streams(&mut self, limit: Capacity);
+    fn allow_streams(&mut self, limit: Capacity, counting: Option<StreamCounting>);
 
     fn skip(&mut self, nodes: usize);
 
     /// Adds the reply in the slot.
     fn push(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded>;
 
-    fn fail(&mut self, node: NodeId) -> bool;
+    fn end_stream(&mut self, node: NodeId);
 
     /// Moves the replies to the call's error.
     fn move_to(&mut self, error: &mut QuorumCallError);
@@ -78,12 +76,8 @@ impl<R: Send + Sync + 'static> AnyInbox for Inbox<R> {
         self.replies.set_outage(outage);
     }
 
-    fn set_losses(&mut self, losses: Losses) {
-        self.replies.set_losses(losses);
-    }
-
-    fn allow_streams(&mut self, limit: Capacity) {
-        self.replies.allow_streams(limit);
+    fn allow_streams(&mut self, limit: Capacity, counting: Option<StreamCounting>) {
+        self.replies.allow_streams(limit, counting);
     }
 
     fn skip(&mut self, nodes: usize) {
@@ -94,11 +88,11 @@ impl<R: Send + Sync + 'static> AnyInbox for Inbox<R> {
         self.replies.push(node, self.slot.take(), bytes)
     }
 
-    fn fail(&mut self, node: NodeId) -> bool {
-        self.replies.fail(node)
+    fn end_stream(&mut self, node: NodeId) {
+        self.replies.end_stream(node);
     }
 
     fn move_to(&mut self, error: &mut QuorumCallError) {
-        error.set_replies(self.replies.arrived(), std::mem::take(&mut self.replies));
+        error.set_replies(self.replies.arrived(), self.replies.take_collection());
     }
 }

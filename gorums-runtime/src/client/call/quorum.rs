@@ -21,14 +21,16 @@ use crate::util::debug_fields;
 /// The call starts when it is first polled. It sends the request to every node of the
 /// configuration, passes each reply to the quorum function, and completes as soon as that function
 /// returns a result. It fails with a [`QuorumCallError`] if the remaining nodes cannot decide it,
-/// the function [gives up](crate::Replies::give_up), the deadline passes or the manager closes. A
-/// failed call cancels its pending requests.
+/// the function [gives up](crate::Progress::give_up), the deadline passes or the manager closes.
 ///
 /// Once the call is decided, its pending requests continue in the background, so that a lagging
 /// replica still applies a write. These requests are called stragglers. Their replies are
 /// discarded, they keep the call's deadline, and
 /// [`ManagerBuilder::straggler_limit`](crate::ManagerBuilder::straggler_limit) bounds their number.
 /// Use [`cancel_rest`](Self::cancel_rest) to cancel them instead.
+///
+/// The same holds if a built-in ending fails early, unless the nodes stream their replies. Any
+/// other failure cancels the pending requests.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
@@ -54,7 +56,7 @@ use crate::util::debug_fields;
 /// # Panics
 ///
 /// Panics if a call is polled outside a tokio runtime and needs a timer, as for a timeout or
-/// [`done_waiting`](crate::Replies::done_waiting).
+/// [`done_waiting`](crate::Progress::done_waiting).
 ///
 /// # Cancel safety
 ///
@@ -254,8 +256,8 @@ impl<T: Send + 'static> QuorumCallHandle<T> {
 
     /// Lets the call continue in the background and discards its result.
     ///
-    /// Give the call a timeout. Otherwise, an unresponsive node keeps the call and its connections
-    /// alive forever.
+    /// If its nodes stream their replies, give the call a timeout. Otherwise, a hung handler keeps
+    /// the call and its connections alive forever.
     pub fn detach(mut self) {
         self.task.detach();
     }

@@ -22,8 +22,9 @@ use crate::util::{debug_fields, delayable};
 /// [`QuorumCall::with_rest`](crate::QuorumCall::with_rest) and
 /// [`start_with_rest`](crate::QuorumCall::start_with_rest).
 ///
-/// It yields the errors that occurred before the decision, the replies that `matching` has left
-/// out, and then the reply or error of each straggler as it arrives. Skipped nodes do not appear.
+/// It yields the errors that occurred before the decision and the replies that the ending has left
+/// out, and then the reply or error of each straggler as it arrives. A streaming node's error
+/// follows its replies. Skipped nodes do not appear.
 /// Neither do those that a thrifty call did not contact, or whose probe was still unanswered at the
 /// decision.
 ///
@@ -57,10 +58,15 @@ impl<R: Send + Sync + 'static> Rest<R> {
         fate: Fate,
         waiter: Waiter,
     ) -> Self {
-        let mut ready: VecDeque<_> = errors.into_iter().map(failure).collect();
-        for (node, reply) in unused {
-            ready.push_back((node, Ok(Box::new(reply))));
-        }
+        let errors = errors.into_iter().map(failure);
+        let unused = unused.into_iter();
+        let unused = unused.map(|(node, reply)| (node, Ok(Box::new(reply) as AnyReply)));
+        let ready = if stragglers.fan_out.method().streams_replies() {
+            unused.chain(errors).collect()
+        } else {
+            errors.chain(unused).collect()
+        };
+
         Self(
             AnyRest::new(ready, stragglers, Box::new(slot), fate, waiter),
             PhantomData,

@@ -362,8 +362,8 @@ impl<M: Method> NodeCallHandle<M> {
 
     /// Lets the call continue in the background and discards its reply.
     ///
-    /// Give the call a timeout. Otherwise, an unresponsive node keeps the call and its connection
-    /// alive forever.
+    /// Give an upload a timeout. Otherwise, a hung handler keeps the call and its connection alive
+    /// forever.
     pub fn detach(mut self) {
         self.task.detach();
     }

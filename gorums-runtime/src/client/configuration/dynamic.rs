@@ -51,8 +51,8 @@ impl Membership {
     /// Creates a membership that runs `nodes` for each call. The function should be fast, and must
     /// not make calls.
     ///
-    /// `majority()` counts only the returned nodes, so return all members, and never just the
-    /// fastest or the connected ones. To contact fewer nodes, use [`Thrifty`](crate::Thrifty).
+    /// Return all members, or a subset that is cut from them. A new set of only the fastest or the
+    /// connected nodes would have majorities of its own.
     ///
     /// ```
     /// use gorums_runtime::{Configuration, Membership};
@@ -159,10 +159,14 @@ impl<F: FnMut(&Configuration) -> Derived> Stream for ConfigurationWatch<F> {
     }
 }
 
-/// Returns `true` for equal errors, or for the same nodes in the same order.
+/// Returns `true` for equal errors, or for the same nodes in the same order, with the same base.
 fn same(a: &Derived, b: &Derived) -> bool {
     match (a, b) {
-        (Ok(a), Ok(b)) => a.size() == b.size() && a.nodes().zip(b.nodes()).all(|(a, b)| a.is(b)),
+        (Ok(a), Ok(b)) => {
+            a.size() == b.size()
+                && a.nodes().zip(b.nodes()).all(|(a, b)| a.is(b))
+                && a.voters().base().eq(b.voters().base())
+        }
         (Err(a), Err(b)) => a == b,
         _ => false,
     }

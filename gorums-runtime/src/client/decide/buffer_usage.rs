@@ -10,8 +10,8 @@ use crate::wire::Capacity;
 #[derive(Clone, Debug)]
 pub(in crate::client) struct BufferUsage {
     limit: Capacity,
-    /// The size of each reply in bytes, in arrival order.
-    sizes: VecDeque<usize>,
+    /// The size of each reply in bytes, in arrival order. `None` if the function has added it.
+    sizes: VecDeque<Option<usize>>,
     /// The buffer usage of each node that has replied.
     nodes: HashMap<NodeId, BufferedReplies>,
 }
@@ -21,12 +21,12 @@ pub(in crate::client) struct BufferUsage {
 pub(crate) struct ReplyLimitExceeded(pub(crate) Capacity);
 
 impl BufferUsage {
-    pub(in crate::client) fn new(limit: Capacity) -> Box<Self> {
-        Box::new(Self {
+    pub(in crate::client) fn new(limit: Capacity) -> Self {
+        Self {
             limit,
             sizes: VecDeque::new(),
             nodes: HashMap::new(),
-        })
+        }
     }
 
     /// Returns the number of nodes that have replied, including those whose replies were removed.
@@ -48,13 +48,18 @@ impl BufferUsage {
         }
 
         held.add(bytes);
-        self.sizes.push_back(bytes);
+        self.sizes.push_back(Some(bytes));
         Ok(self.replied() > replied_before)
+    }
+
+    /// Records a reply that the quorum function has added, and that no node is charged for.
+    pub(in crate::client) fn add_free(&mut self) {
+        self.sizes.push_back(None);
     }
 
     /// Releases the reply at `index`, which `node` has sent.
     pub(in crate::client) fn remove(&mut self, node: NodeId, index: usize) {
-        let Some(bytes) = self.sizes.remove(index) else {
+        let Some(Some(bytes)) = self.sizes.remove(index) else {
             return;
         };
         if let Some(held) = self.nodes.get_mut(&node) {

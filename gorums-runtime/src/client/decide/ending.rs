@@ -2,9 +2,10 @@
 
 use gorums_quorum::{Matching, NodeSet, QuorumSystem, Verdict};
 
-use super::Outstanding;
 use super::losses::{absent, is_within_reach, positions};
+use super::progress::Progress;
 use super::replies::Replies;
+use super::{Decider, Outstanding};
 use crate::client::configuration::Configuration;
 use crate::rpc::NodeId;
 use crate::util::{Mutex, catch_panic, debug_fields};
@@ -13,7 +14,11 @@ use crate::util::{Mutex, catch_panic, debug_fields};
 pub(in crate::client) trait Ending<R> {
     type Output;
 
-    fn decide(&self, replies: &mut Replies<R>) -> Option<Self::Output>;
+    fn decide(&self, replies: &mut Replies<R>, progress: &mut Progress) -> Option<Self::Output>;
+
+    fn decider(&self) -> Decider {
+        Decider::Ending
+    }
 
     fn is_complete(&self, _: &mut Replies<R>) -> Option<bool> {
         None
@@ -28,12 +33,20 @@ pub(in crate::client) trait Ending<R> {
     }
 }
 
-/// Takes all replies if `ending` has enough of them.
+/// Takes the replies that count if `ending` has enough of them.
 fn take_complete<R>(ending: &impl Ending<R>, replies: &mut Replies<R>) -> Option<Replies<R>> {
     if ending.is_complete(replies)? {
-        Some(std::mem::take(replies))
+        Some(replies.take_counted())
     } else {
         None
+    }
+}
+
+/// Returns the number of nodes that count, or may still do so.
+fn within_reach<R>(replies: &Replies<R>, rest: &Outstanding<'_>) -> usize {
+    match replies.whole_streams() {
+        Some(whole) => whole.len() + rest.nodes(),
+        None => replies.counted() + rest.unanswered(),
     }
 }
 
@@ -44,7 +57,7 @@ pub struct FirstReply;
 impl<R> Ending<R> for FirstReply {
     type Output = R;
 
-    fn decide(&self, replies: &mut Replies<R>) -> Option<R> {
+    fn decide(&self, replies: &mut Replies<R>, _: &mut Progress) -> Option<R> {
         replies.take_first()
     }
 }
@@ -52,31 +65,49 @@ impl<R> Ending<R> for FirstReply {
 /// The aggregation of [`AggregateCall::threshold`](crate::AggregateCall::threshold) and
 /// [`AggregateCall::majority`](crate::AggregateCall::majority).
 #[derive(Clone, Copy, Debug)]
-pub struct Threshold(pub(in crate::client) usize);
+pub struct Threshold {
+    required: usize,
+    /// The call fails early once fewer nodes than this are within reach.
+    min_within_reach: usize,
+}
 
 impl Threshold {
     pub(in crate::client) fn of(replies: usize) -> Self {
-        Self(replies.max(1))
+        let required = replies.max(1);
+        Self {
+            required,
+            min_within_reach: required,
+        }
     }
 
     pub(in crate::client) fn majority(nodes: &Configuration) -> Self {
-        Self(nodes.size() / 2 + 1)
+        let required = nodes.voters().majority_size();
+        // As with `quorum_of`, a subset that never had a majority still waits for its own nodes.
+        let min_within_reach = if nodes.size() < required {
+            nodes.size() / 2 + 1
+        } else {
+            required
+        };
+        Self {
+            required,
+            min_within_reach,
+        }
     }
 }
 
 impl<R> Ending<R> for Threshold {
     type Output = Replies<R>;
 
-    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+    fn decide(&self, replies: &mut Replies<R>, _: &mut Progress) -> Option<Replies<R>> {
         take_complete(self, replies)
     }
 
     fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
-        Some(replies.reaches_threshold(self.0))
+        Some(replies.reaches_threshold(self.required))
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
-        replies.replied() + rest.unanswered() >= self.0
+        within_reach(replies, rest) >= self.min_within_reach
     }
 }
 
@@ -87,7 +118,7 @@ pub struct AllReplies;
 impl<R> Ending<R> for AllReplies {
     type Output = Replies<R>;
 
-    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+    fn decide(&self, replies: &mut Replies<R>, _: &mut Progress) -> Option<Replies<R>> {
         take_complete(self, replies)
     }
 
@@ -97,7 +128,7 @@ impl<R> Ending<R> for AllReplies {
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
-        replies.replied() + rest.unanswered() >= replies.asked()
+        within_reach(replies, rest) >= replies.asked()
     }
 }
 
@@ -113,7 +144,7 @@ impl<S: QuorumSystem<Node = NodeId> + Clone> QuorumOf<S> {
     pub(in crate::client) fn new(system: &S, nodes: &Configuration) -> Self {
         Self {
             system: system.clone(),
-            absent: absent(system, nodes),
+            absent: absent(system, nodes.voters()),
         }
     }
 }
@@ -121,18 +152,18 @@ impl<S: QuorumSystem<Node = NodeId> + Clone> QuorumOf<S> {
 impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
     type Output = Replies<R>;
 
-    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+    fn decide(&self, replies: &mut Replies<R>, _: &mut Progress) -> Option<Replies<R>> {
         take_complete(self, replies)
     }
 
     fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
-        Some(replies.form(&self.system))
+        Some(replies.reaches_quorum(&self.system))
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
-        // A streaming node that replied before it was lost still counts.
+        // A streaming node can count although it is lost.
         let mut lost = positions(&self.system, rest.lost().iter().copied());
-        lost.subtract(&positions(&self.system, replies.node_ids()));
+        lost.subtract(&replies.counted_in(&self.system));
         is_within_reach(&self.system, lost, &self.absent)
     }
 }
@@ -146,8 +177,34 @@ debug_fields!([F] Decision<F>, |_| {});
 impl<R, T, F: Fn(&mut Replies<R>) -> Option<T>> Ending<R> for Decision<F> {
     type Output = T;
 
-    fn decide(&self, replies: &mut Replies<R>) -> Option<T> {
+    fn decide(&self, replies: &mut Replies<R>, _: &mut Progress) -> Option<T> {
         self.0(replies)
+    }
+
+    fn decider(&self) -> Decider {
+        Decider::Function
+    }
+}
+
+/// The aggregation of
+/// [`AggregateCall::quorum_with_progress`](crate::AggregateCall::quorum_with_progress).
+#[derive(Clone)]
+pub struct DecisionWithProgress<F>(pub(in crate::client) F);
+
+debug_fields!([F] DecisionWithProgress<F>, |_| {});
+
+impl<R, T, F> Ending<R> for DecisionWithProgress<F>
+where
+    F: Fn(&mut Replies<R>, &mut Progress) -> Option<T>,
+{
+    type Output = T;
+
+    fn decide(&self, replies: &mut Replies<R>, progress: &mut Progress) -> Option<T> {
+        self.0(replies, progress)
+    }
+
+    fn decider(&self) -> Decider {
+        Decider::FunctionWithProgress
     }
 }
 
@@ -192,7 +249,7 @@ impl<S: QuorumSystem<Node = NodeId> + Clone, K: PartialEq, F> MatchingReplies<S,
                 key,
                 groups: Matching::new(system.clone()),
                 counted: 0,
-                unavailable: absent(system, nodes),
+                unavailable: absent(system, nodes.voters()),
                 counted_lost: 0,
                 winner: None,
             }),
@@ -236,7 +293,7 @@ where
 {
     type Output = Replies<R>;
 
-    fn decide(&self, replies: &mut Replies<R>) -> Option<Replies<R>> {
+    fn decide(&self, replies: &mut Replies<R>, _: &mut Progress) -> Option<Replies<R>> {
         let winner = self.count_new_replies(replies)?;
 
         let state = self.state.lock();

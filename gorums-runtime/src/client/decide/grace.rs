@@ -15,7 +15,7 @@ use crate::util::{Panicked, catch_panic};
 #[diagnostic::on_unimplemented(
     message = "`grace` needs an ending that returns all its replies, such as `.majority()`",
     label = "this call returns `{Output}`",
-    note = "a quorum function waits for further replies or errors with `replies.done_waiting(limit)`"
+    note = "a quorum function waits for further replies or errors with `progress.done_waiting(limit)`"
 )]
 pub trait AllowsGrace<Output> {}
 

@@ -1,36 +1,23 @@
 //! The nodes that a call has lost, and whether a quorum remains without them.
 
-use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::Arc;
-
 use gorums_quorum::{NodeSet, QuorumSystem};
 
-use crate::client::configuration::Configuration;
+use crate::client::configuration::Voters;
 use crate::client::node_state::NodeError;
 use crate::rpc::NodeId;
 
 /// The nodes that will send no more replies to a call, and the errors of those that failed.
-///
-/// A call shares its losses with its [`Replies`](super::Replies), which a quorum function may keep
-/// or drop. Clones are therefore cheap, and a change copies the lists only if they are shared.
-#[derive(Clone, Debug)]
-pub(in crate::client) struct Losses(Option<Arc<Lists>>);
+#[derive(Debug, Default)]
+pub(in crate::client) struct Losses(Option<Box<Lists>>);
 
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 struct Lists {
     nodes: Vec<NodeId>,
     replied: Vec<NodeId>,
     errors: Vec<NodeError>,
 }
 
-// The source of a `Status` is a trait object, which would cost `Replies` these auto traits. Shared
-// errors never change.
-impl UnwindSafe for Losses {}
-impl RefUnwindSafe for Losses {}
-
 impl Losses {
-    pub(in crate::client) const NONE: Self = Self(None);
-
     /// Returns the nodes that failed, were skipped or ended their reply stream.
     #[inline]
     pub(in crate::client) fn nodes(&self) -> &[NodeId] {
@@ -54,7 +41,7 @@ impl Losses {
         has_replied: bool,
         error: Option<NodeError>,
     ) {
-        let lists = Arc::make_mut(self.0.get_or_insert_default());
+        let lists = self.0.get_or_insert_default();
         lists.nodes.push(node);
         if has_replied {
             lists.replied.push(node);
@@ -70,20 +57,20 @@ pub(in crate::client) fn is_within_reach(
     mut lost: NodeSet,
     absent: &NodeSet,
 ) -> bool {
-    // Failing early would cancel the requests of a configuration that never had a quorum.
+    // A configuration that never had a quorum still waits for its own nodes.
     if !lost.is_empty() && system.is_quorum_without(absent) {
         lost.extend_from(absent);
     }
     system.is_quorum_without(&lost)
 }
 
-/// Returns the positions of the nodes of `system` that are not among `nodes`.
+/// Returns the positions of the nodes of `system` that are not in the configuration of `voters`.
 pub(in crate::client) fn absent(
     system: &(impl QuorumSystem<Node = NodeId> + ?Sized),
-    nodes: &Configuration,
+    voters: &Voters,
 ) -> NodeSet {
     let mut absent = system.universe().all();
-    absent.subtract(&positions(system, nodes.node_ids()));
+    absent.subtract(&positions(system, voters.nodes().iter().copied()));
     absent
 }
 

@@ -9,28 +9,30 @@
 //! | What has arrived, and do the replies agree? | [`replies`] |
 //! | When does a built-in ending succeed? | [`ending`] |
 //! | Is a quorum still within reach? | [`losses`] |
-//! | How does a function give up or wait? | [`function_state`], [`patience`] |
+//! | How does a function give up or wait? | [`progress`], [`patience`] |
 //! | How does a decided call collect further replies? | [`grace`] |
 //! | When does a node that is down become urgent? | [`outage`] |
-//! | How many streamed replies may a call hold? | [`buffer_usage`] |
+//! | How many streamed replies may a call hold? | [`streams`], [`buffer_usage`] |
 
 mod buffer_usage;
 mod ending;
-mod function_state;
 mod grace;
 mod losses;
 mod outage;
 mod patience;
+mod progress;
 mod replies;
+mod streams;
 
 pub(super) use buffer_usage::ReplyLimitExceeded;
 pub(super) use ending::Ending;
-pub use ending::{AllReplies, Decision, FirstReply, MatchingReplies, QuorumOf, Threshold};
-pub(super) use function_state::{CallFacts, FunctionState};
+pub use ending::{
+    AllReplies, Decision, DecisionWithProgress, FirstReply, MatchingReplies, QuorumOf, Threshold,
+};
 pub use grace::AllowsGrace;
 pub(super) use grace::{Grace, KnownOutcome};
-pub(super) use losses::Losses;
 pub(super) use outage::{Outage, expedite};
+pub use progress::Progress;
 pub use replies::Replies;
 pub(super) use replies::Shortage;
 
@@ -45,15 +47,12 @@ pub trait Decide<Q>: Method {
     type Output: Send + 'static;
 
     /// Returns the result of the call, or `None` if more replies are needed. Called after each
-    /// successful reply, and on request also after [other
-    /// progress](crate::CallOptions::observe_progress) or a [wait](Replies::done_waiting).
+    /// successful reply, and at the further moments that the [`Decider`] asks for.
     fn decide(tally: Tally<'_, Self, Q>) -> Option<Self::Output>;
 
-    /// Returns whether the call behaves as with
-    /// [`observe_progress`](crate::CallOptions::observe_progress), whatever its options.
-    #[doc(hidden)]
-    fn observes_progress(_spec: &Q) -> bool {
-        false
+    /// Returns the kind of rule that `decide` runs.
+    fn decider(_spec: &Q) -> Decider {
+        Decider::Function
     }
 
     /// Returns whether the outstanding nodes can still decide the call. If not, the call fails
@@ -70,11 +69,22 @@ pub trait Decide<Q>: Method {
     }
 
     /// Returns whether `decide` takes only some replies. A reply can then make the call
-    /// unreachable, and the replies that remain belong to its rest.
+    /// unreachable.
     #[doc(hidden)]
     fn selects_replies(_spec: &Q) -> bool {
         false
     }
+}
+
+/// The kind of rule that decides a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decider {
+    /// A built-in ending. It also runs when a node is skipped or ends its stream.
+    Ending,
+    /// A user's function that runs only after replies.
+    Function,
+    /// A user's function that takes the call's [`Progress`].
+    FunctionWithProgress,
 }
 
 /// The inputs of a quorum function.
@@ -86,6 +96,8 @@ pub struct Tally<'a, M: Method, Q> {
     pub request: &'a M::Request,
     /// The replies so far, in arrival order. The function may remove them.
     pub replies: &'a mut Replies<M::Reply>,
+    /// The call's progress, for a [`Decider::FunctionWithProgress`].
+    pub progress: &'a mut Progress,
 }
 
 impl<'a, M: Method, Q> Tally<'a, M, Q> {
@@ -93,11 +105,13 @@ impl<'a, M: Method, Q> Tally<'a, M, Q> {
         spec: &'a Q,
         request: &'a M::Request,
         replies: &'a mut Replies<M::Reply>,
+        progress: &'a mut Progress,
     ) -> Self {
         Self {
             spec,
             request,
             replies,
+            progress,
         }
     }
 }
@@ -150,6 +164,6 @@ pub struct Decided<T> {
     /// The value that the quorum function returned.
     pub value: T,
     /// The nodes whose replies the quorum function saw, in order of arrival. They need not agree
-    /// with `value`.
+    /// with `value`. With `whole_streams`, these are the nodes whose streams were whole.
     pub node_ids: Vec<NodeId>,
 }

@@ -1,4 +1,4 @@
-//! The timer behind `Replies::done_waiting`.
+//! The timer behind `Progress::done_waiting`.
 
 use std::collections::BTreeSet;
 use std::task::{Context, Poll, ready};

@@ -1,20 +1,19 @@
 //! The collection of replies that is passed to a quorum function.
 
 mod agreement;
-mod outlook;
+mod counting;
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
 use std::{iter, slice, vec};
 
-use gorums_quorum::{NodeSet, QuorumSystem, Universe};
+use gorums_quorum::{NodeSet, QuorumSystem, Quorums, Universe};
 
-use super::buffer_usage::{BufferUsage, ReplyLimitExceeded};
-use super::losses::Losses;
+use super::buffer_usage::ReplyLimitExceeded;
 use super::outage::Outage;
-use crate::client::node_state::NodeError;
-use crate::rpc::NodeId;
+use super::streams::Streams;
+use crate::client::configuration::Voters;
+use crate::rpc::{NodeId, StreamCounting};
 use crate::wire::Capacity;
 
 /// The replies of a call so far, with their senders, in arrival order.
@@ -25,69 +24,42 @@ use crate::wire::Capacity;
 /// If a method streams its replies, one node may send any number of them. [`form`](Self::form) and
 /// [`distinct_nodes`](Self::distinct_nodes) count nodes, not replies.
 ///
-/// With [`errors`](Self::errors), [`can_form`](Self::can_form), [`give_up`](Self::give_up) and
-/// [`done_waiting`](Self::done_waiting), a function can [fail early or wait for a better
-/// quorum](crate::guide::recipes). Let such a function [observe the call's
-/// progress](crate::CallOptions::observe_progress). It then also runs without a new reply, so the
-/// collection may be empty, and [`latest`](Self::latest) may return a reply for the second time.
-///
-/// On the thread of a running function, these four methods always refer to its call, so they still
-/// work after it has taken or replaced its collection. That holds even for the result of another
-/// call, whose errors they replace. On other threads, they do not reach the call.
-///
-/// A replacement knows neither the configuration nor earlier failures, so
-/// [`is_majority`](Self::is_majority), [`asked`](Self::asked) and [`failed`](Self::failed) are
-/// wrong for it. Use `form` and `errors` then.
+/// To see failures, fail early or wait, a function also takes the call's
+/// [`Progress`](crate::Progress).
 ///
 /// ```
-/// use gorums_runtime::{NodeId, Replies};
-///
-/// use gorums_runtime::quorum::Quorums;
+/// use gorums_runtime::{Replies, testing};
 ///
 /// struct State { value: &'static str, timestamp: u64 }
 ///
-/// struct Spec { quorums: Quorums<NodeId> }
-///
-/// impl Spec {
-///     /// The newest state of a quorum.
-///     fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
-///         if !replies.form(&self.quorums) {
-///             return None;
-///         }
-///         replies.take_max_by_key(|state| state.timestamp)
+/// /// Returns the newest state of a majority.
+/// fn read_qf(replies: &mut Replies<State>) -> Option<State> {
+///     if !replies.is_majority() {
+///         return None;
 ///     }
+///     replies.take_max_by_key(|state| state.timestamp)
 /// }
 ///
-/// let spec = Spec { quorums: Quorums::majority([1, 2, 3].map(NodeId::new)) };
-/// let mut replies = Replies::from_iter([(NodeId::new(1), State { value: "old", timestamp: 1 })]);
-/// assert!(spec.read_qf(&mut replies).is_none());
-/// replies.extend([(NodeId::new(2), State { value: "new", timestamp: 2 })]);
-/// assert_eq!(spec.read_qf(&mut replies).map(|state| state.value), Some("new"));
+/// let old = || State { value: "old", timestamp: 1 };
+/// let new = State { value: "new", timestamp: 2 };
+/// assert!(read_qf(&mut testing::replies(3, [old()])).is_none());
+///
+/// let newest = read_qf(&mut testing::replies(3, [new, old()]));
+/// assert_eq!(newest.map(|state| state.value), Some("new"));
 /// ```
 #[derive(Clone, Debug)]
 pub struct Replies<T> {
     replies: Vec<(NodeId, T)>,
-    /// The size of the configuration.
-    nodes: usize,
-    /// The number of nodes that the per-node function skipped. As with `elapsed`, its type keeps
-    /// the struct within the 128 bytes that the compiler moves without calling `memcpy`.
-    skipped: u32,
-    /// The nodes on which the call has failed.
-    failed: Vec<NodeId>,
-    /// Whether the quorum function has called `failed` on this collection.
-    observes_failures: bool,
-    losses: Losses,
+    voters: Arc<Voters>,
+    /// The number of nodes that the per-node function skipped.
+    skipped: usize,
     streams_replies: bool,
-    has_given_up: bool,
-    /// The time that has passed for `done_waiting` in a unit test.
-    elapsed: Option<Box<Duration>>,
-    /// The number of replies so far, including those that were taken.
+    /// The number of replies that the call has received, including those that were taken.
     arrived: usize,
-    /// Whether no node can have two replies. A quorum function can repeat a node with `extend`, or
-    /// by replacing the collection of a streaming call.
-    has_distinct_senders: bool,
-    /// The count and size of each node's replies, if nodes may reply more than once.
-    buffer_usage: Option<Box<BufferUsage>>,
+    /// Whether the user may have added replies, which can repeat a node or come from any other.
+    is_extended: bool,
+    /// Set while a call adds streamed replies.
+    streams: Option<Box<Streams>>,
     /// A cache of the senders, built by the first quorum check.
     senders: Option<Box<Senders>>,
     /// The requirement that the last quorum check did not meet.
@@ -101,6 +73,8 @@ pub struct Replies<T> {
 pub(crate) enum Shortage {
     /// Replies from this many nodes.
     Nodes(usize),
+    /// Whole streams from this many nodes.
+    Streams(usize),
     /// A quorum of a system with this many nodes.
     Quorum(usize),
     /// A quorum with equal keys, where the replies have this many different keys.
@@ -117,52 +91,61 @@ struct Senders {
 }
 
 impl<T> Replies<T> {
-    /// Creates an empty collection for a configuration of `nodes` nodes. Use it to test a quorum
-    /// function.
-    #[inline]
+    /// Creates an empty collection for a configuration of the nodes 1 to `nodes`. Use it to test a
+    /// quorum function.
     pub fn of(nodes: usize) -> Self {
+        let ids = (1..).map(NodeId::new).take(nodes);
         Self {
-            replies: Vec::with_capacity(nodes),
-            nodes,
+            is_extended: true,
+            ..Self::for_call(&Arc::new(Voters::new(ids, [])))
+        }
+    }
+
+    /// Creates the collection of a call in which each node replies at most once.
+    #[inline]
+    pub(in crate::client) fn for_call(voters: &Arc<Voters>) -> Self {
+        Self {
+            replies: Vec::with_capacity(voters.nodes().len()),
+            voters: Arc::clone(voters),
             skipped: 0,
-            failed: Vec::new(),
-            observes_failures: false,
-            losses: Losses::NONE,
             streams_replies: false,
-            has_given_up: false,
-            elapsed: None,
             arrived: 0,
-            has_distinct_senders: false,
-            buffer_usage: None,
+            is_extended: false,
+            streams: None,
             senders: None,
             shortage: None,
             outage: None,
         }
     }
 
-    /// Creates the collection of a call in which each of `nodes` nodes replies at most once.
-    #[inline]
-    pub(in crate::client) fn for_call(nodes: usize) -> Self {
-        Self {
-            has_distinct_senders: true,
-            ..Self::of(nodes)
-        }
+    /// Lets each node reply more than once, and buffer replies up to `limit`.
+    pub(in crate::client) fn allow_streams(
+        &mut self,
+        limit: Capacity,
+        counting: Option<StreamCounting>,
+    ) {
+        self.streams = Some(Streams::new(limit, counting));
+        self.streams_replies = true;
     }
 
-    /// Lets each node reply more than once, and buffer replies up to `limit`.
-    pub(in crate::client) fn allow_streams(&mut self, limit: Capacity) {
-        self.buffer_usage = Some(BufferUsage::new(limit));
+    /// Lets [`can_form`](crate::Progress::can_form) expect further replies from the senders that
+    /// have not failed. Use it to test the quorum function of a method that streams its replies.
+    pub fn with_open_streams(mut self) -> Self {
         self.streams_replies = true;
-        self.has_distinct_senders = false;
+        self
+    }
+
+    pub(in crate::client) fn streams_replies(&self) -> bool {
+        self.streams_replies
+    }
+
+    pub(in crate::client) fn voters(&self) -> &Voters {
+        &self.voters
     }
 
     /// Records that the call starts during `outage`.
     pub(in crate::client) fn set_outage(&mut self, outage: Arc<Outage>) {
         self.outage = Some(outage);
-    }
-
-    pub(in crate::client) fn set_losses(&mut self, losses: Losses) {
-        self.losses = losses;
     }
 
     /// Tells the call's outage, if any, that the replies form a quorum of `system`.
@@ -176,96 +159,48 @@ impl<T> Replies<T> {
         }
     }
 
-    /// Marks `nodes` as failed, without [errors](Self::with_errors). Use it to test a quorum
-    /// function.
-    pub fn with_failed(mut self, nodes: impl IntoIterator<Item = impl Into<NodeId>>) -> Self {
-        for node in nodes {
-            self.add_failure(node.into(), None);
-        }
-        self.include_failed_nodes();
-        self
-    }
-
-    /// Records a failure in a collection that is not filled by a quorum call.
-    fn add_failure(&mut self, node: NodeId, error: Option<NodeError>) {
-        let has_replied = self.get(node).is_some();
-        self.losses.add(node, has_replied, error);
-        self.failed.push(node);
-    }
-
-    /// Grows the configuration of a test's collection to hold its senders and failed nodes.
-    fn include_failed_nodes(&mut self) {
-        let all: HashSet<NodeId> = self.node_ids().chain(self.failed.iter().copied()).collect();
-        self.nodes = self.nodes.max(all.len());
-    }
-
-    /// Records that `node` failed. Returns whether the quorum function should run again.
-    pub(crate) fn fail(&mut self, node: NodeId) -> bool {
-        self.failed.push(node);
-        self.observes_failures
-    }
-
-    /// Returns the failed nodes, in order of failure. A streaming node may have replied before it
-    /// failed.
-    ///
-    /// A quorum function normally runs only after a reply. Once it has called this method, it also
-    /// runs after each later failure in the same call, so that it can decide early. In that case,
-    /// [`latest`](Self::latest) returns a reply that the function has already seen. To run it on
-    /// failures before the first reply as well, use
-    /// [`observe_progress`](crate::CallOptions::observe_progress).
-    ///
-    /// [`errors`](Self::errors) has the causes, and [`can_form`](Self::can_form) tells whether a
-    /// quorum remains.
-    ///
-    /// ```
-    /// use gorums_runtime::{NodeId, Replies};
-    ///
-    /// /// Whether a majority grants the lock. `false` as soon as too many have refused or failed.
-    /// /// Some nodes may have granted it even then, so the caller must release it on all.
-    /// fn lock_qf(replies: &mut Replies<bool>) -> Option<bool> {
-    ///     let nodes = replies.asked() + replies.skipped();
-    ///     let majority = nodes / 2 + 1;
-    ///     let granted = replies.messages().filter(|granted| **granted).count();
-    ///     if granted >= majority {
-    ///         return Some(true);
-    ///     }
-    ///     let lost = replies.len() - granted + replies.failed().len() + replies.skipped();
-    ///     (nodes - lost < majority).then_some(false)
-    /// }
-    ///
-    /// let mut replies = Replies::of(3);
-    /// replies.extend([(NodeId::new(1), false)]);
-    /// assert_eq!(lock_qf(&mut replies), None);
-    /// assert_eq!(lock_qf(&mut replies.with_failed([3])), Some(false));
-    /// ```
-    pub fn failed(&mut self) -> &[NodeId] {
-        self.observes_failures = true;
-        &self.failed
-    }
-
     /// Records that `nodes` more nodes were skipped.
     pub(crate) fn skip(&mut self, nodes: usize) {
-        // Distinct nodes have distinct 32-bit ids, so their number fits.
-        self.skipped += nodes as u32;
+        self.skipped += nodes;
     }
 
     /// Returns the number of nodes in the configuration that were not [skipped](Self::skipped).
     pub fn asked(&self) -> usize {
-        self.nodes - self.skipped()
+        self.voters.nodes().len().saturating_sub(self.skipped)
     }
 
     /// Returns the number of nodes for which the per-node function returned no request.
     pub fn skipped(&self) -> usize {
-        self.skipped as usize
+        self.skipped
     }
 
-    /// Returns whether the replies come from more than half of the configuration's nodes.
+    /// Returns whether the replies come from more than half of the configuration's nodes, or of
+    /// its base's if it is a [subset](crate::Configuration).
     ///
-    /// Skipped nodes count towards the total, and each sender counts once. The total is that of the
-    /// call's own configuration, so it follows membership changes. See [`form`](Self::form) for
-    /// other quorums.
+    /// Skipped nodes count towards the total. Each sender counts once, and only if it is one of
+    /// those nodes. See [`form`](Self::form) for other quorums.
     pub fn is_majority(&self) -> bool {
-        self.distinct_nodes() > self.nodes / 2
+        let senders = if self.is_extended {
+            let known = self.node_ids().filter(|id| self.voters.base_contains(*id));
+            known.collect::<HashSet<_>>().len()
+        } else {
+            self.distinct_nodes()
+        };
+        senders >= self.voters.majority_size()
+    }
+
+    /// Returns the [majorities](crate::Configuration::majority) of the call's configuration.
+    ///
+    /// Unlike a system that the quorum spec stores, these follow changes of the members.
+    ///
+    /// ```
+    /// use gorums_runtime::testing;
+    ///
+    /// let votes = testing::replies(3, ["yes", "no", "yes"]);
+    /// assert!(votes.form_with(&votes.majority(), |vote| *vote == "yes"));
+    /// ```
+    pub fn majority(&self) -> Quorums<NodeId> {
+        self.voters.majority()
     }
 
     /// Returns whether the replies form a quorum of `system`.
@@ -279,7 +214,8 @@ impl<T> Replies<T> {
     ///
     /// let nodes = [1, 2, 3, 4].map(NodeId::new);
     /// let rows = Quorums::row([&nodes[..2], &nodes[2..]].map(|row| row.iter().copied()))?;
-    /// let mut replies = Replies::from_iter([(nodes[0], "a"), (nodes[2], "b")]);
+    /// let mut replies = Replies::of(4);
+    /// replies.extend([(nodes[0], "a"), (nodes[2], "b")]);
     /// assert!(!replies.form(&rows));
     /// replies.extend([(nodes[3], "c")]);
     /// assert!(replies.form(&rows));
@@ -294,7 +230,7 @@ impl<T> Replies<T> {
         }
 
         // If replies were taken, the nodes that replied may still be a quorum.
-        let is_short = !is_quorum && self.replies.len() == self.arrived;
+        let is_short = !is_quorum && self.replies.len() >= self.arrived;
         self.shortage = is_short.then(|| Shortage::Quorum(universe.len()));
         is_quorum
     }
@@ -329,8 +265,8 @@ impl<T> Replies<T> {
         reply: T,
         bytes: usize,
     ) -> Result<bool, ReplyLimitExceeded> {
-        let is_first = match &mut self.buffer_usage {
-            Some(buffer_usage) => buffer_usage.add(node, bytes)?,
+        let is_first = match &mut self.streams {
+            Some(streams) => streams.usage.add(node, bytes)?,
             None => true,
         };
         self.replies.push((node, reply));
@@ -338,29 +274,17 @@ impl<T> Replies<T> {
         Ok(is_first)
     }
 
-    /// Returns the number of nodes that have replied, including those whose replies were taken.
-    pub(crate) fn replied(&self) -> usize {
-        match &self.buffer_usage {
-            Some(buffer_usage) => buffer_usage.replied(),
-            None => self.arrived,
-        }
-    }
-
-    /// Returns whether at least `nodes` nodes have replied.
-    pub(crate) fn reaches_threshold(&mut self, nodes: usize) -> bool {
-        let suffices = self.replied() >= nodes;
-        self.shortage = (!suffices).then_some(Shortage::Nodes(nodes));
-        suffices
-    }
-
     /// Records that no quorum agrees on any of this many `keys`, or with `None`, that one does.
     pub(in crate::client) fn set_disagreement(&mut self, keys: Option<usize>) {
         self.shortage = keys.map(Shortage::Agreement);
     }
 
-    /// Removes and returns the replies of the nodes that are `selected`. The method must be unary.
-    pub(in crate::client) fn take_from(&mut self, selected: impl Fn(NodeId) -> bool) -> Self {
-        let mut taken = std::mem::take(self);
+    /// Removes and returns the replies whose senders are `selected`, which sees them in order.
+    pub(in crate::client) fn take_from(
+        &mut self,
+        mut selected: impl FnMut(NodeId) -> bool,
+    ) -> Self {
+        let mut taken = self.take_collection();
         taken.senders = None;
         self.extend(taken.replies.extract_if(.., |(node, _)| !selected(*node)));
         taken
@@ -384,9 +308,9 @@ impl<T> Replies<T> {
     /// Returns the number of distinct senders. Use this instead of [`len`](Self::len) to count a
     /// quorum.
     pub fn distinct_nodes(&self) -> usize {
-        match &self.buffer_usage {
-            Some(buffer_usage) if self.replies.len() == self.arrived => buffer_usage.replied(),
-            None if self.has_distinct_senders => self.replies.len(),
+        match (self.is_extended, &self.streams) {
+            (false, None) if !self.streams_replies => self.replies.len(),
+            (false, Some(streams)) if self.replies.len() == self.arrived => streams.usage.replied(),
             _ => self.node_ids().collect::<HashSet<_>>().len(),
         }
     }
@@ -419,8 +343,9 @@ impl<T> Replies<T> {
             .map(|(_, reply)| reply)
     }
 
-    /// Returns the reply that arrived last, and its sender. That reply may be stale.
-    pub fn latest(&self) -> Option<(NodeId, &T)> {
+    /// Returns the reply that arrived last, and its sender. For the newest state, use
+    /// [`take_max_by_key`](Self::take_max_by_key).
+    pub fn last_arrived(&self) -> Option<(NodeId, &T)> {
         self.iter().next_back()
     }
 
@@ -436,13 +361,6 @@ impl<T> Replies<T> {
             return None;
         }
         Some(self.remove(0))
-    }
-
-    /// Removes and returns the reply that arrived last. That reply may be stale; for the newest
-    /// state, use [`take_max_by_key`](Self::take_max_by_key).
-    pub fn take_latest(&mut self) -> Option<T> {
-        let last = self.len().checked_sub(1)?;
-        Some(self.remove(last))
     }
 
     /// Removes and returns the reply with the maximum key.
@@ -464,17 +382,64 @@ impl<T> Replies<T> {
     /// Removes and returns all replies, in arrival order.
     pub fn take_all(&mut self) -> Vec<(NodeId, T)> {
         self.senders = None;
-        if let Some(buffer_usage) = &mut self.buffer_usage {
-            buffer_usage.remove_all();
+        if let Some(streams) = &mut self.streams {
+            streams.usage.remove_all();
         }
         std::mem::take(&mut self.replies)
+    }
+
+    /// Removes all replies, and returns them as a collection that knows the same configuration.
+    ///
+    /// ```
+    /// use gorums_runtime::Replies;
+    ///
+    /// fn majority_qf<T>(replies: &mut Replies<T>) -> Option<Replies<T>> {
+    ///     replies.is_majority().then(|| replies.take_collection())
+    /// }
+    /// ```
+    #[inline]
+    pub fn take_collection(&mut self) -> Self {
+        Self {
+            senders: self.senders.take(),
+            replies: self.take_all(),
+            voters: Arc::clone(&self.voters),
+            streams: None,
+            outage: self.outage.clone(),
+            ..*self
+        }
+    }
+
+    /// Removes the replies for which `keep` returns `false`. They no longer count towards a quorum,
+    /// or towards the [`reply_limit`](crate::ManagerBuilder::reply_limit).
+    ///
+    /// `keep` sees each reply once, in arrival order.
+    ///
+    /// ```
+    /// use gorums_runtime::testing;
+    ///
+    /// let mut votes = testing::replies(3, ["yes", "no"]);
+    /// votes.retain(|_, vote| *vote == "yes");
+    /// assert!(!votes.is_majority());
+    /// ```
+    pub fn retain(&mut self, mut keep: impl FnMut(NodeId, &T) -> bool) {
+        self.senders = None;
+        let mut index = 0;
+        self.replies.retain(|(node, reply)| {
+            let is_kept = keep(*node, reply);
+            if is_kept {
+                index += 1;
+            } else if let Some(streams) = &mut self.streams {
+                streams.usage.remove(*node, index);
+            }
+            is_kept
+        });
     }
 
     fn remove(&mut self, index: usize) -> T {
         let (node, reply) = self.replies.remove(index);
         self.senders = None;
-        if let Some(buffer_usage) = &mut self.buffer_usage {
-            buffer_usage.remove(node, index);
+        if let Some(streams) = &mut self.streams {
+            streams.usage.remove(node, index);
         }
         reply
     }
@@ -488,12 +453,6 @@ impl<T: PartialEq> PartialEq for Replies<T> {
 }
 
 impl<T: Eq> Eq for Replies<T> {}
-
-impl<T> Default for Replies<T> {
-    fn default() -> Self {
-        Self::of(0)
-    }
-}
 
 /// Yields the senders and their replies, in arrival order.
 impl<T> IntoIterator for Replies<T> {
@@ -524,41 +483,76 @@ impl<'a, T> IntoIterator for &'a mut Replies<T> {
     }
 }
 
-/// Collects replies for a configuration that consists of their senders. Use it to test a quorum
-/// function.
-impl<T> FromIterator<(NodeId, T)> for Replies<T> {
-    fn from_iter<I: IntoIterator<Item = (NodeId, T)>>(replies: I) -> Self {
-        let mut all = Self::default();
-        all.extend(replies);
-        all
-    }
-}
-
-/// Appends replies as if they had just arrived.
+/// Appends replies as if they had just arrived. The configuration stays the same.
 impl<T> Extend<(NodeId, T)> for Replies<T> {
     fn extend<I: IntoIterator<Item = (NodeId, T)>>(&mut self, replies: I) {
-        self.has_distinct_senders = false;
-        for (node, reply) in replies {
-            self.replies.push((node, reply));
-            self.arrived += 1;
-        }
-        if self.arrived > self.nodes {
-            self.nodes = self.nodes.max(self.distinct_nodes());
+        self.is_extended = true;
+        for reply in replies {
+            self.replies.push(reply);
+            if let Some(streams) = &mut self.streams {
+                streams.usage.add_free();
+            }
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use gorums_quorum::Quorums;
+    use std::panic::{RefUnwindSafe, UnwindSafe};
 
     use super::*;
 
+    const _: () = {
+        const fn has_auto_traits<T: Send + Sync + Unpin + UnwindSafe + RefUnwindSafe>() {}
+        has_auto_traits::<Replies<u8>>();
+    };
+
     fn replies(messages: &[u32]) -> Replies<u32> {
-        (1..)
-            .map(NodeId::new)
-            .zip(messages.iter().copied())
-            .collect()
+        crate::testing::replies(4, messages.iter().copied())
+    }
+
+    fn collect<T>(replies: impl IntoIterator<Item = (NodeId, T)>) -> Replies<T> {
+        let mut all = Replies::of(3);
+        all.extend(replies);
+        all
+    }
+
+    fn for_call<T>() -> Replies<T> {
+        Replies::for_call(&Arc::new(Voters::new([1, 2, 3].map(NodeId::new), [])))
+    }
+
+    #[test]
+    fn extend_and_take_collection_keep_the_configuration() {
+        let mut all = collect([1, 7, 8, 9].map(|node| (NodeId::new(node), ())));
+        assert!(!all.is_majority());
+        assert_eq!(all.asked(), 3);
+
+        let mut taken = all.take_collection();
+        all.extend([(NodeId::new(1), ())]);
+        assert!(!all.is_majority());
+        taken.extend([(NodeId::new(2), ())]);
+        assert!(taken.is_majority());
+    }
+
+    #[test]
+    fn retain_frees_exactly_the_capacity_of_the_removed_replies() {
+        let limit = Capacity {
+            messages: 10,
+            bytes: 100,
+        };
+        let node = NodeId::new(1);
+        let mut replies = for_call();
+        replies.allow_streams(limit, None);
+
+        replies.extend([(node, 0)]);
+        for bytes in [10, 50, 30] {
+            assert!(replies.push(node, bytes, bytes).is_ok());
+        }
+        replies.retain(|_, bytes| ![0, 50].contains(bytes));
+
+        assert_eq!(Vec::from_iter(replies.messages().copied()), [10, 30]);
+        assert!(replies.push(node, 61, 61).is_err());
+        assert!(replies.push(node, 60, 60).is_ok());
     }
 
     #[test]
@@ -584,14 +578,14 @@ mod tests {
 
     #[test]
     fn ties_take_latest_max_and_oldest_min() {
-        let all = Replies::from_iter([(NodeId::new(1), ("a", 1)), (NodeId::new(2), ("b", 1))]);
+        let all = collect([(NodeId::new(1), ("a", 1)), (NodeId::new(2), ("b", 1))]);
         assert_eq!(all.clone().take_max_by_key(|reply| reply.1), Some(("b", 1)));
         assert_eq!(all.clone().take_min_by_key(|reply| reply.1), Some(("a", 1)));
     }
 
     #[test]
     fn lookup_by_node_returns_its_latest_reply() {
-        let mut all = Replies::from_iter([(NodeId::new(1), 1), (NodeId::new(1), 2)]);
+        let mut all = collect([(NodeId::new(1), 1), (NodeId::new(1), 2)]);
         assert_eq!(all.get(NodeId::new(1)), Some(&2));
         assert_eq!(all.take(NodeId::new(1)), Some(2));
         assert_eq!(all.get(NodeId::new(1)), Some(&1));
@@ -599,7 +593,7 @@ mod tests {
 
     #[test]
     fn repeated_sender_counts_once() {
-        let mut all = Replies::from_iter([1, 2, 1, 1].map(|node| (NodeId::new(node), node)));
+        let mut all = collect([1, 2, 1, 1].map(|node| (NodeId::new(node), node)));
         assert_eq!((all.len(), all.distinct_nodes()), (4, 2));
         all.take(NodeId::new(2));
         assert_eq!(all.distinct_nodes(), 1);
@@ -613,8 +607,8 @@ mod tests {
         };
         let bad = NodeId::new(1);
         let good = NodeId::new(2);
-        let mut replies = Replies::of(3);
-        replies.allow_streams(limit);
+        let mut replies = for_call();
+        replies.allow_streams(limit, None);
         let push = |replies: &mut Replies<_>, node, bytes| replies.push(node, bytes, bytes).ok();
 
         assert_eq!(push(&mut replies, bad, 10), Some(true));
@@ -622,12 +616,12 @@ mod tests {
         assert_eq!(push(&mut replies, bad, 30), None);
         assert_eq!(push(&mut replies, good, 60), Some(true));
         assert_eq!(push(&mut replies, good, 60), None);
-        assert_eq!((replies.replied(), replies.distinct_nodes()), (2, 2));
+        assert_eq!((replies.counted(), replies.distinct_nodes()), (2, 2));
 
         assert_eq!(replies.take_first(), Some(10));
         assert_eq!(push(&mut replies, bad, 40), Some(false));
         assert_eq!(replies.take(good), Some(60));
-        assert_eq!((replies.replied(), replies.distinct_nodes()), (2, 1));
+        assert_eq!((replies.counted(), replies.distinct_nodes()), (2, 1));
 
         assert_eq!(replies.take_all().len(), 2);
         assert_eq!(push(&mut replies, bad, 100), Some(false));
@@ -650,7 +644,7 @@ mod tests {
     #[test]
     fn taken_replies_do_not_count_towards_a_quorum() {
         let majority = Quorums::majority([1, 2, 3].map(NodeId::new));
-        let mut replies = Replies::from_iter([1, 1, 4].map(|node| (NodeId::new(node), node)));
+        let mut replies = collect([1, 1, 4].map(|node| (NodeId::new(node), node)));
         assert!(!replies.form(&majority));
 
         replies.extend([(NodeId::new(2), 2)]);
@@ -668,11 +662,10 @@ mod tests {
 
     #[test]
     fn take_from_empty_returns_none() {
-        let mut none = Replies::<u32>::default();
+        let mut none = Replies::<u32>::of(3);
         assert!(none.is_empty());
-        assert_eq!(none.latest(), None);
+        assert_eq!(none.last_arrived(), None);
         assert_eq!(none.take_first(), None);
-        assert_eq!(none.take_latest(), None);
         assert_eq!(none.take_max_by_key(|reply| *reply), None);
         assert_eq!(none.take_min_by_key(|reply| *reply), None);
         assert_eq!(none.take_all(), []);
@@ -681,9 +674,9 @@ mod tests {
     #[test]
     fn take_methods_follow_arrival_order() {
         let mut all = replies(&[1, 2, 3, 4]);
-        assert_eq!(all.latest(), Some((NodeId::new(4), &4)));
+        assert_eq!(all.last_arrived(), Some((NodeId::new(4), &4)));
         assert_eq!(all.take_first(), Some(1));
-        assert_eq!(all.take_latest(), Some(4));
+        assert_eq!(all.take(NodeId::new(4)), Some(4));
         assert_eq!(all.take_all(), [(NodeId::new(2), 2), (NodeId::new(3), 3)]);
         assert!(all.is_empty());
     }
@@ -691,7 +684,7 @@ mod tests {
     #[test]
     fn node_that_extend_repeats_counts_once() {
         let node = NodeId::new(1);
-        let mut replies = Replies::for_call(3);
+        let mut replies = for_call();
         assert!(replies.push(node, "received", 0).is_ok());
         replies.extend([(node, "added")]);
         assert_eq!(replies.distinct_nodes(), 1);

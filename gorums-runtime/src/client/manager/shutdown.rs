@@ -23,7 +23,7 @@ impl Manager {
     /// replacements of a thrifty call and calls that wait for admission, and until the nodes have
     /// confirmed that the handlers of all one-way messages have started. It does not wait for
     /// calls that start later. New one-way calls fail, except in the steps of an earlier
-    /// [`each`](crate::Each::each). A call with such steps or with `verify` ends only if it is
+    /// [`each`](crate::calls::EachCall). A call with such steps or with `verify` ends only if it is
     /// polled.
     ///
     /// Nor does it wait for a call with streamed replies, or for its stragglers, so a slow replica

@@ -266,6 +266,12 @@ impl NodeStream {
         })
     }
 
+    /// Returns whether the node is known not to mark the ends of reply streams.
+    pub(crate) fn omits_stream_ends(&self) -> bool {
+        self.drivers()
+            .any(|driver| driver.state.lock().lacks_extensions())
+    }
+
     /// Returns the number of queued messages and their size in bytes.
     pub(crate) fn depth(&self) -> (usize, usize) {
         let state = self.0.state.lock();

@@ -349,6 +349,11 @@ impl StreamState {
         Answer::Late(request)
     }
 
+    /// Returns whether the node's response headers show that it lacks the protocol's extensions.
+    pub(super) fn lacks_extensions(&self) -> bool {
+        matches!(self.cancellations, Cancellations::Unsupported)
+    }
+
     /// Matches and delivers a message of a method that streams replies.
     #[cold]
     fn answer_streamed(

@@ -1,4 +1,4 @@
-//! The options that few calls have: verification, a grace period and an inherited deadline.
+//! The options that few calls have, such as verification and a grace period.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use tonic::Status;
 
-use crate::rpc::{Deadline, NodeId};
+use crate::rpc::{Deadline, NodeId, StreamCounting};
 
 /// The rarely used options that only a call's builder or the runtime can set. They share one
 /// pointer, so that other calls do not pay for them.
@@ -21,6 +21,7 @@ pub(crate) struct Extras {
     /// The [`Verify`] functions, in the order in which they run.
     verifiers: Vec<Arc<Verifier>>,
     pub(crate) grace: Option<GraceLength>,
+    pub(crate) stream_counting: Option<StreamCounting>,
     /// The deadline of the [`EachCall`](crate::calls::EachCall) that created the handle.
     pub(crate) deadline: Option<Deadline>,
 }

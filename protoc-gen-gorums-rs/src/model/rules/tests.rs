@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{CallType, Declared, MethodOption, MethodOptions, Shape};
 
-const MODIFIERS: [MethodOption; 5] = [
+const MODIFIERS: [MethodOption; 6] = [
     MethodOption::QfWithReq,
+    MethodOption::QfWithProgress,
     MethodOption::CustomReturnType,
     MethodOption::PerNodeArg,
     MethodOption::MaxReplyBytes,

@@ -2,20 +2,18 @@
 
 mod replica;
 
-use std::mem;
 use std::sync::{Arc, Mutex};
 
 use gorums_runtime::errors::{QuorumCallError, QuorumCallErrorKind};
 use gorums_runtime::quorum::Quorums;
 use gorums_runtime::tonic::Code;
-use gorums_runtime::{Correction, Each, NodeId, Replies, Transport};
+use gorums_runtime::{Correction, NodeId, Replies, Transport};
 use tokio::time::Instant;
 
 use self::replica::Act::{self, Hang, Reply};
 use self::replica::{TIMEOUT_SECONDS, connect};
 use tests::SECOND;
 use tests::generated::roster::Entry;
-use tests::generated::roster::roster_gorums::each_::RosterHandle;
 use tests::generated::roster::roster_gorums::{RosterConfiguration, RosterQuorumSpec};
 
 const TRANSPORTS: [Transport; 2] = [Transport::NodeStream, Transport::Grpc];
@@ -80,7 +78,7 @@ async fn call(
         Kind::AsyncClosure => nodes.collect_async(REQUEST).quorum(closure).await,
         Kind::Each => {
             nodes
-                .each(async |node: RosterHandle| node.get(REQUEST).await)
+                .each(async |node| node.get(REQUEST).await)
                 .quorum(closure)
                 .await
         }
@@ -132,7 +130,7 @@ fn numbers(replies: &Replies<Entry>) -> Vec<u32> {
 }
 
 fn assumes_a_reply(replies: &mut Replies<Entry>) -> Option<Entry> {
-    Some(*replies.latest().unwrap().1)
+    Some(*replies.last_arrived().unwrap().1)
 }
 
 #[tokio::test(start_paused = true)]
@@ -212,38 +210,9 @@ async fn function_that_ignores_failures_runs_once_per_reply() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn function_that_reads_failures_runs_after_later_ones_but_not_at_the_deadline() {
-    let two_failures: Function = |replies| (replies.failed().len() == 2).then_some(REQUEST);
-
-    let runs = vec![(2, vec![2]), (3, vec![2])];
-    check(
-        &[FAIL, Reply, FAIL, Hang],
-        two_failures,
-        Outcome {
-            runs,
-            seconds: 3,
-            result: Ok(0),
-        },
-    )
-    .await;
-
-    let result = Err((QuorumCallErrorKind::DeadlineExceeded, 2));
-    check(
-        &[FAIL, Reply, Hang],
-        two_failures,
-        Outcome {
-            runs: vec![(2, vec![2])],
-            seconds: TIMEOUT_SECONDS.into(),
-            result,
-        },
-    )
-    .await;
-}
-
-#[tokio::test(start_paused = true)]
 async fn function_that_takes_its_collection_sees_each_reply_once() {
     let takes: Function = |replies| {
-        let taken = mem::take(replies);
+        let taken = replies.take_collection();
         taken
             .into_iter()
             .map(|(_, entry)| entry)
@@ -276,16 +245,13 @@ async fn function_that_takes_its_collection_sees_each_reply_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn later_replies_join_a_replaced_collection() {
+async fn later_replies_join_the_retained_ones() {
     let two_odd_numbers: Function = |replies| {
-        *replies = mem::take(replies)
-            .into_iter()
-            .filter(|(_, entry)| entry.number % 2 == 1)
-            .collect();
+        replies.retain(|_, entry| entry.number % 2 == 1);
         if replies.len() < 2 {
             None
         } else {
-            replies.take_latest()
+            replies.take_max_by_key(|entry| entry.number)
         }
     };
 
@@ -308,30 +274,27 @@ async fn later_replies_join_a_replaced_collection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn collection_that_is_put_back_keeps_its_nodes_and_failures() {
-    let puts_back: Function = |replies| {
-        let taken = mem::replace(replies, Replies::of(1));
-        *replies = taken.clone();
-        replies.is_majority().then(|| Entry {
-            number: replies.failed().len() as u32,
-        })
+async fn one_retained_reply_of_three_is_no_majority() {
+    let majority_of_twos: Function = |replies| {
+        replies.retain(|_, entry| entry.number == 2);
+        replies.is_majority().then_some(REQUEST)
     };
 
-    let runs = vec![(2, vec![2]), (3, vec![2, 3])];
+    let runs = vec![(1, vec![1]), (2, vec![2]), (3, vec![2, 3])];
     check(
-        &[FAIL, Reply, Reply],
-        puts_back,
+        &[Reply; 3],
+        majority_of_twos,
         Outcome {
             runs,
             seconds: 3,
-            result: Ok(1),
+            result: Err((QuorumCallErrorKind::Incomplete, 0)),
         },
     )
     .await;
 }
 
 fn take_majority(replies: &mut Replies<Entry>) -> Option<Replies<Entry>> {
-    replies.is_majority().then(|| mem::take(replies))
+    replies.is_majority().then(|| replies.take_collection())
 }
 
 /// Returns the result of a call to three replicas, and its duration in seconds.
@@ -367,7 +330,7 @@ async fn grace_does_not_delay_a_function_or_the_first_reply() {
             .await,
             timed(transport, async |nodes| {
                 nodes
-                    .each(async |node: RosterHandle| node.get(REQUEST).await)
+                    .each(async |node| node.get(REQUEST).await)
                     .quorum(take_majority)
                     .grace(length)
                     .await

@@ -81,7 +81,7 @@ impl Way {
 async fn call<M: Method>(builder: ManagerBuilder, request: M::Request) -> Code {
     let manager = builder.connect_lazy().await.unwrap();
     let caller = NodeCaller::new(manager.node(SERVER).unwrap());
-    let caller = caller.with_options(CallOptions::new().group(GROUP));
+    let caller = caller.with_options(CallOptions::inherit().group(GROUP));
 
     let reply = NodeCall::<M>::new(&caller, request).await;
     reply.map_or_else(|error| error.code(), |_| Code::Ok)

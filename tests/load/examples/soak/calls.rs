@@ -35,7 +35,7 @@ pub(crate) async fn run(world: Arc<World>, manager: usize, deadlines: Deadlines,
 
 /// Makes one random call, and counts its outcome.
 pub(crate) async fn one(world: &World, manager: &Manager, deadlines: Deadlines, rng: &mut Rng) {
-    let mut options = CallOptions::new();
+    let mut options = CallOptions::replace();
     if deadlines == Deadlines::Always {
         let millis = if rng.u8(..4) == 0 { 1..100 } else { 5000..8000 };
         options = options.with_timeout(Duration::from_millis(rng.u64(millis)));
@@ -83,8 +83,14 @@ async fn call(
         5 => _ = all.aggregate(request).all().await?,
         6 => _ = all.aggregate(request).responses().count().await,
         7 => _ = all.r#async(request).majority().await?,
-        8 => _ = all.watch(request).majority().await?,
-        9 => _ = all.watch(request).correctable(MAJORITY).done().await?,
+        8 => _ = all.watch(request).first_replies().majority().await?,
+        9 => {
+            _ = all
+                .watch(request)
+                .correctable(tests::spec::Count(MAJORITY).levels())
+                .done()
+                .await?
+        }
         10 => node.unicast(request).await?,
         11 => all.multicast(request).await?,
         _ => all.multicast_stream(request).await?,

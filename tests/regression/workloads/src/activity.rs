@@ -209,9 +209,11 @@ impl Run {
     {
         let options = pace
             .timeout_ms
-            .map(|it| CallOptions::new().with_timeout(ms(it)));
+            .map(|it| CallOptions::replace().with_timeout(ms(it)));
         let (replicas, call) = (
-            &self.replicas.with_options(options.unwrap_or_default()),
+            &self
+                .replicas
+                .with_options(options.unwrap_or_else(CallOptions::inherit)),
             &call,
         );
         concurrently(pace.calls, |number| async move {

@@ -69,6 +69,8 @@ pub(crate) struct Call {
     pub(crate) plan: Plan,
     /// Whether the call may have started after the shutdown of its manager.
     pub(crate) is_late: bool,
+    /// Whether a built-in ending has failed because too few nodes were left.
+    pub(crate) has_failed_early: bool,
     pub(crate) started: Duration,
     pub(crate) end: Option<(Duration, CallEnd)>,
     /// Each reply that the caller saw, with the handler run that sent it.

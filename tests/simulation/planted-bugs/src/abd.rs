@@ -94,7 +94,7 @@ pub(crate) struct User {
 
 impl User {
     pub(crate) fn new(manager: &Manager, bug: Option<Bug>) -> Self {
-        let options = CallOptions::new().with_timeout(Duration::from_millis(300));
+        let options = CallOptions::inherit().with_timeout(Duration::from_millis(300));
         Self {
             replicas: AbdConfiguration::new(manager.configuration()).with_options(options),
             bug,

@@ -79,7 +79,7 @@ impl Replica {
             } else {
                 Duration::ZERO
             };
-        let options = CallOptions::new().with_timeout(CALL_TIMEOUT);
+        let options = CallOptions::inherit().with_timeout(CALL_TIMEOUT);
         let replica = Self {
             id: system.id().get(),
             members: ConsensusConfiguration::new(system.configuration()).with_options(options),

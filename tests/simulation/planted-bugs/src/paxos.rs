@@ -205,7 +205,7 @@ pub(crate) fn simulation(bug: Option<Bug>) -> Simulation<User> {
 
 pub(crate) fn simulation_with_retries(bug: Option<Bug>, retries: bool) -> Simulation<User> {
     let replica = move |system: &System, disk| {
-        let options = CallOptions::new().with_timeout(Duration::from_millis(150));
+        let options = CallOptions::inherit().with_timeout(Duration::from_millis(150));
         let acceptors = ConsensusConfiguration::new(system.configuration()).with_options(options);
         ConsensusReplicaServer::new(Replica {
             id: system.id().get(),

@@ -8,7 +8,7 @@ use crate::rpc::NodeId;
 impl<T> Replies<T> {
     /// Returns whether the nodes whose latest reply `counts` form a quorum of `system`.
     ///
-    /// Senders outside the system are ignored. [`can_form`](Self::can_form) tells whether such a
+    /// Senders outside the system are ignored. [`can_form`](crate::Progress::can_form) tells whether such a
     /// quorum is still possible. It considers all replies of a streaming node, so keep only each
     /// node's latest if a node can withdraw a reply that counts.
     ///
@@ -16,14 +16,12 @@ impl<T> Replies<T> {
     /// its nodes.
     ///
     /// ```
-    /// use gorums_runtime::quorum::Quorums;
-    /// use gorums_runtime::{NodeId, Replies};
+    /// use gorums_runtime::{NodeId, testing};
     ///
-    /// let nodes = [1, 2, 3].map(NodeId::new);
-    /// let majority = Quorums::majority(nodes);
-    /// let mut votes = Replies::from_iter([(nodes[0], "yes"), (nodes[1], "no")]);
+    /// let mut votes = testing::replies(3, ["yes", "no"]);
+    /// let majority = votes.majority();
     /// assert!(!votes.form_with(&majority, |vote| *vote == "yes"));
-    /// votes.extend([(nodes[2], "yes")]);
+    /// votes.extend([(NodeId::new(3), "yes")]);
     /// assert!(votes.form_with(&majority, |vote| *vote == "yes"));
     /// ```
     pub fn form_with(
@@ -60,11 +58,11 @@ impl<T> Replies<T> {
     ///
     /// ```
     /// use gorums_runtime::quorum::Quorums;
-    /// use gorums_runtime::{NodeId, Replies};
+    /// use gorums_runtime::{NodeId, testing};
     ///
     /// let nodes = [1, 2, 3, 4].map(NodeId::new);
     /// let most_correct = Quorums::most_correct(1, nodes)?;
-    /// let replies = Replies::from_iter(nodes.into_iter().zip([7, 7, 7, 6]));
+    /// let replies = testing::replies(4, [7, 7, 7, 6]);
     /// assert_eq!(replies.find_agreed(&most_correct, |reply| reply), Some(&7));
     /// # Ok::<(), gorums_runtime::quorum::QuorumError>(())
     /// ```
@@ -145,7 +143,8 @@ mod tests {
             let system = Quorums::at_least(threshold, (1..=NODES).map(NodeId::new));
             let system = system.expect("a valid threshold");
             let standing = standing(&arrivals);
-            let replies = Replies::from_iter(arrivals);
+            let mut replies = Replies::of(NODES as usize);
+            replies.extend(arrivals);
 
             let positive = standing.iter().filter(|reply| **reply > 0).count();
             let is_formed = replies.form_with(&system, |reply| *reply > 0);
@@ -164,17 +163,17 @@ mod tests {
     #[test]
     fn reply_without_eq_can_be_its_key_and_nan_agrees_with_no_other() {
         let system = Quorums::majority([1, 2, 3].map(NodeId::new));
-        let agreeing = replies([0.5, f64::NAN, 0.5]);
+        let agreeing = replies(3, [0.5, f64::NAN, 0.5]);
         assert_eq!(agreeing.find_agreed(&system, |reply| reply), Some(&0.5));
 
-        let undefined = replies([f64::NAN; 3]);
+        let undefined = replies(3, [f64::NAN; 3]);
         assert_eq!(undefined.find_agreed(&system, |reply| reply), None);
     }
 
     #[test]
     fn agreement_is_found_before_a_dissenter() {
         let system = Quorums::majority([1, 2, 3, 4].map(NodeId::new));
-        let replies = replies([7, 7, 7, 6]);
+        let replies = replies(4, [7, 7, 7, 6]);
         assert_eq!(replies.find_agreed(&system, |reply| *reply), Some(7));
     }
 }

@@ -39,6 +39,10 @@ impl InFlight {
 
             let mut status = match reason {
                 CancelReason::Deadline => self.timeout(index),
+                CancelReason::Default(limit) => {
+                    let timeout = self.timeout(index);
+                    Status::deadline_exceeded(format!("{}; {limit}", timeout.message()))
+                }
                 CancelReason::Status(status) => status.clone(),
             };
 

@@ -18,7 +18,7 @@ use crate::policies::hedging::read_in_turn;
 #[tokio::test(start_paused = true)]
 async fn calls_avoid_a_powered_off_host_until_it_is_back() {
     on_both(async |transport| {
-        for options in [CallOptions::new(), CallOptions::new().cancel_rest()] {
+        for options in [CallOptions::replace(), CallOptions::replace().cancel_rest()] {
             // The preferred node is the slowest, so calls end before it answers a probe.
             let cluster = Cluster::start(transport, [10, 2, 2]);
             let disk = cluster.client().await;
@@ -304,7 +304,7 @@ async fn hung_node_does_not_hide_one_that_failed_once() {
             read(&disk, thrifty, 20).await;
             cluster.replica(0).delay = FOREVER;
             disk.read(EMPTY).all().await.expect_err("one node hangs");
-            let disk = disk.with_options(CallOptions::new().with_timeout(10 * SECOND));
+            let disk = disk.with_options(CallOptions::replace().with_timeout(10 * SECOND));
             let calls = (0..100).map(async |number| {
                 sleep(number * 50 * MS).await;
                 let call = disk.read(EMPTY).with_thrifty(thrifty).majority();
@@ -328,7 +328,7 @@ async fn hung_node_does_not_hide_one_that_failed_once() {
 #[tokio::test(start_paused = true)]
 async fn slow_node_is_measured_without_errors() {
     on_both(async |transport| {
-        for options in [CallOptions::new(), CallOptions::new().cancel_rest()] {
+        for options in [CallOptions::replace(), CallOptions::replace().cancel_rest()] {
             let cluster = Cluster::start(transport, [2, 4, 6]);
             let (manager, disk) = cluster.connect().await;
             let mut errors = manager.node_errors();

@@ -22,7 +22,7 @@ fn protected(round_trips_ms: [u32; 3]) -> Cluster {
 }
 
 pub(crate) async fn client(cluster: &Cluster, timeout: Duration) -> [DiskConfiguration; 1] {
-    let options = CallOptions::new().with_timeout(timeout);
+    let options = CallOptions::replace().with_timeout(timeout);
     [cluster.client().await.with_options(options)]
 }
 

@@ -64,7 +64,7 @@ async fn empty_budget_does_not_fail_calls() {
 #[tokio::test(start_paused = true)]
 async fn burst_without_deadlines_survives_a_hung_replica() {
     let cluster = Cluster::start(Transport::NodeStream, [2, 4, 10]);
-    let disk = cluster.client().await.with_options(CallOptions::new());
+    let disk = cluster.client().await.with_options(CallOptions::replace());
     cluster.replica(0).delay = FOREVER;
     let thrifty = Thrifty::fastest(&Quorums::majority(IDS)).hedge_after(20 * MS);
     let burst = join_all((0..100).map(|_| read(&disk, &thrifty, 1)));

@@ -58,7 +58,7 @@ async fn skipped_request_fails_before_its_deadline_and_is_not_handled() {
 async fn each_skipped_straggler_is_reported() {
     let cluster = Cluster::start(Transport::NodeStream, [10; 3]);
     let (manager, disk) = cluster.connect().await;
-    let clients = [disk.with_options(CallOptions::new().with_timeout(500 * MS))];
+    let clients = [disk.with_options(CallOptions::replace().with_timeout(500 * MS))];
     let mut errors = manager.node_errors();
     cluster.replica(2).delay = 15 * MS;
     let calls = offer(&clients, 0.5, 15, ordered).await;
@@ -87,7 +87,7 @@ async fn each_skipped_straggler_is_reported() {
 async fn request_without_a_deadline_is_never_skipped() {
     let cluster = Cluster::start(Transport::NodeStream, [10; 3]).with_semaphores();
     let (_, disk) = cluster.connect().await;
-    let hasty = [disk.with_options(CallOptions::new().with_timeout(500 * MS))];
+    let hasty = [disk.with_options(CallOptions::replace().with_timeout(500 * MS))];
     let patient = [disk];
     for call in [ordered, concurrent] {
         let (hasty, patient) =

@@ -144,7 +144,7 @@ async fn expiring_probes_do_not_fail_calls_with_a_longer_timeout() {
     ] {
         let cluster = cluster_with(true).with_semaphores();
         let [disk] = client(&cluster, SECOND).await;
-        let hasty = [disk.with_options(CallOptions::new().with_timeout(probe_ms * MS))];
+        let hasty = [disk.with_options(CallOptions::replace().with_timeout(probe_ms * MS))];
         let (errors, _) = tokio::join!(
             closed_loop(1000, 46, |_| call(&disk, 20)),
             offer(&hasty, 0.1, 20, |disk| call(disk, 1))

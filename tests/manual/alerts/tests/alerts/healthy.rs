@@ -127,7 +127,7 @@ async fn pipeline() {
     site.set(ONE, Behavior::AnswerAfter(500 * MS));
 
     // The number of waiting requests jumps, once it has been steady for longer than a rule's range.
-    let leader = site.node(ONE).with_options(CallOptions::new());
+    let leader = site.node(ONE).with_options(CallOptions::inherit());
     let callers = (0..128).map(async |caller| {
         if caller >= 8 {
             sleep(5 * MINUTE).await;

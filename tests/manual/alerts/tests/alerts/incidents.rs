@@ -293,7 +293,7 @@ async fn node_that_reads_too_slowly() {
     // These requests need twice the link's rate.
     let mut metadata = MetadataMap::new();
     metadata.insert("padding", "x".repeat(12_000).parse().expect("ASCII"));
-    let options = CallOptions::new().with_metadata(metadata);
+    let options = CallOptions::inherit().with_metadata(metadata);
     let node = site.node(THREE).with_options(options);
     every(SECOND, move || node.call(Request::default()));
     assert_alerts(&site, async {}, &["QueueFillsUp"]).await;
@@ -325,7 +325,9 @@ async fn check_stuck_lane(period: Duration, duration: Duration) {
         join_all([(); 5].map(|()| busy.call(Request::default()).into_future()))
     });
 
-    let options = CallOptions::new().with_lane("bulk").with_timeout(TIMEOUT);
+    let options = CallOptions::inherit()
+        .with_lane("bulk")
+        .with_timeout(TIMEOUT);
     let bulk = site.replicas.clone().with_options(options);
     let script = async {
         sleep(ONSET).await;

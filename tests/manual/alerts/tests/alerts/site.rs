@@ -188,7 +188,7 @@ impl Site {
         let client = systems.client(CLIENT).metrics(&processes.metrics(CLIENT));
         let client = (setup.client)(client).connect_lazy().await;
         let replicas = NumberedConfiguration::new(client.expect("a client").configuration())
-            .with_options(CallOptions::new().with_timeout(TIMEOUT));
+            .with_options(CallOptions::inherit().with_timeout(TIMEOUT));
 
         Self {
             targets: Mutex::new(systems.ids().chain([CLIENT]).collect()),
@@ -217,7 +217,7 @@ impl Site {
 
     pub(crate) fn node(&self, id: NodeId) -> NumberedNode {
         let node = self.replicas.node(id).expect("a member");
-        node.with_options(CallOptions::new().with_timeout(TIMEOUT))
+        node.with_options(CallOptions::inherit().with_timeout(TIMEOUT))
     }
 
     pub(crate) fn set(&self, id: NodeId, behavior: Behavior) {

@@ -5,7 +5,7 @@ async fn test() -> crate::Result {
     let systems = testing::systems(3, Log::of).await?;
     systems.connected().await;
     let [one, two, three] = [1, 2, 3].map(NodeId::new);
-    let timeout = CallOptions::new().with_timeout(Duration::from_secs(2));
+    let timeout = CallOptions::inherit().with_timeout(Duration::from_secs(2));
     let log = LogConfiguration::new(systems.system(two).configuration()).with_options(timeout);
     let (leader, follower) = (log.node(one)?, log.node(two)?);
     let propose = |text: &str| leader.propose(Command { text: text.into() });

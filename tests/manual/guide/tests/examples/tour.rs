@@ -48,9 +48,7 @@ mod first_service {
 mod client {
     checked_program!(
         "../../../tour/src/bin/client.rs",
-        |nodes: &gorums_runtime::Configuration| Agreed {
-            quorums: nodes.majority()
-        },
+        |nodes: &gorums_runtime::Configuration| Agreed,
         super::agreed_model
     );
 }

@@ -1,7 +1,6 @@
 use std::time::Duration;
 
-use gorums_runtime::quorum::Quorums;
-use gorums_runtime::{Manager, NodeId, Replies};
+use gorums_runtime::{Manager, Replies};
 
 mod register {
     gorums_runtime::include_proto!("register");
@@ -9,14 +8,12 @@ mod register {
 use register::register_gorums::{RegisterConfiguration, RegisterQuorumSpec};
 use register::{ReadRequest, State};
 
-struct Agreed {
-    quorums: Quorums<NodeId>,
-}
+struct Agreed;
 
 impl RegisterQuorumSpec for Agreed {
-    /// Waits until a quorum of the replicas has sent the same state.
+    /// Waits until a majority of the replicas has sent the same state.
     fn read_qf(&self, replies: &mut Replies<State>) -> Option<State> {
-        replies.find_agreed(&self.quorums, |state| state).cloned()
+        replies.find_agreed(&replies.majority(), |state| state).cloned()
     }
 }
 
@@ -30,9 +27,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let builder = Manager::builder().addresses(addresses).default_timeout(Duration::from_secs(1));
     let manager = builder.connect_lazy().await?;
 
-    let nodes = manager.configuration();
-    let quorums = nodes.majority();
-    let register = RegisterConfiguration::new(nodes).with_spec(Agreed { quorums });
+    let register = RegisterConfiguration::new(manager.configuration()).with_spec(Agreed);
 
     let agreed = register.read(ReadRequest {}).await?;
     println!("{}", agreed.value);

@@ -80,13 +80,6 @@ impl Checker<'_> {
             || Exception::NodeRemoved.waives(Delivery, self.is_closed_during_removal(call))
     }
 
-    /// Returns whether the parent of `call` may have been cancelled, or its manager closed, by the
-    /// time that it `ended`.
-    pub(super) fn is_aborted(&self, call: &Call, ended: Duration) -> bool {
-        let exit = self.history.processes[call.process].exit;
-        self.is_abandoned(call) || exit.is_some_and(|exit| exit.started <= ended)
-    }
-
     /// Returns whether the caller's shutdown may have ended `call` before the removal of a node
     /// could fail it. A stalled task can hold up that failure.
     fn is_closed_during_removal(&self, call: &Call) -> bool {
@@ -150,7 +143,7 @@ impl Checker<'_> {
             || Exception::CancelledStraggler.waives(
                 Delivery,
                 (is_straggler && plan.cancel_rest)
-                    || self.is_abandoned(call)
+                    || (is_straggler && self.is_abandoned(call))
                     || expires(self.deadline(call)),
             )
             || Exception::StragglerLimits.waives(
@@ -251,9 +244,9 @@ impl Checker<'_> {
         let parent = call
             .parent
             .map(|run| &self.history.calls[self.history.runs[run].call]);
-        // A one-way message has no caller that waits for its handler.
+        // A one-way message has no caller that waits for its handler, or for its delivery.
         let inherited = parent
-            .filter(|parent| !parent.plan.kind.is_one_way())
+            .filter(|parent| !parent.plan.kind.is_one_way() && !call.plan.kind.is_one_way())
             .and_then(|parent| self.deadline(parent));
         let own = self.timeout(call).map(|timeout| call.started + timeout);
         own.into_iter().chain(inherited).min()
@@ -285,7 +278,7 @@ impl Checker<'_> {
     }
 
     /// Returns whether the handler that makes `call` was cancelled.
-    fn is_abandoned(&self, call: &Call) -> bool {
+    pub(super) fn is_abandoned(&self, call: &Call) -> bool {
         call.parent
             .is_some_and(|run| self.history.runs[run].is_cancelled)
     }

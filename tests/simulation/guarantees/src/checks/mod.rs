@@ -88,7 +88,12 @@ impl Checker<'_> {
     fn replies_are_complete(&self, id: usize, call: &Call) {
         let has_replied = |node| call.replies_from(node) == call.plan.replies;
         let reads_all = call.plan.reads_rest && !call.plan.is_thrifty;
-        let is_complete = if reads_all || call.plan.kind == Kind::ReplyStream {
+        let is_complete = if call.plan.counts_whole_streams {
+            let is_whole_or_absent =
+                |&node: &NodeId| has_replied(node) || call.replies_from(node) == 0;
+            call.nodes.iter().all(is_whole_or_absent)
+                && call.plan.quorum.is_met(&call.nodes, has_replied)
+        } else if reads_all || call.plan.kind == Kind::ReplyStream {
             call.nodes
                 .iter()
                 .all(|&node| has_replied(node) || call.failed_on(node))
@@ -104,13 +109,13 @@ impl Checker<'_> {
 
     /// Termination: a call that has its quorum does not fail because it waits for further nodes.
     fn patience_fails_no_call(&self, id: usize, call: &Call) {
-        let Some((ended, CallEnd::Failed { .. })) = call.end else {
+        let Some((_, CallEnd::Failed { .. })) = call.end else {
             return;
         };
 
         let has_replied = |node| call.replies_from(node) == call.plan.replies;
         let has_quorum = call.plan.quorum.is_met(&call.nodes, has_replied);
-        if call.plan.patience.is_some() && has_quorum && !self.is_aborted(call, ended) {
+        if call.plan.patience.is_some() && has_quorum && !self.is_abandoned(call) {
             self.fail(format!("termination: call {id} failed despite its quorum"));
         }
     }
@@ -361,11 +366,11 @@ impl Checker<'_> {
         }
     }
 
-    /// Delivery: a completed call reaches its remaining nodes, even if the caller then shuts
-    /// down.
+    /// Delivery: a call that completes or whose ending fails early reaches its remaining nodes,
+    /// even if the caller then shuts down.
     fn stragglers_arrive(&self, id: usize, call: &Call) {
         for &node in &call.nodes {
-            if call.is_completed()
+            if (call.is_completed() || call.has_failed_early)
                 && !call.failed_on(node)
                 && self.run(id, node).is_none()
                 && !self.explains_missing_request(id, call, node)

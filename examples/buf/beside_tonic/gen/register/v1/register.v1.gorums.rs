@@ -28,12 +28,6 @@ pub mod register_service_gorums {
             &self,
             replies: &mut gorums_runtime::Replies<super::WriteResponse>,
         ) -> Option<super::WriteResponse>;
-
-        /// Returns whether the quorum functions also run without a new reply, so that they can fail early or wait.
-        /// All of them must then accept empty `Replies`; see [`gorums_runtime::CallOptions::observe_progress`].
-        fn observes_progress(&self) -> bool {
-            false
-        }
     }
 
     /// A client that calls the `register.v1.RegisterService` service on a set of nodes.
@@ -72,8 +66,7 @@ pub mod register_service_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -98,6 +91,28 @@ pub mod register_service_gorums {
         /// Returns a client for each node in the configuration.
         pub fn nodes(&self) -> impl Iterator<Item = RegisterServiceNode> + '_ {
             self.0.nodes().map(RegisterServiceNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(RegisterServiceNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new(
+                    "/register.v1.RegisterService/each",
+                )
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(RegisterServiceNode(node)),
+            )
         }
 
         /// Reads the newest value of a majority.
@@ -135,8 +150,7 @@ pub mod register_service_gorums {
 
         /// Returns a client that uses `options` for every call.
         ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
         pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
             Self(self.0.with_options(options))
         }
@@ -153,41 +167,17 @@ pub mod register_service_gorums {
 
         /// Returns a tonic client for this node. Use it for streaming methods.
         ///
-        /// It ignores all call options, such as the group, metadata and timeout. It also ignores the
-        /// manager's default timeout, metadata, interceptors, message size and compression.
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
         ///
-        /// Set metadata on each `tonic::Request`, where `gorums-group` selects a group. For replies
-        /// over 4 MiB, set the client's `max_decoding_message_size`.
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
         pub fn client(
             &self,
         ) -> super::register_service_client::RegisterServiceClient<
             gorums_runtime::NodeChannel,
         > {
-            super::register_service_client::RegisterServiceClient::new(
-                self.0.as_node().channel(),
-            )
-        }
-    }
-
-    /// The client for the steps of `each`.
-    pub mod each_ {
-        /// A [`RegisterServiceNode`](super::RegisterServiceNode) that can also call the methods that are meant for many nodes.
-        #[derive(Clone, Debug)]
-        pub struct RegisterServiceHandle(pub(super) super::RegisterServiceNode);
-    }
-
-    impl each_::RegisterServiceHandle {
-        /// Creates a handle for `node`.
-        pub fn new(node: RegisterServiceNode) -> Self {
-            Self(node)
-        }
-
-        /// Returns a handle that uses `options` for every call.
-        ///
-        /// `CallOptions::inherit()` adds to the current options. `CallOptions::new()` replaces them,
-        /// including the timeout.
-        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
-            Self(self.0.with_options(options))
+            super::register_service_client::RegisterServiceClient::new(self.0.channel())
         }
 
         /// Calls `register.v1.RegisterService/Read` on the node.
@@ -195,7 +185,7 @@ pub mod register_service_gorums {
             &self,
             request: super::ReadRequest,
         ) -> gorums_runtime::NodeCall<methods::Read> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
 
         /// Calls `register.v1.RegisterService/Write` on the node.
@@ -203,29 +193,7 @@ pub mod register_service_gorums {
             &self,
             request: super::WriteRequest,
         ) -> gorums_runtime::NodeCall<methods::Write> {
-            gorums_runtime::NodeCall::new(&self.0.0, request)
-        }
-    }
-
-    impl std::ops::Deref for each_::RegisterServiceHandle {
-        type Target = RegisterServiceNode;
-        fn deref(&self) -> &RegisterServiceNode {
-            &self.0
-        }
-    }
-
-    impl<Q> gorums_runtime::Each for RegisterServiceConfiguration<Q> {
-        type Handle = each_::RegisterServiceHandle;
-        type Spec = Q;
-        const EACH: &'static gorums_runtime::MethodDescriptor = &gorums_runtime::MethodDescriptor::new(
-            "/register.v1.RegisterService/each",
-        );
-        const HANDLE: fn(gorums_runtime::codegen::NodeCaller) -> Self::Handle = |node| each_::RegisterServiceHandle(
-            RegisterServiceNode(node),
-        );
-
-        fn caller(configuration: &Self) -> &gorums_runtime::codegen::Caller<Q> {
-            &configuration.0
+            gorums_runtime::NodeCall::new(&self.0, request)
         }
     }
 
@@ -316,10 +284,6 @@ pub mod register_service_gorums {
         ) -> Option<Self::Output> {
             tally.spec.read_qf(tally.replies)
         }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterServiceQuorumSpec>::observes_progress(spec)
-        }
     }
 
     impl gorums_runtime::Method for methods::Write {
@@ -335,10 +299,6 @@ pub mod register_service_gorums {
             tally: gorums_runtime::calls::Tally<'_, Self, Q>,
         ) -> Option<Self::Output> {
             tally.spec.write_qf(tally.replies)
-        }
-
-        fn observes_progress(spec: &Q) -> bool {
-            <Q as RegisterServiceQuorumSpec>::observes_progress(spec)
         }
     }
 

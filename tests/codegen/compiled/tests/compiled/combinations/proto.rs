@@ -42,7 +42,11 @@ const METHODS: &[(&str, &str, &[&str])] = &[
     ("", "", &["unicast"]),
     ("stream", "", &["multicast", "per_node_arg"]),
     ("", "", &["qc", "qf_with_req"]),
-    ("", "", &["qc_future", "custom_return_type"]),
+    (
+        "",
+        "",
+        &["qc_future", "custom_return_type", "qf_with_progress"],
+    ),
     ("", "stream", &["quorumcall"]),
     ("", "", &["async", "per_node_arg"]),
     ("", "stream", &["correctable", "custom_return_type"]),

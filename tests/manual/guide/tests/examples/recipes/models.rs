@@ -68,10 +68,12 @@ pub(crate) async fn check_write(
 }
 
 /// Checks a read of three nodes that fails early, and waits up to 20 ms for the third reply.
-pub(crate) async fn check_patient_read(function: fn(&mut Replies<Entry>) -> Option<Entry>) {
+pub(crate) async fn check_patient_read(
+    function: fn(&mut Replies<Entry>, &mut Progress) -> Option<Entry>,
+) {
     let read = async |nodes| {
         let call = StorageConfiguration::new(nodes).collect(key());
-        call.observe_progress().quorum(function).await
+        call.quorum_with_progress(function).await
     };
 
     let model = |seen: &Seen<Entry>| {

@@ -1,0 +1,82 @@
+//! One-way calls that their caller drops, or that outlive the deadline of their parent.
+
+use gorums_runtime::testing::{Link, Servers};
+use gorums_runtime::{Transport, Unicast};
+use tests::closure_replica::{first_node, service};
+use tests::disk_replica::{Cluster, EMPTY, TIMEOUT};
+use tests::generated::disk::disk_gorums::DiskConfiguration;
+use tests::numbered::Request;
+use tests::numbered_replica::{self, request};
+use tests::{MS, on_both};
+use tokio::time::sleep;
+
+#[tokio::test(start_paused = true)]
+async fn multicast_that_is_dropped_unpolled_is_delivered() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 3]);
+        let (manager, disk) = cluster.connect().await;
+        for _ in 0..100 {
+            drop(disk.note(EMPTY));
+        }
+
+        manager.shutdown(TIMEOUT).await.expect("no loss");
+        assert_eq!([0, 1, 2].map(|it| cluster.replica(it).notes), [100; 3]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn unicast_that_is_dropped_unpolled_is_delivered_or_counted() {
+    on_both(async |transport| {
+        // Node 2 does not exist.
+        let mut cluster = numbered_replica::Cluster::start_on(transport, 1);
+        let numbered = cluster.numbered(2).await;
+        let unicasts = numbered.nodes().map(|node| node.unicast(request(7)));
+        drop(Vec::<Unicast>::from_iter(unicasts));
+
+        sleep(TIMEOUT).await;
+        assert_eq!(cluster.began_at(1), [7]);
+        let lost = numbered.nodes().map(|node| node.as_node().lost_messages());
+        assert_eq!(Vec::from_iter(lost), [0, 1]);
+    })
+    .await;
+}
+
+/// Returns the notes at each peer of a handler that broadcasts after its caller's deadline.
+async fn notes_after_deadline(transport: Transport, is_awaited: bool) -> [usize; 3] {
+    let cluster = Cluster::start(transport, [2; 3]);
+    let (_manager, peers) = cluster.connect().await;
+
+    let coordinator = service(move |_, _| {
+        let peers: DiskConfiguration = peers.clone();
+        async move {
+            sleep(20 * MS).await;
+            let broadcast = peers.note(EMPTY);
+            if is_awaited {
+                broadcast.await.expect("the peers are up");
+            } else {
+                broadcast.detach();
+            }
+            Ok(())
+        }
+    });
+    let servers = Servers::start([(coordinator, Link::new())]);
+    let manager = servers.client().transport(transport).connect().await;
+    let node = first_node(&manager.expect("it is up").configuration());
+
+    let call = node.call(Request::default()).with_timeout(10 * MS);
+    call.await.expect_err("the handler is slow");
+    sleep(TIMEOUT).await;
+    [0, 1, 2].map(|index| cluster.replica(index).notes)
+}
+
+#[tokio::test(start_paused = true)]
+async fn broadcast_outlives_the_deadline_of_its_parent() {
+    on_both(async |transport| {
+        for is_awaited in [false, true] {
+            let notes = notes_after_deadline(transport, is_awaited).await;
+            assert_eq!(notes, [1; 3], "awaited: {is_awaited}");
+        }
+    })
+    .await;
+}
