@@ -357,8 +357,8 @@ impl Server {
     ///   members call each other. After 5 s, they may exceed the backlog limits to make progress.
     ///   That needs a client that serves calls; with an ordinary manager, send the handlers' calls
     ///   on a lane of their own.
-    /// * In the first round trip of a node stream, a client sends without waiting. If it sends more
-    ///   than 1 MiB, one further message and 64 KiB, its cancellations wait behind those requests.
+    /// * If the response headers of its first node stream take over 250 ms, a client sends without
+    ///   credit until they arrive. Its cancellations can then wait behind large requests.
     /// * The windows of uploads share an eighth of the budget, and an idle upload keeps its part.
     ///   Beyond that, an upload sends one message and 1 KiB per round trip.
     /// * Waiting plain gRPC requests fail with `ResourceExhausted` if the admitted requests of

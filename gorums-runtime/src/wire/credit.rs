@@ -34,6 +34,8 @@ const IDLE_REPORT_STEP_BYTES: u64 = 2 * REPORT_STEP_BYTES;
 pub(crate) struct SendCredit {
     /// `None` unless the other end has announced that it grants credit.
     limit: Option<u64>,
+    /// Whether that announcement may still come. The initial credit applies until then.
+    is_provisional: bool,
     /// The call id bit of the stream's calls.
     direction: u64,
     used: u64,
@@ -48,6 +50,11 @@ impl SendCredit {
     pub(crate) fn enable(&mut self, direction: u64) {
         self.direction = direction;
         self.limit = Some(INITIAL_CREDIT_BYTES);
+    }
+
+    /// Sets whether the initial credit applies although the other end has announced none yet.
+    pub(crate) fn set_provisional(&mut self, is_provisional: bool) {
+        self.is_provisional = is_provisional;
     }
 
     /// Starts over for the next stream, which takes over the unsent messages.
@@ -69,7 +76,10 @@ impl SendCredit {
     /// message can be sent.
     #[inline]
     pub(crate) fn allows(&self) -> bool {
-        self.limit.is_none_or(|limit| self.used < limit)
+        match self.limit {
+            Some(limit) => self.used < limit,
+            None => !self.is_provisional || self.used < INITIAL_CREDIT_BYTES,
+        }
     }
 
     /// Records that the last of the `unsent` messages comes from a handler.
@@ -165,6 +175,17 @@ mod tests {
         assert!(!credit.allows());
 
         credit.reset();
+        assert!(credit.allows());
+    }
+
+    #[test]
+    fn provisional_credit_limits_requests_without_reports() {
+        let mut credit = SendCredit::default();
+        credit.set_provisional(true);
+        credit.spend(1024 * KIB, 1, 1);
+        assert!(!credit.allows() && credit.report(1).is_none());
+
+        credit.set_provisional(false);
         assert!(credit.allows());
     }
 

@@ -265,6 +265,10 @@ impl Driver {
     /// Opens `stream`, and delivers the messages on it until it ends.
     async fn run(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
         let follows = self.state.lock().has_draining();
+        // A server that is short of memory stops reading a client that exceeds its credit, and then
+        // misses the cancellations that would free the memory.
+        self.state.lock().set_provisional_credit(stream, true);
+
         let goaway = self.opener.channels.goaway();
         let start = Instant::now();
         let body = QueueBody::new(Arc::clone(&self.state), stream);
@@ -280,9 +284,12 @@ impl Driver {
         let outcome = tokio::select! {
             biased;
             outcome = &mut opening => outcome,
-            () = self.assume_accepted(), if self.is_default_lane => {
-                self.info.connect();
-                is_assumed_connected = true;
+            () = self.assume_accepted() => {
+                self.state.lock().set_provisional_credit(stream, false);
+                if self.is_default_lane {
+                    self.info.connect();
+                    is_assumed_connected = true;
+                }
                 opening.await
             }
         };
@@ -336,6 +343,7 @@ impl Driver {
     fn record_acceptance(&self, stream: StreamNumber, support: Support) -> Option<Instant> {
         let mut state = self.state.lock();
         state.open(support.is_extended());
+        state.set_provisional_credit(stream, false);
 
         if support >= Support::Credit {
             state.enable_credit(self.call_ids.direction());

@@ -302,6 +302,14 @@ impl StreamState {
         self.queue.wake();
     }
 
+    /// Sets whether `stream` keeps to the initial credit before its response headers.
+    pub(super) fn set_provisional_credit(&mut self, stream: StreamNumber, is_provisional: bool) {
+        if self.queue.stream() == stream {
+            self.credit.set_provisional(is_provisional);
+            self.queue.wake();
+        }
+    }
+
     /// Returns whether queued requests wait for credit.
     #[inline]
     pub(super) fn lacks_credit(&self) -> bool {

@@ -32,8 +32,8 @@ const MAX_LARGE_BATCH_COST_BYTES: usize = 2 * MAX_BATCH_BYTES;
 /// The cost from which a request counts as large. Its fixed cost then adds little to its size.
 const MIN_LARGE_REQUEST_COST_BYTES: usize = 16 * REQUEST_COST_BYTES;
 
-/// The cost that a stream may send without credit, in total. A client learns of its credit only from
-/// the response headers, and a cancellation may follow the requests that it has sent until then.
+/// The cost that a stream may send without credit, in total. A client ignores its credit while the
+/// response headers are overdue, and a cancellation may follow the requests that it sends then.
 const MAX_EARLY_COST_BYTES: usize = 64 * 1024;
 
 /// The credit of one stream, at the end that handles its requests.
