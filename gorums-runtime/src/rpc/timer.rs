@@ -62,12 +62,16 @@ impl Timer {
         }
     }
 
+    /// Returns whether the timer is registered to wake the current task.
+    #[inline]
+    fn will_wake(&self, cx: &Context<'_>) -> bool {
+        let is_current = |task: &Waker| task.will_wake(cx.waker());
+        self.task.as_ref().is_some_and(is_current) && !self.sleep.is_elapsed()
+    }
+
     #[inline]
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        if let Some(task) = &self.task
-            && task.will_wake(cx.waker())
-            && !self.sleep.is_elapsed()
-        {
+        if self.will_wake(cx) {
             return Poll::Pending;
         }
         self.register(cx)
@@ -132,6 +136,7 @@ struct Shard(Mutex<Vec<Timer>>);
 impl SpareTimers {
     /// Gives `timer` a spare one of the current runtime, unless it is already running. The caller
     /// must poll it next.
+    #[inline]
     pub(crate) fn lend(&self, timer: &mut DeadlineTimer) {
         let DeadlineTimer::At(at) = *timer else {
             return;
@@ -141,19 +146,38 @@ impl SpareTimers {
         let spare = spare.filter(|spare| spare.runtime == current_runtime());
         if let Some(mut spare) = spare {
             spare.sleep.as_mut().reset(at);
+            // The timer may have fired, and would then have no waker.
+            spare.task = None;
             *timer = DeadlineTimer::Set(spare);
         }
     }
 
+    /// Gives `timer` a spare one that will wake the current task no later than `at`, and returns
+    /// whether there was one. Such a timer needs neither a reset nor a poll.
+    #[inline]
+    pub(crate) fn lend_running(
+        &self,
+        timer: &mut DeadlineTimer,
+        at: Instant,
+        cx: &Context<'_>,
+    ) -> bool {
+        let spare = self.shard().lock().pop_if(|spare| {
+            spare.will_wake(cx) && !is_eager_poll(cx) && spare.sleep.deadline() <= at
+        });
+        let Some(spare) = spare else {
+            return false;
+        };
+        *timer = DeadlineTimer::Set(spare);
+        true
+    }
+
     /// Keeps the timer of a call that has ended, if it belongs to the manager's `runtime`. It would
     /// keep any other alive.
+    #[inline]
     pub(crate) fn keep(&self, timer: DeadlineTimer, runtime: &Handle) {
-        if let DeadlineTimer::Set(mut timer) = timer
+        if let DeadlineTimer::Set(timer) = timer
             && timer.runtime == Some(runtime.id())
         {
-            // The timer may fire before it is lent, and would then have no waker.
-            timer.task = None;
-
             // A timer that does not fit is dropped after the lock, because its waker may own other
             // calls.
             let mut spares = self.shard().lock();
@@ -172,6 +196,7 @@ impl SpareTimers {
         }
     }
 
+    #[inline]
     fn shard(&self) -> &Mutex<Vec<Timer>> {
         static THREADS: AtomicUsize = AtomicUsize::new(0);
         thread_local! {

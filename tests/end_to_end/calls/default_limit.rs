@@ -151,3 +151,43 @@ async fn limit_needs_no_timers_on_the_callers_thread() {
     })
     .await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn requests_of_detached_calls_outlive_the_limit() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 1]);
+        let (manager, disk) = cluster.connect().await;
+        let node = disk.node(IDS[0]).expect("a node");
+
+        node.read(LONG).start().detach();
+        disk.read(LONG).all().start().detach();
+        let each = disk.each(async |node| node.read(LONG).await);
+        each.all().start().detach();
+
+        let start = Instant::now();
+        manager.shutdown(10 * LIMIT).await.expect("no loss");
+        assert_eq!(start.elapsed().as_secs(), 100);
+        assert_eq!(cluster.take_request_counts(), [3]);
+        assert_eq!(cluster.replica(0).cancelled, 0);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn limit_counts_from_the_start_of_each_call_of_a_task() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 1]);
+        let (_manager, disk) = cluster.connect().await;
+
+        // Each call takes over the timer of the one before.
+        for pause in [0, 10, 29, 31, 100] {
+            disk.read(EMPTY).all().await.expect("it is fast");
+            sleep(pause * SECOND).await;
+
+            let start = Instant::now();
+            disk.read(LONG).all().await.expect_err("it is slow");
+            assert_eq!(start.elapsed(), LIMIT, "after {pause} s");
+        }
+    })
+    .await;
+}

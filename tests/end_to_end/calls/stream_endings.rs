@@ -1,12 +1,13 @@
 //! The endings of a call whose nodes stream their replies.
 
-use std::future::pending;
+use std::future::{pending, ready};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::StreamExt;
 use gorums_runtime::errors::QuorumCallErrorKind;
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{Context, ManagerBuilder, NodeId, Replies, ReplySink, Transport};
+use gorums_runtime::{Context, Manager, ManagerBuilder, NodeId, Replies, ReplySink, Transport};
 use tests::generated::feed::feed_gorums::{FeedConfiguration, FeedReplica, FeedReplicaServer};
 use tests::generated::feed::{Item, Query};
 use tests::{MS, SECOND, on_both};
@@ -228,6 +229,29 @@ async fn whole_streams_without_a_timeout_stops_only_after_a_silence() {
         let call = feed.watch(QUERY).whole_streams().with_timeout(500 * SECOND);
         call.all().await.expect_err("one stream hangs");
         assert_eq!(start.elapsed(), 500 * SECOND);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn empty_stream_of_one_server_counts_once() {
+    on_both(async |transport| {
+        let scripts = [Script(0, MS, Whole), Script(5, SECOND, Whole)];
+        let servers = Servers::start(scripts.map(|it| (FeedReplicaServer::new(it), Link::new())));
+
+        // The nodes 1 and 2 lead to the first server.
+        let builder = Manager::builder()
+            .nodes([1, 2, 3].map(|id| (id, format!("127.0.0.1:{id}"))))
+            .transport(transport)
+            .connector(move |address: SocketAddr| {
+                let server = NodeId::new(if address.port() == 3 { 2 } else { 1 });
+                ready(servers.connect(server, &Link::new()))
+            });
+        let manager = builder.connect_lazy().await.expect("a manager");
+
+        let call = FeedConfiguration::new(manager.configuration()).watch(QUERY);
+        let replies = call.whole_streams().majority().await;
+        assert_eq!(counts(&replies.expect("two servers")), [0, 0, 5]);
     })
     .await;
 }

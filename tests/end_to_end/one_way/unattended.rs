@@ -1,4 +1,4 @@
-//! One-way calls that their caller drops, or that outlive the deadline of their parent.
+//! One-way calls that their caller drops, or that outlive their parent.
 
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{Transport, Unicast};
@@ -8,7 +8,8 @@ use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::numbered::Request;
 use tests::numbered_replica::{self, request};
 use tests::{MS, on_both};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
+use tonic::Status;
 
 #[tokio::test(start_paused = true)]
 async fn multicast_that_is_dropped_unpolled_is_delivered() {
@@ -42,8 +43,13 @@ async fn unicast_that_is_dropped_unpolled_is_delivered_or_counted() {
     .await;
 }
 
-/// Returns the notes at each peer of a handler that broadcasts after its caller's deadline.
-async fn notes_after_deadline(transport: Transport, is_awaited: bool) -> [usize; 3] {
+/// Returns the notes at each peer of a handler that broadcasts after its caller has left: at a
+/// deadline that the handler knows, or else with only a cancellation.
+async fn notes_after_parent(
+    transport: Transport,
+    is_awaited: bool,
+    has_deadline: bool,
+) -> [usize; 3] {
     let cluster = Cluster::start(transport, [2; 3]);
     let (_manager, peers) = cluster.connect().await;
 
@@ -53,7 +59,9 @@ async fn notes_after_deadline(transport: Transport, is_awaited: bool) -> [usize;
             sleep(20 * MS).await;
             let broadcast = peers.note(EMPTY);
             if is_awaited {
-                broadcast.await.expect("the peers are up");
+                broadcast
+                    .await
+                    .map_err(|error| Status::cancelled(error.to_string()))?;
             } else {
                 broadcast.detach();
             }
@@ -64,18 +72,27 @@ async fn notes_after_deadline(transport: Transport, is_awaited: bool) -> [usize;
     let manager = servers.client().transport(transport).connect().await;
     let node = first_node(&manager.expect("it is up").configuration());
 
-    let call = node.call(Request::default()).with_timeout(10 * MS);
-    call.await.expect_err("the handler is slow");
+    let call = node.call(Request::default());
+    if has_deadline {
+        call.with_timeout(10 * MS).await.expect_err("it is slow");
+    } else {
+        timeout(10 * MS, call).await.expect_err("it is slow");
+    }
     sleep(TIMEOUT).await;
     [0, 1, 2].map(|index| cluster.replica(index).notes)
 }
 
 #[tokio::test(start_paused = true)]
-async fn broadcast_outlives_the_deadline_of_its_parent() {
+async fn broadcast_outlives_its_parent() {
     on_both(async |transport| {
         for is_awaited in [false, true] {
-            let notes = notes_after_deadline(transport, is_awaited).await;
-            assert_eq!(notes, [1; 3], "awaited: {is_awaited}");
+            for has_deadline in [false, true] {
+                let notes = notes_after_parent(transport, is_awaited, has_deadline).await;
+                assert_eq!(
+                    notes, [1; 3],
+                    "awaited: {is_awaited}, deadline: {has_deadline}"
+                );
+            }
         }
     })
     .await;

@@ -62,13 +62,13 @@ async fn ending_that_fails_early_delivers_unless_it_cancels_the_rest() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_that_fails_early_finishes_its_steps() {
+async fn each_that_fails_early_cancels_its_steps() {
     on_both(async |transport| {
-        let unlock = async |disk: DiskConfiguration| {
+        let steps = async |disk: DiskConfiguration| {
             let each = disk.each(async |node| node.write(EMPTY).await);
             each.all().await.expect_err("two nodes fail");
         };
-        assert!(is_delivered(transport, unlock).await);
+        assert!(!is_delivered(transport, steps).await);
     })
     .await;
 }

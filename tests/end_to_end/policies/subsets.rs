@@ -131,3 +131,32 @@ async fn joint_quorum_needs_a_majority_of_both_subsets() {
     assert!(!is_quorum(&joint, &[1, 2, 3]));
     assert!(!is_quorum(&joint, &[3, 4, 5]));
 }
+
+#[tokio::test(start_paused = true)]
+async fn added_vote_of_an_absent_node_does_not_replace_one_of_the_subset() {
+    let cluster = Cluster::start(Transport::NodeStream, [2, 4, 6]);
+    let others = cluster.client().await.configuration().without([IDS[2]]);
+    let disk = DiskConfiguration::new(others.expect("two nodes"));
+
+    let verdicts = disk.read(EMPTY).quorum(|replies| {
+        replies.extend([(IDS[2], EMPTY)]);
+        Some([replies.is_majority(), replies.form(&replies.majority())])
+    });
+    assert_eq!(verdicts.await.expect("a reply"), [false; 2]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn error_explains_the_majority_of_a_subset_only_if_the_call_needed_one() {
+    let cluster = Cluster::start(Transport::NodeStream, [2; 7]);
+    let three = cluster.client().await.configuration().first(3);
+    let disk = DiskConfiguration::new(three.expect("three nodes"));
+    cluster.kill(0);
+
+    let all = disk.read(EMPTY).all().await;
+    let majority = disk.read(EMPTY).majority().await;
+    let texts = [all, majority].map(|result| result.expect_err("one is down").to_string());
+    assert_eq!(
+        texts.map(|text| text.contains("configuration_of")),
+        [false, true]
+    );
+}

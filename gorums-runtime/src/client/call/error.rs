@@ -363,6 +363,7 @@ impl fmt::Display for QuorumCallError {
 
         if let Some((nodes, base)) = self.0.sizes
             && self.kind().lacks_replies()
+            && !matches!(shortage, Some(Shortage::Nodes(n) | Shortage::Streams(n)) if *n != base / 2 + 1)
             && (nodes / 2 + 1..=base / 2).contains(&nodes.saturating_sub(failed + skipped))
         {
             write!(

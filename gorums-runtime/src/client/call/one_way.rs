@@ -11,7 +11,7 @@ use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::CallOptions;
-use crate::rpc::{CallOutcome, Deadline, DynMessage, Envelope, Method, MethodDescriptor, NodeId};
+use crate::rpc::{CallOutcome, DynMessage, Envelope, Method, MethodDescriptor, NodeId};
 use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 
 /// A started one-way call to all nodes.
@@ -32,9 +32,9 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 /// Dropping a future that was never polled [detaches](Self::detach) it. After a poll, dropping it
 /// cancels the requests that are still queued.
 ///
-/// In a handler, the call does not inherit the deadline of its parent call. If that deadline ends
-/// the wait, the queued requests continue as if they were detached, and only those that still wait
-/// for capacity fail. An earlier cancellation of the parent cancels all queued requests.
+/// In a handler, the call does not inherit the deadline of its parent call. The end of the parent
+/// call ends only the wait. The nodes with unsent requests then report `Cancelled`, but those requests
+/// continue as if they were detached, unless they found no capacity.
 #[must_use = "await a multicast to learn of its failures, or `detach` it"]
 pub struct Multicast {
     method: &'static str,
@@ -50,7 +50,6 @@ pub struct Multicast {
     must_yield: bool,
     /// Whether the caller has neither polled nor detached the call.
     is_unattended: bool,
-    parent_deadline: Deadline,
     scope: CallScope,
 }
 
@@ -93,7 +92,6 @@ impl Multicast {
             panicked: None,
             must_yield: matches!(kind, CallKind::Unicast(node) if node.steps().is_some()),
             is_unattended: true,
-            parent_deadline: options.parent_deadline(),
             scope: CallScope::new(method, kind, &options),
         };
 
@@ -142,18 +140,18 @@ impl Multicast {
         Poll::Ready(std::mem::take(&mut self.failed))
     }
 
-    /// Detaches or cancels the unsent requests, because the parent call has ended.
+    /// Detaches the unsent requests, because the parent call has ended. Its cancellation cannot be
+    /// told from its deadline, which must not cost the peers a message.
     #[cold]
     fn stop_waiting(&mut self) {
-        let is_parent_late = self.parent_deadline.has_passed();
         let status = ParentCancelled::status();
 
         for mut sending in self.sending.drain(..) {
-            if is_parent_late && sending.had_capacity() {
-                self.scope.observer.sent(sending.node_id(), Ok(()));
+            self.scope.observer.sent(sending.node_id(), Err(&status));
+            if sending.had_capacity() {
+                self.failed.push(sending.error(status.clone()));
                 sending.detach();
             } else {
-                self.scope.observer.sent(sending.node_id(), Err(&status));
                 self.failed.push(sending.cancel(status.clone()));
             }
         }

@@ -2,6 +2,8 @@
 
 use std::any::Any;
 use std::marker::PhantomData;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use futures::FutureExt;
@@ -10,7 +12,7 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 use tokio_util::sync::CancellationToken;
 
-use crate::client::fan_out::unbox;
+use crate::client::fan_out::{IS_DETACHED, unbox};
 use crate::client::nested::Waiter;
 use crate::client::node::STARTED_CALL;
 use crate::util::{Panicked, delayable, poll_eagerly};
@@ -21,6 +23,7 @@ pub(crate) struct CallTask<T> {
     /// `None` for a mock, a detached call, or a call whose result was taken.
     task: Option<JoinHandle<AnyOutput>>,
     waiter: Waiter,
+    is_detached: Arc<AtomicBool>,
     /// Cancels the call's uploads, if it can have any.
     uploads: Option<CancellationToken>,
     output: PhantomData<JoinHandle<T>>,
@@ -47,6 +50,7 @@ impl From<JoinError> for TaskError {
 
 fn spawn(
     mut call: BoxFuture<'static, AnyOutput>,
+    is_detached: Arc<AtomicBool>,
     runtime: &Handle,
 ) -> (JoinHandle<AnyOutput>, Waiter) {
     // The first poll sends the requests. Leaving it to the task would let a later call overtake
@@ -58,7 +62,7 @@ fn spawn(
     let task = runtime.spawn(delayable(async move {
         match early_outcome {
             Poll::Ready(outcome) => outcome,
-            Poll::Pending => task_waiter.run(call).await,
+            Poll::Pending => IS_DETACHED.scope(is_detached, task_waiter.run(call)).await,
         }
     }));
     (task, waiter)
@@ -68,10 +72,12 @@ impl<T: Send + 'static> CallTask<T> {
     /// Polls `call` once, then spawns it on `runtime`.
     pub(crate) fn start(call: impl Future<Output = T> + Send + 'static, runtime: &Handle) -> Self {
         let call = call.map(|outcome| Box::new(outcome) as AnyOutput);
-        let (task, waiter) = spawn(Box::pin(call), runtime);
+        let is_detached = Arc::default();
+        let (task, waiter) = spawn(Box::pin(call), Arc::clone(&is_detached), runtime);
         Self {
             task: Some(task),
             waiter,
+            is_detached,
             uploads: None,
             output: PhantomData,
         }
@@ -108,6 +114,7 @@ impl<T> CallTask<T> {
         Self {
             task: None,
             waiter: Waiter::default(),
+            is_detached: Arc::default(),
             uploads: None,
             output: PhantomData,
         }
@@ -119,6 +126,7 @@ impl<T> CallTask<T> {
 
     /// Lets the call continue in the background.
     pub(crate) fn detach(&mut self) {
+        self.is_detached.store(true, Ordering::Relaxed);
         self.task = None;
     }
 

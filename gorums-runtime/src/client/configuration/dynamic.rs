@@ -165,7 +165,7 @@ fn same(a: &Derived, b: &Derived) -> bool {
         (Ok(a), Ok(b)) => {
             a.size() == b.size()
                 && a.nodes().zip(b.nodes()).all(|(a, b)| a.is(b))
-                && a.voters().base().eq(b.voters().base())
+                && a.voters().absent() == b.voters().absent()
         }
         (Err(a), Err(b)) => a == b,
         _ => false,

@@ -4,51 +4,63 @@ use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
 use gorums_quorum::Quorums;
+use smallvec::SmallVec;
 
 use crate::rpc::NodeId;
+
+/// The number of ids that need no allocation of their own.
+const INLINE_IDS: usize = 8;
 
 /// The ids of a configuration, and of its base: the set that it was cut from.
 ///
 /// Unlike the configuration, it keeps no node connected, so the results of calls can hold it.
-///
-/// Aligned to avoid false sharing with the reference count, which every call updates.
 #[derive(Debug)]
-#[repr(align(128))]
 pub(crate) struct Voters {
-    nodes: BTreeSet<NodeId>,
-    /// The nodes of the base that are not among `nodes`.
-    absent: BTreeSet<NodeId>,
+    nodes: SmallVec<[NodeId; INLINE_IDS]>,
+    /// The nodes of the base that are not among `nodes`, in ascending order.
+    absent: Vec<NodeId>,
     majority: OnceLock<Quorums<NodeId>>,
 }
 
 impl Voters {
-    /// Describes `nodes` as a part of `base`. With an empty base, they are a set of their own.
-    pub(crate) fn new(
-        nodes: impl IntoIterator<Item = NodeId>,
-        base: impl IntoIterator<Item = NodeId>,
-    ) -> Self {
-        let nodes = BTreeSet::from_iter(nodes);
-        let absent = base.into_iter().filter(|id| !nodes.contains(id));
+    /// Describes distinct `nodes` that are their own base.
+    pub(crate) fn new(nodes: impl IntoIterator<Item = NodeId>) -> Self {
         Self {
-            absent: absent.collect(),
-            nodes,
+            nodes: nodes.into_iter().collect(),
+            absent: Vec::new(),
             majority: OnceLock::new(),
         }
     }
 
+    /// Describes distinct `nodes` whose base consists of themselves and `base`.
+    pub(crate) fn within(
+        base: impl Iterator<Item = NodeId>,
+        nodes: impl IntoIterator<Item = NodeId>,
+    ) -> Self {
+        let mut voters = Self::new(nodes);
+        let mut absent = BTreeSet::from_iter(base);
+        for node in &voters.nodes {
+            absent.remove(node);
+        }
+
+        voters.absent = absent.into_iter().collect();
+        voters
+    }
+
     /// Returns the ids of the configuration.
     #[inline]
-    pub(crate) fn nodes(&self) -> &BTreeSet<NodeId> {
+    pub(crate) fn nodes(&self) -> &[NodeId] {
         &self.nodes
+    }
+
+    /// Returns the ids of the base that the configuration lacks.
+    pub(crate) fn absent(&self) -> &[NodeId] {
+        &self.absent
     }
 
     /// Returns the ids of the base, which include those of the configuration.
     pub(crate) fn base(&self) -> impl Iterator<Item = NodeId> {
-        self.nodes.union(&self.absent).copied()
-    }
-
-    pub(crate) fn base_contains(&self, id: NodeId) -> bool {
-        self.nodes.contains(&id) || self.absent.contains(&id)
+        self.nodes.iter().chain(&self.absent).copied()
     }
 
     #[inline]

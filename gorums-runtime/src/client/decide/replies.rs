@@ -10,6 +10,7 @@ use std::{iter, slice, vec};
 use gorums_quorum::{NodeSet, QuorumSystem, Quorums, Universe};
 
 use super::buffer_usage::ReplyLimitExceeded;
+use super::losses::positions;
 use super::outage::Outage;
 use super::streams::Streams;
 use crate::client::configuration::Voters;
@@ -97,7 +98,7 @@ impl<T> Replies<T> {
         let ids = (1..).map(NodeId::new).take(nodes);
         Self {
             is_extended: true,
-            ..Self::for_call(&Arc::new(Voters::new(ids, [])))
+            ..Self::for_call(&Arc::new(Voters::new(ids)))
         }
     }
 
@@ -174,19 +175,18 @@ impl<T> Replies<T> {
         self.skipped
     }
 
-    /// Returns whether the replies come from more than half of the configuration's nodes, or of
-    /// its base's if it is a [subset](crate::Configuration).
+    /// Returns whether the replies come from more than half of the configuration's nodes, and also
+    /// of its base if it is a [subset](crate::Configuration).
     ///
-    /// Skipped nodes count towards the total. Each sender counts once, and only if it is one of
-    /// those nodes. See [`form`](Self::form) for other quorums.
+    /// Skipped nodes count towards the total, and each sender counts once. This is the same as
+    /// [`form`](Self::form) with [`majority`](Self::majority), but faster.
+    #[inline]
     pub fn is_majority(&self) -> bool {
-        let senders = if self.is_extended {
-            let known = self.node_ids().filter(|id| self.voters.base_contains(*id));
-            known.collect::<HashSet<_>>().len()
-        } else {
-            self.distinct_nodes()
-        };
-        senders >= self.voters.majority_size()
+        if self.is_extended {
+            let majority = self.majority();
+            return majority.is_quorum(&positions(&majority, self.node_ids()));
+        }
+        self.distinct_nodes() >= self.voters.majority_size()
     }
 
     /// Returns the [majorities](crate::Configuration::majority) of the call's configuration.
@@ -518,7 +518,7 @@ mod tests {
     }
 
     fn for_call<T>() -> Replies<T> {
-        Replies::for_call(&Arc::new(Voters::new([1, 2, 3].map(NodeId::new), [])))
+        Replies::for_call(&Arc::new(Voters::new([1, 2, 3].map(NodeId::new))))
     }
 
     #[test]

@@ -79,13 +79,20 @@ pub(super) fn event(
     sent_at: Instant,
 ) -> Event {
     match next {
-        Some(Ok(EncodedReply { bytes, server })) => Event::Reply {
+        Some(Ok(EncodedReply {
+            bytes: None,
+            server,
+        })) => Event::End(server),
+        Some(Ok(EncodedReply {
+            bytes: Some(bytes),
+            server,
+        })) => Event::Reply {
             reply: Reply::Shared(Box::new(bytes)),
             latency: Some(latency(node, sent_at)),
             server,
         },
         Some(Err(Failure { status, server })) => Event::Failed(status, server),
-        None => Event::End,
+        None => Event::End(None),
     }
 }
 
@@ -112,9 +119,13 @@ pub(super) fn detach(
     let finish = async move {
         let info = observer.info();
         while let Some(next) = replies.next().await {
-            if let Err(Failure { status, .. }) = next {
-                info.fail_attempt(attempt, status);
-                return;
+            match next {
+                Ok(EncodedReply { bytes: Some(_), .. }) => {}
+                Ok(EncodedReply { bytes: None, .. }) => return,
+                Err(Failure { status, .. }) => {
+                    info.fail_attempt(attempt, status);
+                    return;
+                }
             }
             let latency = latency(&observer, attempt.sent_at);
             info.record_reply(attempt, Some(latency), Scrutiny::Unchecked);

@@ -1,6 +1,8 @@
 //! The time at which a call stops waiting for its nodes.
 
 use std::future::pending;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -24,11 +26,23 @@ const TOTAL_EXCEEDED: &str = "the call has no timeout, so it waited for the defa
 const SILENCE_EXCEEDED: &str = "the call has no timeout, and no node replied for the default of \
                                 30 s; change that with `with_timeout` or `default_timeout`";
 
+tokio::task_local! {
+    /// Whether the started call that is being polled has been detached.
+    pub(crate) static IS_DETACHED: Arc<AtomicBool>;
+}
+
+pub(super) fn is_detached() -> bool {
+    IS_DETACHED
+        .try_with(|flag| flag.load(Ordering::Relaxed))
+        .unwrap_or(false)
+}
+
 /// A timer for a call's deadline, or for the default limit of a call that has none.
 ///
 /// The default is no deadline. It reaches neither servers nor stragglers, because a slow replica
 /// would then miss the writes of decided calls.
 pub(super) struct WaitLimit {
+    /// For the default, it is unset until the first poll, and may fire early.
     timer: DeadlineTimer,
     kind: Kind,
     /// Replaces the default's timer while the caller is outside the manager's runtime.
@@ -39,8 +53,8 @@ pub(super) struct WaitLimit {
 enum Kind {
     /// The call's deadline, if it has one.
     Deadline,
-    /// The default, from the start of the call.
-    Total,
+    /// The default, from the start of the call at this time.
+    Total(Instant),
     /// The default, from the latest reply, which arrived at this time.
     Silence(Instant),
 }
@@ -51,7 +65,7 @@ impl WaitLimit {
         let kind = if scope.deadline.instant().is_some() || options.has_timeout() {
             Kind::Deadline
         } else if !method.streams_requests() && !method.streams_replies() {
-            Kind::Total
+            Kind::Total(scope.started_at)
         } else if options.stream_counting() == Some(StreamCounting::WholeStreams) {
             Kind::Silence(scope.started_at)
         } else {
@@ -60,7 +74,7 @@ impl WaitLimit {
 
         let timer = match kind {
             Kind::Deadline => scope.deadline.timer(),
-            Kind::Total | Kind::Silence(_) => DeadlineTimer::At(scope.started_at + DEFAULT_WAIT),
+            Kind::Total(_) | Kind::Silence(_) => DeadlineTimer::Never,
         };
         Self {
             timer,
@@ -89,7 +103,7 @@ impl WaitLimit {
     /// Names the default limit, if that is the `reason` for a cancellation.
     pub(super) fn explain<'a>(&self, reason: CancelReason<'a>) -> CancelReason<'a> {
         match (reason, self.kind) {
-            (CancelReason::Deadline, Kind::Total) => CancelReason::Default(TOTAL_EXCEEDED),
+            (CancelReason::Deadline, Kind::Total(_)) => CancelReason::Default(TOTAL_EXCEEDED),
             (CancelReason::Deadline, Kind::Silence(_)) => CancelReason::Default(SILENCE_EXCEEDED),
             _ => reason,
         }
@@ -98,31 +112,38 @@ impl WaitLimit {
     /// Polls for the limit. `node` is any node of the call.
     #[inline]
     pub(super) fn poll(&mut self, node: Option<&Node>, cx: &mut Context<'_>) -> Poll<()> {
-        loop {
-            ready!(self.poll_timer(node, cx));
+        let Some(node) = node else {
+            return Poll::Pending;
+        };
+        let spares = &node.manager_options().spare_timers;
 
-            let Kind::Silence(since) = self.kind else {
-                return Poll::Ready(());
-            };
-            if since.elapsed() >= DEFAULT_WAIT {
-                return Poll::Ready(());
-            }
-            self.timer = DeadlineTimer::At(since + DEFAULT_WAIT);
-            self.remote = None;
+        let (Kind::Total(since) | Kind::Silence(since)) = self.kind else {
+            spares.lend(&mut self.timer);
+            return self.timer.poll_unpin(cx);
+        };
+
+        if let DeadlineTimer::Set(_) = self.timer {
+            ready!(self.timer.poll_unpin(cx));
+        } else if let Some(remote) = &mut self.remote {
+            ready!(remote.poll_unpin(cx));
+        } else if spares.lend_running(&mut self.timer, since + DEFAULT_WAIT, cx) {
+            return Poll::Pending;
         }
+        self.restart(since + DEFAULT_WAIT, node, cx)
     }
 
-    #[inline]
-    fn poll_timer(&mut self, node: Option<&Node>, cx: &mut Context<'_>) -> Poll<()> {
-        if let DeadlineTimer::At(_) = self.timer
-            && let Some(node) = node
-        {
-            node.manager_options().spare_timers.lend(&mut self.timer);
-            if let DeadlineTimer::At(at) = self.timer
-                && !matches!(self.kind, Kind::Deadline)
-            {
-                self.move_if_foreign(at, node.tasks().runtime());
-            }
+    /// Starts a timer for the default, which ends `at` that time.
+    #[inline(never)]
+    fn restart(&mut self, at: Instant, node: &Node, cx: &mut Context<'_>) -> Poll<()> {
+        if at <= Instant::now() {
+            return Poll::Ready(());
+        }
+
+        self.timer = DeadlineTimer::At(at);
+        self.remote = None;
+        node.manager_options().spare_timers.lend(&mut self.timer);
+        if let DeadlineTimer::At(_) = self.timer {
+            self.move_if_foreign(at, node.tasks().runtime());
         }
 
         match &mut self.remote {
@@ -133,7 +154,6 @@ impl WaitLimit {
 
     /// Moves the timer to the manager's `runtime`, unless that is the current one. A caller that
     /// has asked for no timeout may run on an executor without timers.
-    #[cold]
     fn move_if_foreign(&mut self, at: Instant, runtime: &Handle) {
         if Handle::try_current().is_ok_and(|current| current.id() == runtime.id()) {
             return;

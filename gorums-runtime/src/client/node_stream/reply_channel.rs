@@ -63,8 +63,8 @@ pub(crate) enum Event {
         latency: Option<Latency>,
         server: Option<ServerId>,
     },
-    /// The node has sent its last reply.
-    End,
+    /// The node has sent its last reply, from this server.
+    End(Option<ServerId>),
     /// The call failed on the node. The server is set if the error is its answer.
     Failed(Status, Option<ServerId>),
 }

@@ -390,7 +390,7 @@ impl StreamState {
 
         let event = match failure(request.attempt.method, message) {
             Some(failure) => Event::Failed(failure, arrival.server),
-            None if message.has(END) => Event::End,
+            None if message.has(END) => Event::End(arrival.server),
             None => {
                 let latency = arrival.measured(request.attempt.sent_at);
                 match channel.push_streamed_reply(

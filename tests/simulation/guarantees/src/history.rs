@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use gorums_runtime::NodeId;
 use gorums_runtime::errors::NodeError;
+use gorums_runtime::tonic::Code;
 
 use crate::network::Host;
 use crate::plan::Plan;
@@ -175,6 +176,13 @@ impl Call {
 
     pub(crate) fn failed_on(&self, node: NodeId) -> bool {
         self.errors.iter().any(|error| error.node_id() == node)
+    }
+
+    /// Returns whether a one-way call has left its message for `node` to the runtime. The end of
+    /// its parent ends only its wait.
+    pub(crate) fn is_sent_to(&self, node: NodeId) -> bool {
+        let mut errors = self.errors.iter().filter(|error| error.node_id() == node);
+        errors.all(|error| self.parent.is_some() && error.code() == Code::Cancelled)
     }
 }
 

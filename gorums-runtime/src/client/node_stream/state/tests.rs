@@ -85,7 +85,7 @@ impl Call {
         std::iter::from_fn(|| self.batch.next())
             .map(|(_, event)| match event {
                 Event::Reply { .. } => "reply".to_string(),
-                Event::End => "end".to_string(),
+                Event::End(_) => "end".to_string(),
                 Event::Failed(status, _) => format!("{:?}", status.code()),
             })
             .collect()

@@ -268,7 +268,7 @@ impl Checker<'_> {
         let mut countable = BTreeMap::<_, usize>::new();
         let calls = self.history.calls.iter().enumerate();
         for (id, call) in calls.filter(|(_, call)| call.plan.kind.is_one_way()) {
-            for &node in call.nodes.iter().filter(|&&node| !call.failed_on(node)) {
+            for &node in call.nodes.iter().filter(|&&node| call.is_sent_to(node)) {
                 let may_count = self.run(id, node).is_none_or(|run| {
                     run.has(RunEnd::Panicked) || self.may_stay_unconfirmed(call, run)
                 });
