@@ -80,6 +80,7 @@ impl Threshold {
         }
     }
 
+    #[inline]
     pub(in crate::client) fn majority(nodes: &Configuration) -> Self {
         let required = nodes.voters().majority_size();
         // As with `quorum_of`, a subset that never had a majority still waits for its own nodes.

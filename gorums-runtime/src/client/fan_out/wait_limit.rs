@@ -13,10 +13,9 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::in_flight::CancelReason;
-use super::scope::CallScope;
 use crate::client::node::Node;
 use crate::client::options::CallOptions;
-use crate::rpc::{DeadlineTimer, MethodDescriptor, StreamCounting};
+use crate::rpc::{Deadline, DeadlineTimer, MethodDescriptor, StreamCounting};
 
 /// The limit of a call that has no timeout.
 const DEFAULT_WAIT: Duration = Duration::from_secs(30);
@@ -60,20 +59,25 @@ enum Kind {
 }
 
 impl WaitLimit {
-    #[inline]
-    pub(super) fn new(method: &MethodDescriptor, options: &CallOptions, scope: &CallScope) -> Self {
-        let kind = if scope.deadline.instant().is_some() || options.has_timeout() {
+    #[inline(always)]
+    pub(super) fn new(
+        method: &MethodDescriptor,
+        options: &CallOptions,
+        deadline: Deadline,
+        started_at: Instant,
+    ) -> Self {
+        let kind = if deadline.instant().is_some() || options.has_timeout() {
             Kind::Deadline
         } else if !method.streams_requests() && !method.streams_replies() {
-            Kind::Total(scope.started_at)
+            Kind::Total(started_at)
         } else if options.stream_counting() == Some(StreamCounting::WholeStreams) {
-            Kind::Silence(scope.started_at)
+            Kind::Silence(started_at)
         } else {
             Kind::Deadline
         };
 
         let timer = match kind {
-            Kind::Deadline => scope.deadline.timer(),
+            Kind::Deadline => deadline.timer(),
             Kind::Total(_) | Kind::Silence(_) => DeadlineTimer::Never,
         };
         Self {
