@@ -163,12 +163,16 @@ async fn requests_of_detached_calls_outlive_the_limit() {
         disk.read(LONG).all().start().detach();
         let each = disk.each(async |node| node.read(LONG).await);
         each.all().start().detach();
+        disk.read(LONG).cancel_rest().all().start().detach();
 
         let start = Instant::now();
         manager.shutdown(10 * LIMIT).await.expect("no loss");
         assert_eq!(start.elapsed().as_secs(), 100);
-        assert_eq!(cluster.take_request_counts(), [3]);
-        assert_eq!(cluster.replica(0).cancelled, 0);
+        assert_eq!(cluster.take_request_counts(), [4]);
+
+        // Only the call with `cancel_rest` was cancelled.
+        sleep(SECOND).await;
+        assert_eq!(cluster.replica(0).cancelled, 1);
     })
     .await;
 }

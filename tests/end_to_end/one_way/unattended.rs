@@ -7,9 +7,8 @@ use tests::disk_replica::{Cluster, EMPTY, TIMEOUT};
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::numbered::Request;
 use tests::numbered_replica::{self, request};
-use tests::{MS, on_both};
+use tests::{Events, MS, on_both};
 use tokio::time::{sleep, timeout};
-use tonic::Status;
 
 #[tokio::test(start_paused = true)]
 async fn multicast_that_is_dropped_unpolled_is_delivered() {
@@ -53,15 +52,16 @@ async fn notes_after_parent(
     let cluster = Cluster::start(transport, [2; 3]);
     let (_manager, peers) = cluster.connect().await;
 
+    let (report, mut results) = Events::channel();
     let coordinator = service(move |_, _| {
+        let report = report.clone();
         let peers: DiskConfiguration = peers.clone();
         async move {
             sleep(20 * MS).await;
             let broadcast = peers.note(EMPTY);
             if is_awaited {
-                broadcast
-                    .await
-                    .map_err(|error| Status::cancelled(error.to_string()))?;
+                let result = broadcast.await.map_err(|error| error.to_string());
+                report.send(result).expect("the test waits");
             } else {
                 broadcast.detach();
             }
@@ -79,6 +79,10 @@ async fn notes_after_parent(
         timeout(10 * MS, call).await.expect_err("it is slow");
     }
     sleep(TIMEOUT).await;
+
+    for text in results.past().into_iter().filter_map(Result::err) {
+        assert!(text.contains("is still being sent"), "{text}");
+    }
     [0, 1, 2].map(|index| cluster.replica(index).notes)
 }
 

@@ -518,7 +518,8 @@ impl MulticastError {
         Some(message)
     }
 
-    /// Returns an error for each node that the request could not be sent to.
+    /// Returns an error for each node that the request could not be sent to. After the end of
+    /// its [parent call](crate::Multicast#cancel-safety), the request may still reach those nodes.
     ///
     /// The list is empty if the per-node function panicked, in which case nothing was sent.
     pub fn errors(&self) -> &[NodeError] {

@@ -3,6 +3,8 @@
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
+use tonic::Status;
+
 use super::error::MulticastError;
 use super::one_way_send::{PendingSend, encode};
 use super::stub::{CallArgs, CallSetup, Caller, NodeCaller};
@@ -144,16 +146,19 @@ impl Multicast {
     /// told from its deadline, which must not cost the peers a message.
     #[cold]
     fn stop_waiting(&mut self) {
-        let status = ParentCancelled::status();
-
         for mut sending in self.sending.drain(..) {
-            self.scope.observer.sent(sending.node_id(), Err(&status));
-            if sending.had_capacity() {
-                self.failed.push(sending.error(status.clone()));
+            let node = sending.node_id();
+            let error = if sending.had_capacity() {
+                let text = "parent call was cancelled; the request is still being sent";
+                let error = sending.error(Status::cancelled(text));
                 sending.detach();
+                error
             } else {
-                self.failed.push(sending.cancel(status.clone()));
-            }
+                sending.cancel(ParentCancelled::status())
+            };
+
+            self.scope.observer.sent(node, Err(error.status()));
+            self.failed.push(error);
         }
     }
 

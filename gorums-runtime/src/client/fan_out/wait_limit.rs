@@ -30,12 +30,6 @@ tokio::task_local! {
     pub(crate) static IS_DETACHED: Arc<AtomicBool>;
 }
 
-pub(super) fn is_detached() -> bool {
-    IS_DETACHED
-        .try_with(|flag| flag.load(Ordering::Relaxed))
-        .unwrap_or(false)
-}
-
 /// A timer for a call's deadline, or for the default limit of a call that has none.
 ///
 /// The default is no deadline. It reaches neither servers nor stragglers, because a slow replica
@@ -44,6 +38,7 @@ pub(super) struct WaitLimit {
     /// For the default, it is unset until the first poll, and may fire early.
     timer: DeadlineTimer,
     kind: Kind,
+    cancels_rest: bool,
     /// Replaces the default's timer while the caller is outside the manager's runtime.
     remote: Option<Box<MaybeDone<BoxFuture<'static, ()>>>>,
 }
@@ -83,6 +78,7 @@ impl WaitLimit {
         Self {
             timer,
             kind,
+            cancels_rest: options.cancel_rest,
             remote: None,
         }
     }
@@ -102,6 +98,12 @@ impl WaitLimit {
             self.kind = Kind::Deadline;
             self.remote = None;
         }
+    }
+
+    /// Returns whether the call is detached, and allows stragglers.
+    pub(super) fn leaves_stragglers(&self) -> bool {
+        let is_detached = IS_DETACHED.try_with(|flag| flag.load(Ordering::Relaxed));
+        is_detached.unwrap_or(false) && !self.cancels_rest
     }
 
     /// Names the default limit, if that is the `reason` for a cancellation.

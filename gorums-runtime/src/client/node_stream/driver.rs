@@ -367,8 +367,8 @@ impl Driver {
 
         loop {
             let opened = self.state.lock().queue().opened();
-            if opened.is_some_and(|opened| opened.elapsed() >= ASSUME_ACCEPTED_AFTER) {
-                return;
+            if let Some(opened) = opened {
+                return tokio::time::sleep_until(opened + ASSUME_ACCEPTED_AFTER).await;
             }
             tokio::time::sleep(ASSUME_ACCEPTED_AFTER).await;
         }
