@@ -210,6 +210,7 @@ async fn kept_by_cancelled_calls(
     let host = Host::behind(link.clone(), server);
     // A tonic client would otherwise give up on the frozen connection, which frees its memory.
     let plain = |builder: ManagerBuilder| {
+        let builder = builder.default_timeout(std::time::Duration::MAX);
         configure(builder.transport(Transport::Grpc).stream_keep_alive(None))
     };
     let (_manager, node) = host.client(plain).await;

@@ -114,10 +114,9 @@ impl Client {
 }
 
 async fn call_gorums(store: &StoreConfiguration, call: &Call) -> Result<(), String> {
-    let mut options = CallOptions::inherit();
-    if let Some(timeout) = call.timeout {
-        options = options.with_timeout(timeout);
-    }
+    // Without a timeout, the other systems have no limit either.
+    let timeout = call.timeout.unwrap_or(Duration::MAX);
+    let mut options = CallOptions::inherit().with_timeout(timeout);
     if let Some(lane) = call.lane {
         options = options.with_lane(lane);
     }

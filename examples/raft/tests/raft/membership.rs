@@ -12,7 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 fn client(manager: &Manager) -> Client {
     let servers = ClientsConfiguration::new(manager.configuration());
-    Client::new(servers.with_options(CallOptions::inherit()), TIMEOUT)
+    Client::new(servers.with_options(CallOptions::replace()), TIMEOUT)
 }
 
 /// Returns the members with some ids, at the addresses that the client knows.

@@ -127,7 +127,9 @@ async fn pipeline() {
     site.set(ONE, Behavior::AnswerAfter(500 * MS));
 
     // The number of waiting requests jumps, once it has been steady for longer than a rule's range.
-    let leader = site.node(ONE).with_options(CallOptions::inherit());
+    let leader = site
+        .node(ONE)
+        .with_options(CallOptions::inherit().with_timeout(std::time::Duration::MAX));
     let callers = (0..128).map(async |caller| {
         if caller >= 8 {
             sleep(5 * MINUTE).await;

@@ -293,7 +293,9 @@ async fn node_that_reads_too_slowly() {
     // These requests need twice the link's rate.
     let mut metadata = MetadataMap::new();
     metadata.insert("padding", "x".repeat(12_000).parse().expect("ASCII"));
-    let options = CallOptions::inherit().with_metadata(metadata);
+    let options = CallOptions::inherit()
+        .with_metadata(metadata)
+        .with_timeout(Duration::MAX);
     let node = site.node(THREE).with_options(options);
     every(SECOND, move || node.call(Request::default()));
     assert_alerts(&site, async {}, &["QueueFillsUp"]).await;

@@ -96,10 +96,10 @@ impl Ring {
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn test() -> crate::Result {
     assert_majority_per_key_suffices().await?;
-    assert_grace_saves_the_other_keys().await?;
+    assert_grace_collects_the_other_replies().await?;
 
     assert_eq!(keys_without_grace(|_| {}).await?, 100);
-    assert_eq!(keys_without_grace(Ring::keep_busy).await?, 0);
+    assert_eq!(keys_without_grace(Ring::keep_busy).await?, 100);
     Ok(())
 }
 
@@ -114,7 +114,7 @@ async fn assert_majority_per_key_suffices() -> crate::Result {
     Ok(())
 }
 
-async fn assert_grace_saves_the_other_keys() -> crate::Result {
+async fn assert_grace_collects_the_other_replies() -> crate::Result {
     let ring = Ring::start(&[1, 2]).await?;
     ring.keep_busy();
 
