@@ -142,8 +142,7 @@ impl Checker<'_> {
             || Exception::Thrifty.waives(Delivery, plan.is_thrifty)
             || Exception::CancelledStraggler.waives(
                 Delivery,
-                (is_straggler && plan.cancel_rest)
-                    || (is_straggler && self.is_abandoned(call))
+                (is_straggler && (plan.cancel_rest || self.is_abandoned(call)))
                     || expires(self.deadline(call)),
             )
             || Exception::StragglerLimits.waives(
