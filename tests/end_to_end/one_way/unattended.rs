@@ -7,7 +7,8 @@ use tests::disk_replica::{Cluster, EMPTY, TIMEOUT};
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::numbered::Request;
 use tests::numbered_replica::{self, request};
-use tests::{Events, MS, on_both};
+use tests::waiting::Events;
+use tests::{MS, on_both};
 use tokio::time::{sleep, timeout};
 
 #[tokio::test(start_paused = true)]
