@@ -48,7 +48,6 @@
 //!     soon.spread(Entry { value: "hello".to_string(), ..Entry::default() }).await
 //! }
 //!
-//! #[derive(Default)]
 //! struct Mock {
 //!     options: CallOptions,
 //! }
@@ -65,7 +64,7 @@
 //! }
 //!
 //! # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
-//! greet_soon(&Mock::default()).await.unwrap();
+//! greet_soon(&Mock { options: CallOptions::replace() }).await.unwrap();
 //! # });
 //! ```
 
