@@ -56,7 +56,10 @@ impl Source {
 
             let fields = message.fields().into_iter().zip(&mirror.field);
             let fields: Vec<_> = fields
-                .filter(|(_, mirror)| mirror.options.as_ref().is_some_and(|it| it.debug_redact))
+                .filter(|(_, mirror)| {
+                    let options = mirror.options.as_ref();
+                    options.is_some_and(|options| options.debug_redact)
+                })
                 .map(|(field, _)| field)
                 .collect();
             if !fields.is_empty() {

@@ -29,8 +29,8 @@ use crate::util::debug_fields;
 /// [`ManagerBuilder::straggler_limit`](crate::ManagerBuilder::straggler_limit) bounds their number.
 /// Use [`cancel_rest`](Self::cancel_rest) to cancel them instead.
 ///
-/// The same holds if a built-in ending fails early, unless the nodes stream their replies. Any
-/// other failure cancels the pending requests.
+/// Pending requests also become stragglers if a built-in ending fails early, unless the nodes
+/// stream their replies. Any other failure cancels the pending requests.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
