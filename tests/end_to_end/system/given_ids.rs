@@ -113,7 +113,7 @@ async fn derived_id_stays_unchecked_when_its_node_moves() {
         settle().await;
         assert_eq!(answering_member(&node).await.unwrap(), 1);
 
-        // The same manager checks a given id.
+        // A node that is added with an id is still checked.
         assert_refused(&manager.add_node(TWO, &address(&systems, 3)).unwrap()).await;
     })
     .await;

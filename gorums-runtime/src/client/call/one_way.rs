@@ -35,8 +35,8 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 /// cancels the requests that are still queued.
 ///
 /// In a handler, the call does not inherit the deadline of its parent call. The end of the parent
-/// call ends only the wait. The nodes with unsent requests then report `Cancelled`, but those requests
-/// continue as if they were detached, unless they found no capacity.
+/// call ends only the wait. The nodes with unsent requests then report `Cancelled`, but those
+/// requests continue as if they were detached, unless they found no capacity.
 #[must_use = "await a multicast to learn of its failures, or `detach` it"]
 pub struct Multicast {
     method: &'static str,

@@ -8,9 +8,9 @@ use crate::rpc::NodeId;
 impl<T> Replies<T> {
     /// Returns whether the nodes whose latest reply `counts` form a quorum of `system`.
     ///
-    /// Senders outside the system are ignored. [`can_form`](crate::Progress::can_form) tells whether such a
-    /// quorum is still possible. It considers all replies of a streaming node, so keep only each
-    /// node's latest if a node can withdraw a reply that counts.
+    /// Senders outside the system are ignored. [`can_form`](crate::Progress::can_form) tells
+    /// whether such a quorum is still possible. It considers all replies of a streaming node, so
+    /// keep only each node's latest if a node can withdraw a reply that counts.
     ///
     /// Each run applies `counts` to all senders again, so a call's cost grows with the square of
     /// its nodes.
