@@ -66,10 +66,12 @@ impl SystemBuilder {
         self
     }
 
-    /// Sets the cluster name, 1 to 128 visible ASCII characters. Calls to and from a member or
-    /// [client](ManagerBuilder::cluster) of a different cluster fail with an error that shows both
-    /// names. Processes without a name are accepted, so a cluster can get its name in a rolling
-    /// restart.
+    /// Sets the cluster name, 1 to 128 visible ASCII characters. All members and
+    /// [clients](ManagerBuilder::cluster) need the same name, and having none counts as a name.
+    ///
+    /// Any other call runs no handler, and fails with a `FailedPrecondition` that shows both names.
+    /// Clients in other languages send the name in the header `gorums-cluster`. Only health checks
+    /// need none.
     pub fn cluster(mut self, name: impl Into<String>) -> Self {
         self.cluster = Some(name.into());
         self
@@ -239,6 +241,7 @@ impl SystemBuilder {
             tls.check(&tls.credentials.current(), &manager, self.id)?;
         }
 
+        let cluster = local_identity.cluster.clone();
         let members = Members::of_system(
             local_identity,
             manager.membership(),
@@ -247,6 +250,7 @@ impl SystemBuilder {
         );
         Ok(System(Arc::new(SystemParts {
             id: self.id,
+            cluster,
             address,
             manager,
             members,

@@ -14,6 +14,7 @@ pub use running::RunningSystem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use http::HeaderValue;
 use tokio::io::DuplexStream;
 use tokio::sync::mpsc;
 
@@ -87,6 +88,7 @@ pub struct System(Arc<SystemParts>);
 
 struct SystemParts {
     id: NodeId,
+    cluster: Option<String>,
     address: Option<SocketAddr>,
     manager: Manager,
     members: Members,
@@ -125,6 +127,24 @@ impl System {
     /// Returns this process's id.
     pub fn id(&self) -> NodeId {
         self.0.id
+    }
+
+    /// Returns the [cluster name](SystemBuilder::cluster), if the system has one.
+    pub fn cluster(&self) -> Option<&str> {
+        self.0.cluster.as_deref()
+    }
+
+    /// Names the `founders` in this member's calls, and refuses the members that name others.
+    pub(crate) fn set_founders(&self, founders: HeaderValue) {
+        self.0.members.set_founders(founders.clone());
+
+        for node in self.configuration().nodes() {
+            // All nodes share the options.
+            node.manager_options()
+                .founders
+                .get_or_init(|| founders.clone());
+            node.reopen_streams();
+        }
     }
 
     /// Returns the address that this process listens on, or `None` if it uses a Unix socket or

@@ -121,9 +121,10 @@ async fn members_of_another_cluster_are_refused_in_both_directions() {
             let node = register(&system).node(NodeId::new(2)).expect("a member");
             node.read_no_qc(ReadRequest {}).await
         };
-        for cluster in [Some("test"), None] {
-            call(cluster).await.expect("it is the same, or none");
-        }
+        call(Some("test")).await.expect("it is the same");
+        let error = call(None).await.expect_err("it has no name");
+        assert_eq!(error.code(), Code::FailedPrecondition);
+
         let error = call(Some("prod")).await.expect_err("it is another one");
         assert_eq!(error.code(), Code::FailedPrecondition);
         let text = error.status().message();

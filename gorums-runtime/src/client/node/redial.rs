@@ -56,4 +56,11 @@ impl Node {
             lane.stream.retry_now();
         }
     }
+
+    /// Ends the node streams, so that the next ones carry the manager's current headers.
+    pub(crate) fn reopen_streams(&self) {
+        for lane in self.lanes() {
+            lane.stream.reset();
+        }
+    }
 }

@@ -184,7 +184,8 @@ impl Driver {
 
         poll_fn(|cx| match moved.as_mut().poll(cx) {
             Poll::Ready(()) => {
-                let status = Status::unavailable("the node has been given another address");
+                let status =
+                    Status::unavailable("the node has been given another address or header");
                 Poll::Ready(StreamEnd::new(status, BackoffAction::None))
             }
             Poll::Pending => run.as_mut().poll(cx),

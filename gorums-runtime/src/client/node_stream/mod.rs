@@ -366,7 +366,8 @@ impl NodeStream {
         has_node_id(info.id, &info.options.metadata)
     }
 
-    /// Ends the stream and resets the back-off after the node's address has changed.
+    /// Ends the stream and resets the back-off after the node's address or the headers have
+    /// changed.
     pub(crate) fn reset(&self) {
         self.0.failures.reset();
         self.0.opener.recheck_lane_support();

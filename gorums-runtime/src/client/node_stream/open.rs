@@ -267,6 +267,7 @@ impl Opener {
 
     fn headers(&self, stream: StreamNumber) -> HeaderMap {
         let mut headers = self.options.metadata.clone();
+        self.options.add_founders(&mut headers);
         self.decompressor().announce(&mut headers);
         headers.insert(TE, HeaderValue::from_static("trailers"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));

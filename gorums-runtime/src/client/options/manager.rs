@@ -1,15 +1,15 @@
 //! The options and limits that apply to all calls of a manager.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use http::HeaderMap;
+use http::{HeaderMap, HeaderValue};
 use tonic::codec::CompressionEncoding;
 
 use super::interceptor::ClientInterceptors;
 use crate::client::admission::Admission;
 use crate::observe::metrics::ClientMeter;
-use crate::rpc::{MessageSize, Side, SpareTimers};
+use crate::rpc::{FOUNDERS, MessageSize, Side, SpareTimers};
 use crate::util::{TokenBucket, debug_fields, metadata_keys};
 use crate::wire::{Capacity, Support};
 
@@ -18,6 +18,8 @@ use crate::wire::{Capacity, Support};
 pub(crate) struct ManagerOptions {
     /// The metadata of every call.
     pub(crate) metadata: HeaderMap,
+    /// The founders of a durable member, which are known only once it serves.
+    pub(crate) founders: OnceLock<HeaderValue>,
     pub(crate) default_timeout: Option<Duration>,
     /// The maximum header list size of a request, as defined by HTTP/2.
     pub(crate) max_header_size: usize,
@@ -50,6 +52,7 @@ impl ManagerOptions {
     pub(crate) fn new(max_message_size: usize) -> Self {
         Self {
             metadata: HeaderMap::new(),
+            founders: OnceLock::new(),
             default_timeout: None,
             max_header_size: Self::MAX_HEADER_SIZE,
             max_message_size: MessageSize::new(max_message_size, Side::Client),
@@ -64,6 +67,13 @@ impl ManagerOptions {
             admission: None,
             retry_budget: None,
             spare_timers: Arc::default(),
+        }
+    }
+
+    /// Adds the member's founders, if it has any, to the `headers` of a request.
+    pub(crate) fn add_founders(&self, headers: &mut HeaderMap) {
+        if let Some(founders) = self.founders.get() {
+            headers.insert(FOUNDERS, founders.clone());
         }
     }
 }

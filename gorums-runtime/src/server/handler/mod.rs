@@ -20,6 +20,7 @@
 //!    identity ([`per_identity`]). Only an admitted request is decoded.
 //! 3. `Interceptors::around` runs the chain, and then the function that `Handlers` registered.
 //!    [`Context::serve`] gives that function its span, its metric and the scope of nested calls.
+//!    At a durable member, the function first passes the member's gate.
 //! 4. The transport polls the future, turns a panic into a status, and sends the result. For a
 //!    reply stream, [`ReplyStreamEnd::outcome`] also waits for the sink, and chooses the status.
 //!

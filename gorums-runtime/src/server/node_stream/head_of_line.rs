@@ -83,7 +83,8 @@ impl BlockingDetector {
                 self.next = Some(DeadlineTimer::wake_after(CHECK_INTERVAL, cx));
 
                 self.checks = self.checks.saturating_add(1);
-                if self.checks == CHECKS_BEFORE_LOG {
+                // A call that waits at the gate has no handler to blame.
+                if self.checks == CHECKS_BEFORE_LOG && !holder.is_gated() {
                     report(holder, waiting, cx);
                 }
 

@@ -131,6 +131,7 @@ impl NodeStreams {
         let (mut head, body) = request.into_parts();
         let members = &self.shared.members;
         let identity = members.identify(&head.headers, &mut head.extensions)?;
+        self.shared.add_gate(&mut head.extensions);
         let compressor = self.compressor.clone().negotiate(&head.headers);
         let mut headers = MetadataMap::from_headers(head.headers);
         let requested = StreamHeaders::take(&mut headers)?;
@@ -352,6 +353,8 @@ impl NodeStreams {
 
     /// Opens a stream over HTTP/2.
     fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
+        self.shared.members.check_cluster(request.headers())?;
+
         let is_legacy = request.uri().path() == legacy::PATH;
         let (requested, outgoing) = self.start_session(request)?;
 

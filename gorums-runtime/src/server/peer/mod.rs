@@ -2,6 +2,7 @@
 
 mod auth;
 mod clients;
+mod gate;
 mod hop;
 mod id_registry;
 mod metadata;
@@ -9,6 +10,7 @@ mod metadata;
 pub(crate) use auth::{Identity, Member, Members};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
+pub use gate::Gate;
 pub(crate) use hop::Hop;
 pub(crate) use id_registry::{Process, Registration};
 pub(crate) use metadata::MergedMetadata;
@@ -52,6 +54,8 @@ pub(crate) struct Peer {
     /// The client's id, if it was a member of the server's system when the request arrived.
     pub(super) member: Option<NodeId>,
     claim: Option<Claim>,
+    /// The gate of the server, if it has one.
+    pub(super) gate: Option<Gate>,
     pub(crate) address: Option<SocketAddr>,
     /// The totals of the client's node stream, if it has asked for receipts.
     pub(crate) receipts: Option<Arc<Receipts>>,
@@ -67,6 +71,7 @@ impl Peer {
         let (metadata, mut extensions, message) = request.into_parts();
         let member = extensions.get().map(|&Member(id)| id);
         let claim = extensions.remove();
+        let gate = extensions.remove();
 
         let peer = Self {
             metadata,
@@ -74,6 +79,7 @@ impl Peer {
             extensions,
             member,
             claim,
+            gate,
             address,
             receipts: None,
             #[cfg(feature = "_tls-any")]

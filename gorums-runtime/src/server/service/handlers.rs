@@ -168,6 +168,10 @@ where
     R: 'static,
 {
     context.serve(|context| async move {
+        if context.is_gated() {
+            context.pass_gate().await?;
+        }
+
         let replica = replicas.of(&context)?;
         context.settle(Receipt::STARTED);
         let output = function.call(&*replica, &context, arguments).await;

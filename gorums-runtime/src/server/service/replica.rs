@@ -207,6 +207,7 @@ impl Replica {
         if let Err(status) = members.identify(&head.headers, &mut head.extensions) {
             return ready(Ok(status.into_http())).boxed();
         }
+        self.shared.add_gate(&mut head.extensions);
 
         let peer = address(&head.extensions);
         let request = http::Request::from_parts(head, body);
