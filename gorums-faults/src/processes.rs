@@ -35,6 +35,8 @@ pub struct Process {
 enum State {
     /// The process was killed, or has not been started.
     Down,
+    /// The process has not reported that it is ready.
+    Starting(Child),
     Running(Child),
     /// The process exited by itself, and stays down until it is killed and started.
     Exited,
@@ -55,17 +57,33 @@ impl Process {
     /// Starts the process, waits until it is ready, and returns its first line of output. Returns
     /// an empty string if the process has been started, and not killed since.
     ///
-    /// Standard output is closed after that line, so the process must log to standard error.
+    /// Standard output is closed after that line, so the process must log to standard error. Use
+    /// [`start_all`] for processes that wait for each other.
     ///
     /// # Errors
     ///
     /// If the process cannot be spawned, or exits before it is ready.
     pub fn start(&mut self) -> io::Result<String> {
-        if !matches!(self.state, State::Down) {
-            return Ok(String::new());
-        }
+        self.spawn()?;
+        self.wait_until_ready()
+    }
 
-        let mut child = self.command.spawn()?;
+    fn spawn(&mut self) -> io::Result<()> {
+        if matches!(self.state, State::Down) {
+            self.state = State::Starting(self.command.spawn()?);
+        }
+        Ok(())
+    }
+
+    fn wait_until_ready(&mut self) -> io::Result<String> {
+        let mut child = match mem::replace(&mut self.state, State::Down) {
+            State::Starting(child) => child,
+            other => {
+                self.state = other;
+                return Ok(String::new());
+            }
+        };
+
         let line = first_line(&mut child);
         if line.as_ref().is_ok_and(String::is_empty) {
             child.kill()?;
@@ -78,6 +96,26 @@ impl Process {
         line
     }
 
+    /// Stops the process with SIGTERM, if it is running, and waits until it has exited.
+    ///
+    /// # Errors
+    ///
+    /// If the signal cannot be sent, or the process exits with a failure.
+    pub fn stop(&mut self) -> io::Result<()> {
+        self.detect_exit();
+        self.signal(Signal::SIGTERM)?;
+
+        if let State::Running(child) = &mut self.state {
+            let status = child.wait()?;
+            self.state = State::Down;
+            if !status.success() {
+                let message = format!("process stopped with {status}: {:?}", self.command);
+                return Err(io::Error::other(message));
+            }
+        }
+        self.kill()
+    }
+
     /// Kills the process with SIGKILL, if it is running.
     ///
     /// # Errors
@@ -86,13 +124,16 @@ impl Process {
     pub fn kill(&mut self) -> io::Result<()> {
         // Check first, because another sender's SIGKILL would look like ours.
         self.detect_exit();
-        let State::Running(mut child) = mem::replace(&mut self.state, State::Down) else {
+        let was_ready = matches!(self.state, State::Running(_));
+        let (State::Starting(mut child) | State::Running(mut child)) =
+            mem::replace(&mut self.state, State::Down)
+        else {
             return Ok(());
         };
 
         child.kill()?;
         let status = child.wait()?;
-        if status.signal() != Some(Signal::SIGKILL as i32) {
+        if was_ready && status.signal() != Some(Signal::SIGKILL as i32) {
             self.record_exit(status);
         }
         Ok(())
@@ -208,9 +249,16 @@ fn check_exits(processes: &mut [Process]) -> io::Result<()> {
     Ok(())
 }
 
-fn start_all(processes: &mut [Process]) -> io::Result<()> {
+/// Starts all `processes` that are down at once, and waits until they are ready. A durable member
+/// becomes ready only after it has reached others.
+///
+/// # Errors
+///
+/// If a process cannot be spawned, or exits before it is ready.
+pub fn start_all(processes: &mut [Process]) -> io::Result<()> {
+    processes.iter_mut().try_for_each(Process::spawn)?;
     for process in processes {
-        process.start()?;
+        process.wait_until_ready()?;
     }
     Ok(())
 }
