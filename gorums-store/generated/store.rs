@@ -7,12 +7,16 @@ pub struct Greeting {
     /// The sender's id, or 0 while the sender is still checking its state. The receiver records no run for a sender of 0.
     #[prost(uint32, tag = "1")]
     pub sender: u32,
+    /// Only the current run, if the receiver has recorded that already.
     #[prost(fixed64, repeated, tag = "2")]
     pub runs: ::gorums_runtime::prost::alloc::vec::Vec<u64>,
     #[prost(message, repeated, tag = "3")]
     pub met: ::gorums_runtime::prost::alloc::vec::Vec<Met>,
     #[prost(uint64, tag = "4")]
     pub incarnation: u64,
+    /// The durable counters of the last runs; see `Label.counters`.
+    #[prost(uint64, repeated, tag = "5")]
+    pub counters: ::gorums_runtime::prost::alloc::vec::Vec<u64>,
 }
 
 /// The latest known run of another member.
@@ -27,6 +31,8 @@ pub struct Met {
     pub run: u64,
     #[prost(uint64, tag = "3")]
     pub incarnation: u64,
+    #[prost(uint64, tag = "4")]
+    pub counter: u64,
 }
 
 /// The metadata of a file.
@@ -50,8 +56,7 @@ pub struct Label {
     /// The system's initial members. Empty if this member joined later, or if the protocol does not depend on them.
     #[prost(message, repeated, tag = "6")]
     pub founders: ::gorums_runtime::prost::alloc::vec::Vec<Member>,
-    /// The cluster name, as an operator gave it or else derived from the founders. None is derived after a migration from format 1,
-    /// in which the members' lists could differ.
+    /// The cluster name. Without one, version 0.1.2 left it empty or derived it from the founders.
     #[prost(string, tag = "7")]
     pub cluster: ::gorums_runtime::prost::alloc::string::String,
     /// The time at which an operator declared the member new, in microseconds since 1970, or 0. It supersedes the runs of all
@@ -61,9 +66,13 @@ pub struct Label {
     /// The member that rejected this file while it was new, before any commit had completed, or 0.
     #[prost(uint32, tag = "9")]
     pub rejected_by: u32,
-    /// Whether the file was created with `require_witnesses`, and has not served yet.
+    /// Whether the file is new, and has not served yet. Version 0.1.2 set it only on request.
     #[prost(bool, tag = "10")]
     pub awaits_witnesses: bool,
+    /// The last value of each run's counter. The list ends with the latest run. It can be shorter than `runs`, because version 0.1.2
+    /// erases it.
+    #[prost(uint64, repeated, tag = "11")]
+    pub counters: ::gorums_runtime::prost::alloc::vec::Vec<u64>,
 }
 
 #[allow(missing_docs)]
@@ -82,6 +91,9 @@ pub struct Member {
 ///
 /// At each start, a member draws a random run id and appends it to the list in its file. The other members record that id. A file
 /// that lacks a recorded run id is older than that run, or unrelated to it.
+///
+/// Each run also has a counter, which the member raises after it has changed its data. A file with a lower counter than the recorded
+/// one was copied during that run.
 pub mod members_gorums {
     #![allow(dead_code)]
     const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
@@ -144,14 +156,6 @@ pub mod members_gorums {
                 move |node| steps(MembersNode(node)),
             )
         }
-
-        /// Exchanges the run ids of two members, and the run ids that each has recorded for the others.
-        pub fn meet(
-            &self,
-            request: super::Greeting,
-        ) -> gorums_runtime::AggregateCall<methods::Meet> {
-            gorums_runtime::AggregateCall::new(&self.0, request)
-        }
     }
 
     /// A client that calls the `store.Members` service on one node.
@@ -194,7 +198,7 @@ pub mod members_gorums {
             super::members_client::MembersClient::new(self.0.channel())
         }
 
-        /// Calls `store.Members/Meet` on the node.
+        /// Exchanges the run ids of two members, and the run ids that each has recorded for the others.
         pub fn meet(
             &self,
             request: super::Greeting,
@@ -247,6 +251,10 @@ pub mod members_gorums {
         type Request = super::Greeting;
         type Reply = super::Greeting;
         const PATH: &'static str = "/store.Members/Meet";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_lane("gorums-store");
     }
 }
 
@@ -268,6 +276,9 @@ pub mod members_client {
     ///
     /// At each start, a member draws a random run id and appends it to the list in its file. The other members record that id. A file
     /// that lacks a recorded run id is older than that run, or unrelated to it.
+    ///
+    /// Each run also has a counter, which the member raises after it has changed its data. A file with a lower counter than the recorded
+    /// one was copied during that run.
     #[derive(Debug, Clone)]
     pub struct MembersClient<T> {
         inner: tonic::client::Grpc<T>,

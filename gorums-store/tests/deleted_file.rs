@@ -1,15 +1,18 @@
-//! The deletion of a running member's file. The store checks for it in real time, once a second.
+//! The deletion of a running member's file. The store checks an idle file in real time, once a
+//! second.
 
 #![cfg(unix)]
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
+use futures::FutureExt;
+use gorums_runtime::System;
 use gorums_runtime::status::ClusterStatus;
-use gorums_runtime::testing::systems;
-use gorums_runtime::{NodeId, System};
-use gorums_store::{Batch, Owner, Store};
+use gorums_store::{Batch, DiskFailed, Owner, RunningMember, Store, StoreError};
+use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing_subscriber::filter::filter_fn;
@@ -42,60 +45,139 @@ fn owner() -> Owner {
     }
 }
 
-/// Deletes the directory of a member whose file is new and idle, or else old and busy.
-async fn deletion_is_reported(is_new: bool) {
+/// A lone member that has acknowledged one write.
+struct Member {
+    store: Store,
+    system: System,
+    running: RunningMember,
+    dir: PathBuf,
+    path: PathBuf,
+    _root: TempDir,
+}
+
+impl Member {
+    async fn start() -> Self {
+        let root = tempfile::tempdir().unwrap();
+        let dir = root.path().join("state");
+        fs::create_dir(&dir).unwrap();
+        let path = dir.join("1.redb");
+        let store = Store::open(&path, owner()).unwrap();
+
+        let system = System::builder(1, [(1, "127.0.0.1:1")]).listen("127.0.0.1:0");
+        let system = system.cluster("test").bind().await.unwrap();
+        let running = store.serve(&system, system.status_service()).unwrap();
+
+        // The value spans several chunks of the copy.
+        let batch = Batch::new().put("key", vec![7; 3 << 20]);
+        store.disk().commit(batch).await.unwrap();
+        Self {
+            store,
+            system,
+            running,
+            dir,
+            path,
+            _root: root,
+        }
+    }
+
+    async fn failed(&self) -> StoreError {
+        timeout(TIMEOUT, self.running.failed()).await.unwrap()
+    }
+}
+
+#[track_caller]
+fn assert_has_the_write(path: &Path) {
+    let pairs = Store::open(path, owner()).unwrap().disk().load().unwrap();
+    assert!(pairs.contains(&(b"key".to_vec(), vec![7; 3 << 20])));
+}
+
+#[tokio::test]
+async fn idle_member_copies_its_file_back_and_fails() {
+    let member = Member::start().await;
+    fs::remove_file(&member.path).unwrap();
+
+    let error = member.failed().await;
+    assert!(
+        matches!(&error, StoreError::Deleted { copy, .. } if *copy == member.path),
+        "{error}"
+    );
+    assert!(error.to_string().contains("restart the member"), "{error}");
+    assert_has_the_write(&member.path);
+}
+
+#[tokio::test]
+async fn no_commit_completes_after_the_deletion() {
+    let member = Member::start().await;
+    fs::remove_dir_all(&member.dir).unwrap();
+
+    let commit = member.store.disk().commit(Batch::new().put("late", "1"));
+    assert_eq!(commit.await, Err(DiskFailed));
+    member.failed().await;
+    assert_has_the_write(&member.path);
+}
+
+#[tokio::test]
+async fn stop_saves_a_file_that_has_just_been_deleted() {
+    let member = Member::start().await;
+    fs::remove_file(&member.path).unwrap();
+
+    let error = member.running.stop().await.unwrap_err();
+    assert!(matches!(error, StoreError::Deleted { .. }), "{error}");
+    assert_has_the_write(&member.path);
+}
+
+#[tokio::test]
+async fn replaced_file_is_saved_beside_the_other_and_blocks_starts() {
+    let member = Member::start().await;
+    let other = member.dir.join("other");
+    drop(Store::open(&other, owner()).unwrap());
+    fs::rename(&other, &member.path).unwrap();
+
+    let copy = member.dir.join("1.redb.deleted");
+    let error = member.failed().await;
+    assert!(
+        matches!(&error, StoreError::Deleted { copy: saved, .. } if *saved == copy),
+        "{error}"
+    );
+
+    for is_other_removed in [false, true] {
+        if is_other_removed {
+            fs::remove_file(&member.path).unwrap();
+        }
+        let error = Store::open(&member.path, owner()).unwrap_err().to_string();
+        assert!(error.contains("1.redb.deleted. To continue"), "{error}");
+    }
+
+    fs::rename(copy, &member.path).unwrap();
+    assert_has_the_write(&member.path);
+}
+
+#[tokio::test]
+async fn member_stays_up_until_its_copy_succeeds() {
     let log = Arc::new(Log::default());
     let subscriber = tracing_subscriber::fmt().with_writer(Arc::clone(&log));
     // Log queries rely on this name.
     let name = filter_fn(|event| event.name() == "file_deleted");
     let _logging = tracing::subscriber::set_default(subscriber.finish().with(name));
 
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("1.redb");
-    if !is_new {
-        Store::open(&path, owner()).unwrap().start().unwrap();
+    // A directory at the copy's temporary name stops even root.
+    let member = Member::start().await;
+    let obstacle = member.dir.join("1.redb.gorums-tmp");
+    fs::create_dir(&obstacle).unwrap();
+    fs::remove_file(&member.path).unwrap();
+
+    let mut log = log.0.subscribe();
+    let logged = timeout(TIMEOUT, log.wait_for(|log| !log.is_empty())).await;
+    let warning = logged.unwrap().unwrap().clone();
+    let status = ClusterStatus::query(&member.system.configuration(), TIMEOUT).await;
+    for text in [warning, status.problems().concat()] {
+        assert!(text.contains("cannot be copied back"), "{text}");
+        assert!(text.contains("do not stop it"), "{text}");
     }
-    let store = Store::open(&path, owner()).unwrap();
-    store.start().unwrap();
+    assert!(member.running.failed().now_or_never().is_none());
+    assert_eq!(member.store.disk().ready().await, Err(DiskFailed));
 
-    let systems = systems(1, System::status_service).await.unwrap();
-    let system = systems.system(NodeId::new(1));
-    store.meet(&system).await.unwrap();
-
-    let commit = || store.disk().commit(Batch::new().put("key", "value"));
-    let load = async {
-        loop {
-            commit().await.unwrap();
-        }
-    };
-    let test = async {
-        fs::remove_dir_all(&dir).unwrap();
-        let mut log = log.0.subscribe();
-        let warning = log.wait_for(|log| !log.is_empty()).await.unwrap().clone();
-        for part in ["WARN", "1.redb", "ends with this process", "replace"] {
-            assert!(warning.contains(part), "{warning}");
-        }
-
-        let status = ClusterStatus::query(&system.configuration(), TIMEOUT).await;
-        let problems = status.problems().concat();
-        for part in ["1.redb has been deleted", "before any member stops"] {
-            assert!(problems.contains(part), "{status}");
-        }
-        commit().await.unwrap();
-    };
-    tokio::select! {
-        result = timeout(TIMEOUT, test) => result.unwrap(),
-        error = store.watch(&system) => panic!("{error}"),
-        never = load, if !is_new => never,
-    }
-}
-
-#[tokio::test]
-async fn idle_member_reports_the_deletion_and_keeps_serving() {
-    deletion_is_reported(true).await;
-}
-
-#[tokio::test]
-async fn busy_member_reports_the_deletion_and_keeps_serving() {
-    deletion_is_reported(false).await;
+    fs::remove_dir(obstacle).unwrap();
+    member.failed().await;
+    assert_has_the_write(&member.path);
 }

@@ -114,13 +114,18 @@ impl FaultyNetwork {
         member: SystemBuilder,
         serve: impl FnOnce(&System, Router) -> Server,
     ) -> (System, RunningSystem) {
+        let system = self.bind_at(host, member).await;
+        let running = system.serve(serve(&system, Courier::default().router()));
+        (system, running.expect("it serves"))
+    }
+
+    /// Like [`start_at`](Self::start_at), for a system that the caller serves.
+    pub async fn bind_at(&self, host: u32, member: SystemBuilder) -> System {
         let (accept, incoming) = mpsc::unbounded_channel();
         self.routes().listeners.insert(host, accept);
         let system = member.manager(|it| self.attach(host, it));
         let system = system.accept(UnboundedReceiverStream::new(incoming)).await;
-        let system = system.expect("a valid list");
-        let running = system.serve(serve(&system, Courier::default().router()));
-        (system, running.expect("it serves"))
+        system.expect("a valid list")
     }
 
     /// Returns the operator's client of the members `1..=members`.

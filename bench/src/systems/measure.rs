@@ -16,6 +16,7 @@ use tokio::task::JoinSet;
 use super::candidate::{Candidate, Client};
 use super::groups::Sharding;
 use super::idle::Idle;
+use super::replica::CLUSTER;
 use super::replicas::Replicas;
 use crate::args::{self, Serves};
 use crate::error::Error;
@@ -133,8 +134,12 @@ async fn clients(
     tallies: &[Tally],
 ) -> Result<(Used, u64), Error> {
     let manager: Manager = match candidate.serves() {
-        Serves::Etcd => peer::manager(replicas.peers()).connect_lazy().await?,
-        _ => peer::manager(replicas.peers()).connect().await?,
+        Serves::Etcd => {
+            peer::manager(replicas.peers(), CLUSTER)
+                .connect_lazy()
+                .await?
+        }
+        _ => peer::manager(replicas.peers(), CLUSTER).connect().await?,
     };
     let sessions = (1..).zip(tallies).map(|(id, tally)| Session {
         client: candidate.client(id, manager.configuration()),

@@ -11,12 +11,13 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "example/storage/storagepb"
 )
 
-const usage = `usage: client [-addr HOST:PORT] [-timeout DURATION] COMMAND
+const usage = `usage: client [-addr HOST:PORT] [-cluster NAME] [-timeout DURATION] COMMAND
 
 commands:
   read KEY         read the replica's own value
@@ -26,11 +27,12 @@ commands:
 func main() {
 	log.SetFlags(0)
 	address := flag.String("addr", "127.0.0.1:4001", "the replica's `host:port`")
+	cluster := flag.String("cluster", "", "the cluster `name` of a Rust member")
 	timeout := flag.Duration("timeout", 2*time.Second, "the call's timeout")
 	flag.Usage = func() { log.Print(usage) }
 	flag.Parse()
 
-	output, err := run(*address, *timeout, flag.Args())
+	output, err := run(*address, *cluster, *timeout, flag.Args())
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -38,7 +40,7 @@ func main() {
 }
 
 // run executes one command, and returns its output.
-func run(address string, timeout time.Duration, args []string) (string, error) {
+func run(address, cluster string, timeout time.Duration, args []string) (string, error) {
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return "", err
@@ -49,6 +51,9 @@ func run(address string, timeout time.Duration, args []string) (string, error) {
 	// A Rust handler passes this deadline on to its own calls.
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
+	if cluster != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, "gorums-cluster", cluster)
+	}
 
 	switch {
 	case len(args) == 2 && args[0] == "read":

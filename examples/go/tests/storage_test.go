@@ -70,15 +70,16 @@ func TestGoClientReadsAQuorumThroughARustMember(t *testing.T) {
 	peerList := strings.Join(peers, ",")
 
 	// Member 3 stays down. Member 2 starts last, so its first dial of member 1 succeeds.
-	first := serve(t, "storage", "serve", "--id", "1", "--peers", peerList)
-	second := serve(t, "storage", "serve", "--id", "2", "--peers", peerList)
+	first := serve(t, "storage", "serve", "--id", "1", "--peers", peerList, "--cluster", "test")
+	second := serve(t, "storage", "serve", "--id", "2", "--peers", peerList, "--cluster", "test")
 
-	callGoClient(t, first, "write", "greeting", "hello").expectSuccess(t, "written")
-	callGoClient(t, second, "read", "greeting").expectFailure(t, "no value")
-	callGoClient(t, second, "nread", "greeting").expectSuccess(t, "hello")
+	callGoClient(t, first, "write", "greeting", "stray").expectFailure(t, "gorums-cluster")
+	callGoClient(t, first, "-cluster=test", "write", "greeting", "hello").expectSuccess(t, "written")
+	callGoClient(t, second, "-cluster=test", "read", "greeting").expectFailure(t, "no value")
+	callGoClient(t, second, "-cluster=test", "nread", "greeting").expectSuccess(t, "hello")
 
 	first.kill()
-	callGoClient(t, second, "nread", "greeting").expectFailure(t, "code = Unavailable")
+	callGoClient(t, second, "-cluster=test", "nread", "greeting").expectFailure(t, "code = Unavailable")
 }
 
 // freeAddresses returns distinct addresses on which no process listens.

@@ -35,6 +35,9 @@ pub enum ClusterError {
 }
 
 impl Cluster {
+    /// The cluster name of the members, which their clients need too.
+    pub const NAME: &str = "local";
+
     /// Starts members 1 to `n`. `replica` builds each member's services from its system and an
     /// in-memory disk.
     ///
@@ -62,7 +65,7 @@ impl Cluster {
                 let _ = connection.set_nodelay(true);
             });
             let members = peers.iter().map(|peer| (peer.id, &*peer.address));
-            let system = builder(peer.id, members);
+            let system = builder(peer.id, members).cluster(Self::NAME);
             let system = system.accept(connections.boxed()).await?;
             let services = replica(&system, Disk::in_memory());
             let services = services.map_err(|error| ClusterError::Replica(error.to_string()))?;

@@ -2,18 +2,19 @@
 
 use std::error::Error;
 use std::fs;
-use std::io::{self, BufRead, BufReader};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use flate2::read::GzDecoder;
-use gorums_faults::processes::Process;
 use tempfile::TempDir;
 
 use crate::peer;
 use crate::processes::Processes;
 use crate::run::run_in;
+use crate::watched::Watched;
 
 /// The number of times that a process is killed while it creates its file.
 const KILLS: u32 = 20;
@@ -41,6 +42,8 @@ pub struct DurabilityChecks<'a> {
     pub write: &'a str,
     /// A command that prints that value.
     pub read: &'a str,
+    /// The name that earlier releases derived for a cluster of the members 1 to 3, if any.
+    pub derived_name: Option<&'a str>,
 }
 
 type Outcome = Result<(), Box<dyn Error>>;
@@ -78,11 +81,16 @@ impl DurabilityChecks<'_> {
         let dir = unpack(packed)?;
         let file = |name: &str| dir.path().join(name);
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+        if let Some(name) = self.derived_name {
+            contains_all(&members.refusal(MEMBER_1)?, &[name, "--rename-cluster"])?;
+            members = members.named(name);
+        }
 
-        members.restart(MEMBER_1)?;
+        let witness = members.start_with(MEMBER_1, &["--start-alone"])?;
         fs::rename(file("3.redb"), file("latest"))?;
         contains_all(&members.refusal(MEMBER_3)?, &[LOST])?;
         fs::rename(file("latest"), file("3.redb"))?;
+        drop(witness);
 
         members.restart_all()?;
         let script = fs::read_to_string(packed.join("read.script"))?;
@@ -100,15 +108,15 @@ impl DurabilityChecks<'_> {
     pub fn accepts_unknown_members(&self, packed: &Path) -> Outcome {
         let dir = unpack(packed)?;
         let mut members = Processes::on_sockets(self.binary, dir.path(), 5);
-        for member in [MEMBER_4, MEMBER_1, MEMBER_5] {
-            members.restart(member)?;
-        }
-        members.kill(MEMBER_4)?;
+        let fourth = members.start_with(MEMBER_4, &["--found-alone"])?;
+        members.restart(MEMBER_1)?;
+        let fifth = members.start_with(MEMBER_5, &["--found-alone"])?;
+        drop(fourth);
         members.restart(MEMBER_4)?;
 
         // Having met member 5, member 1 is a witness for it.
         members.kill(MEMBER_4)?;
-        members.kill(MEMBER_5)?;
+        drop(fifth);
         fs::remove_file(dir.path().join("5.redb"))?;
         contains_all(
             &members.refusal(MEMBER_5)?,
@@ -131,11 +139,10 @@ impl DurabilityChecks<'_> {
         members.kill(MEMBER_2)?;
         members.kill(MEMBER_3)?;
         fs::remove_file(&file)?;
-        Process::new(members.command(MEMBER_3, &["--new"])).start()?;
+        members.start_with(MEMBER_3, &["--new", "--found-alone"])?;
 
         members.kill(MEMBER_1)?;
-        members.restart(MEMBER_2)?;
-        members.restart(MEMBER_3)?;
+        members.restart_together(MEMBER_2..MEMBER_4)?;
         self.client(dir.path(), &members, self.write, "")?;
 
         members.kill(MEMBER_3)?;
@@ -143,43 +150,32 @@ impl DurabilityChecks<'_> {
         contains_all(&members.refusal(MEMBER_3)?, &[LOST, "--new"])
     }
 
-    /// Checks that the members remember their cluster's name, and refuse a client with another name
-    /// and a member with other founders.
+    /// Checks that the members refuse a client with another name, and a member with other founders.
     ///
     /// # Errors
     ///
     /// Describes the step that failed.
     pub fn keeps_clusters_apart(&self) -> Outcome {
         let dir = tempfile::tempdir()?;
-        let all = Processes::on_sockets(self.binary, dir.path(), 4);
+        let all = Processes::on_sockets(self.binary, dir.path(), 4).named("prod");
         let mut founders = all.first(3);
-        for member in [MEMBER_1, MEMBER_2, MEMBER_3] {
-            Process::new(founders.command(member, &["--cluster", "prod"])).start()?;
-        }
         founders.restart_all()?;
         self.client(dir.path(), &founders, self.write, "")?;
 
         let peers = peer::argument(founders.peers());
-        let arguments = ["client", "--peers", &peers, "--cluster", "test"];
-        let output = run_in(dir.path(), self.binary, &arguments, self.write)?;
+        let error_of = |flags: &[&str]| {
+            let arguments = [&["client", "--peers", &peers], flags].concat();
+            let output = run_in(dir.path(), self.binary, &arguments, self.write)?;
+            Ok::<_, Box<dyn Error>>(String::from_utf8(output.stderr)?)
+        };
         contains_all(
-            &String::from_utf8(output.stderr)?,
+            &error_of(&["--cluster", "test"])?,
             &[r#""prod""#, r#""test""#],
         )?;
+        contains_all(&error_of(&[])?, &["required arguments", "--cluster"])?;
 
-        founders.kill(MEMBER_3)?;
-        let mut stranger = all
-            .command(MEMBER_4, &["--cluster", "prod"])
-            .stderr(Stdio::piped())
-            .spawn()?;
-        let log = stranger.stderr.take().ok_or("no pipe")?;
-
-        // Member 3 is down, so there is a warning even if the others accept the stranger.
-        let mut warning = String::new();
-        BufReader::new(log).read_line(&mut warning)?;
-        stranger.kill()?;
-        stranger.wait()?;
-        contains_all(&warning, &["founders are", ":1,2,3,4"])
+        let mut stranger = all.watch(MEMBER_4)?;
+        contains_all(stranger.waiting()?, &["founders are", ":1,2,3,4"])
     }
 
     /// Checks that a rejected start leaves no record that would later reject the right file.
@@ -193,10 +189,9 @@ impl DurabilityChecks<'_> {
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
 
         // Member 1 meets member 3, and member 2 does not.
-        members.restart(MEMBER_1)?;
-        members.restart(MEMBER_3)?;
-        members.kill(MEMBER_3)?;
-        members.restart(MEMBER_2)?;
+        let _first = members.start_with(MEMBER_1, &["--found-alone"])?;
+        members.start_with(MEMBER_3, &["--found-alone"])?;
+        let _second = members.start_with(MEMBER_2, &["--found-alone"])?;
 
         fs::rename(file("3.redb"), file("latest"))?;
         contains_all(&members.refusal(MEMBER_3)?, &[LOST])?;
@@ -226,22 +221,172 @@ impl DurabilityChecks<'_> {
             contains_all(&members.refusal(member)?, &["is not the latest state"])?;
         }
 
-        // The last member has no witness, so it serves, but it must stay alone.
+        // The last member has no witness, and the others must not become its witnesses.
         members.kill(MEMBER_3)?;
         fs::rename(file(3), volume(3))?;
-        members.restart(MEMBER_3)?;
+        let last = members.watch(MEMBER_3)?;
         for (_, member) in rejected.repeat(2) {
             let parts = ["file_rejected_before", "is not the latest state"];
             contains_all(&members.refusal(member)?, &parts)?;
         }
 
-        members.kill(MEMBER_3)?;
+        drop(last);
         for id in 1..=3 {
             fs::rename(volume(id), file(id))?;
         }
         members.restart_all()?;
-        let value = self.write.split_whitespace().last().ok_or("no value")?;
-        self.client(dir.path(), &members, self.read, value)
+        self.client(dir.path(), &members, self.read, self.value())
+    }
+
+    /// Checks that two empty members serve nothing, and exit once they meet the third.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn keeps_an_empty_majority_out(&self) -> Outcome {
+        let dir = tempfile::tempdir()?;
+        let members = Processes::on_sockets(self.binary, dir.path(), 3);
+        self.write_once(dir.path(), members.first(3))?;
+        for name in ["1.redb", "2.redb"] {
+            fs::remove_file(dir.path().join(name))?;
+        }
+
+        let mut empty = [members.watch(MEMBER_1)?, members.watch(MEMBER_2)?];
+        for member in &mut empty {
+            contains_all(member.waiting()?, &["new_file_waits", "missing members: 3"])?;
+        }
+        let peers = peer::argument(members.peers());
+        let arguments = [
+            "client",
+            "--peers",
+            &peers,
+            "--cluster",
+            members.cluster(),
+            "--timeout",
+            "500",
+        ];
+        let script = format!("{}{}", self.read, self.write);
+        let output = run_in(dir.path(), self.binary, &arguments, &script)?;
+        if output.status.success() || !output.stdout.is_empty() {
+            return Err(format!("two empty members have answered: {output:?}").into());
+        }
+
+        let _witness = members.watch(MEMBER_3)?;
+        for member in empty {
+            contains_all(&member.refusal()?, &["member 3 has seen a later state"])?;
+        }
+        Ok(())
+    }
+
+    /// Checks that a member does not restart alone, and that `--found-alone` cannot stay in its
+    /// command.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn restarts_only_with_another_member(&self) -> Outcome {
+        let dir = tempfile::tempdir()?;
+        let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+        self.write_once(dir.path(), members.first(3))?;
+
+        let founder = Watched::spawn(members.command(MEMBER_1, &["--found-alone"]))?;
+        contains_all(&founder.refusal()?, &["start without --found-alone"])?;
+
+        let mut first = members.watch(MEMBER_1)?;
+        contains_all(first.waiting()?, &["start_waits"])?;
+        members.restart(MEMBER_2)?;
+        first.serving()?;
+        self.client(dir.path(), &members, self.read, self.value())
+    }
+
+    /// Checks that the other members and `restore` notice a copy of a running member's file.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn notices_a_snapshot(&self) -> Outcome {
+        let dir = tempfile::tempdir()?;
+        let copies = tempfile::tempdir()?;
+        let copy = |name: &str| fs::copy(dir.path().join(name), copies.path().join(name));
+        let restore = |flags: &[&str]| {
+            let arguments = [&["restore", "1.redb", "2.redb", "3.redb"], flags].concat();
+            let output = run_in(copies.path(), self.binary, &arguments, "")?;
+            Ok::<_, Box<dyn Error>>(String::from_utf8(output.stderr)?)
+        };
+        let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+        members.restart_all()?;
+
+        // A copy that overlaps a write can be damaged, unlike a snapshot of the volume.
+        eventually("restore refuses the files of running members", || {
+            ["1.redb", "2.redb", "3.redb"]
+                .into_iter()
+                .try_for_each(|name| copy(name).map(drop))?;
+            Ok(restore(&[])?.contains("--accept-unclosed"))
+        })?;
+
+        self.client(dir.path(), &members, self.write, "")?;
+        eventually("a witness has recorded the write of member 3", || {
+            copy("1.redb")?;
+            copy("2.redb")?;
+            Ok(restore(&["--accept-unclosed"])?.contains("a later state of member 3"))
+        })?;
+
+        members.kill(MEMBER_3)?;
+        fs::copy(copies.path().join("3.redb"), dir.path().join("3.redb"))?;
+        contains_all(&members.refusal(MEMBER_3)?, &[LOST])
+    }
+
+    /// Checks that members whose directory is deleted exit, and then restart with their data. Also
+    /// checks that their files are private.
+    ///
+    /// # Errors
+    ///
+    /// Describes the step that failed.
+    pub fn survives_the_deletion_of_all_files(&self) -> Outcome {
+        let root = tempfile::tempdir()?;
+        let dir = root.path().join("state");
+        let members = Processes::on_sockets(self.binary, root.path(), 3);
+        let start_all = || {
+            let spawn = |at| Watched::spawn(members.command_in(&dir, at, &[]));
+            let mut running = [spawn(MEMBER_1)?, spawn(MEMBER_2)?, spawn(MEMBER_3)?];
+            for member in &mut running {
+                member.serving()?;
+            }
+
+            for (path, expected) in [(dir.clone(), 0o700), (dir.join("1.redb"), 0o600)] {
+                let mode = fs::metadata(&path)?.permissions().mode() & 0o777;
+                if mode != expected {
+                    return Err(format!("{} has the mode {mode:o}", path.display()).into());
+                }
+            }
+            Ok::<_, Box<dyn Error>>(running)
+        };
+
+        let running = start_all()?;
+        self.client(root.path(), &members, self.write, "")?;
+        // The rename keeps the removal from racing with the members' copies.
+        fs::rename(&dir, root.path().join("deleted"))?;
+        fs::remove_dir_all(root.path().join("deleted"))?;
+        for member in running {
+            contains_all(
+                &member.failure()?,
+                &["created the empty file /", "copied it back"],
+            )?;
+        }
+
+        let _running = start_all()?;
+        self.client(root.path(), &members, self.read, self.value())
+    }
+
+    /// Starts `members`, writes the value, and kills them.
+    fn write_once(&self, dir: &Path, mut members: Processes) -> Outcome {
+        members.restart_all()?;
+        self.client(dir, &members, self.write, "")
+    }
+
+    /// Returns the value that `write` writes.
+    fn value(&self) -> &str {
+        self.write.split_whitespace().last().unwrap_or_default()
     }
 
     /// Checks that a member that cannot write its file reports the I/O error, and starts once the
@@ -268,7 +413,7 @@ impl DurabilityChecks<'_> {
             &["cannot open", "File too large"],
         )?;
 
-        Ok(members.restart(MEMBER_1)?)
+        Ok(members.restart_all()?)
     }
 
     /// Checks that a member starts after being killed while it created its file.
@@ -279,9 +424,12 @@ impl DurabilityChecks<'_> {
     pub fn survives_a_kill_while_it_begins(&self) -> Outcome {
         for kill in 0..KILLS {
             let dir = tempfile::tempdir()?;
-            let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
+            let members = Processes::on_sockets(self.binary, dir.path(), 3);
             let file = dir.path().join("1.redb");
-            let mut child = members.command(MEMBER_1, &[]).spawn()?;
+            let mut child = members
+                .command(MEMBER_1, &[])
+                .stderr(Stdio::null())
+                .spawn()?;
 
             // Alternate between killing after and before the file gets its final name.
             if kill % 2 == 0 {
@@ -295,7 +443,7 @@ impl DurabilityChecks<'_> {
             child.kill()?;
             child.wait()?;
 
-            members.restart(MEMBER_1)?;
+            members.start_with(MEMBER_1, &["--found-alone"])?;
         }
         Ok(())
     }
@@ -354,7 +502,16 @@ impl DurabilityChecks<'_> {
         expected: &str,
     ) -> Outcome {
         let peers = peer::argument(members.peers());
-        let arguments = ["client", "--peers", &peers, "--timeout", "10000"];
+        let cluster = members.cluster();
+        let arguments = [
+            "client",
+            "--peers",
+            &peers,
+            "--cluster",
+            cluster,
+            "--timeout",
+            "10000",
+        ];
         let output = run_in(dir, self.binary, &arguments, command)?;
 
         contains_all(std::str::from_utf8(&output.stdout)?, &[expected])?;
@@ -396,6 +553,17 @@ fn wait_for_file(child: &mut Child, exists: impl Fn() -> io::Result<bool>) -> Ou
 
         // A sleep could miss the short time in which the file is incomplete.
         std::hint::spin_loop();
+    }
+    Ok(())
+}
+
+/// Repeats `has_happened` until it returns `true`, for at most [`START_TIMEOUT`].
+fn eventually(event: &str, has_happened: impl Fn() -> Result<bool, Box<dyn Error>>) -> Outcome {
+    let deadline = Instant::now() + START_TIMEOUT;
+    while !has_happened()? {
+        if Instant::now() >= deadline {
+            return Err(format!("waited in vain until {event}").into());
+        }
     }
     Ok(())
 }

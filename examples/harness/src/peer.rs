@@ -20,10 +20,10 @@ pub fn ids(peers: &[Peer]) -> String {
     ids.join(",")
 }
 
-/// Returns a manager builder with the peers as its nodes.
-pub fn manager(peers: &[Peer]) -> ManagerBuilder {
+/// Returns a manager builder with the peers of `cluster` as its nodes.
+pub fn manager(peers: &[Peer], cluster: &str) -> ManagerBuilder {
     let nodes = peers.iter().map(|peer| (peer.id, &*peer.address));
-    Manager::builder().nodes(nodes)
+    Manager::builder().nodes(nodes).cluster(cluster)
 }
 
 #[cfg(test)]

@@ -1,27 +1,33 @@
 //! Members in child processes that tests can kill and pause.
 
 use std::env;
-use std::io::{self, BufRead, BufReader};
+use std::io;
 use std::net::TcpListener;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
-use gorums_faults::processes::{Process, unrest};
+use gorums_faults::processes::{Process, start_all, unrest};
 use gorums_faults::{Client, Clients, Failure};
 use gorums_runtime::errors::ManagerError;
 use gorums_runtime::{Backoff, Manager};
 
 use crate::peer::{self, Peer};
+use crate::watched::Watched;
 
 /// The time within which the members must serve all clients again after the last fault.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The default cluster name of the members.
+pub const CLUSTER: &str = "test";
 
 /// The members of one system, each running `BINARY serve`. Dropping the value kills them.
 #[derive(Debug)]
 pub struct Processes {
     binary: PathBuf,
     dir: PathBuf,
+    cluster: String,
     peers: Vec<Peer>,
     /// In the order of `peers`.
     processes: Vec<Process>,
@@ -54,7 +60,7 @@ impl Processes {
             Ok(Peer { id, address })
         });
         let peers: Vec<_> = peers.collect::<io::Result<_>>()?;
-        Ok(Self::of(peers, binary.into(), dir))
+        Ok(Self::of(peers, CLUSTER, binary.into(), dir))
     }
 
     /// Assigns Unix sockets in `dir` to members 1 to `n`, without starting them. Clients must also
@@ -64,13 +70,14 @@ impl Processes {
             let address = format!("unix:{id}.sock");
             Peer { id, address }
         });
-        Self::of(peers.collect(), binary.into(), dir)
+        Self::of(peers.collect(), CLUSTER, binary.into(), dir)
     }
 
-    fn of(peers: Vec<Peer>, binary: PathBuf, dir: &Path) -> Self {
+    fn of(peers: Vec<Peer>, cluster: &str, binary: PathBuf, dir: &Path) -> Self {
         let mut processes = Self {
             binary,
             dir: dir.to_owned(),
+            cluster: cluster.to_owned(),
             processes: Vec::new(),
             peers,
         };
@@ -82,7 +89,22 @@ impl Processes {
     /// Returns the first `n` members with the same files, but with a `--peers` list that omits the
     /// rest.
     pub fn first(&self, n: usize) -> Self {
-        Self::of(self.peers[..n].to_vec(), self.binary.clone(), &self.dir)
+        Self::of(
+            self.peers[..n].to_vec(),
+            &self.cluster,
+            self.binary.clone(),
+            &self.dir,
+        )
+    }
+
+    /// Returns the same members with the same files, but with another cluster name.
+    pub fn named(&self, cluster: &str) -> Self {
+        Self::of(self.peers.clone(), cluster, self.binary.clone(), &self.dir)
+    }
+
+    /// Returns the members' cluster name.
+    pub fn cluster(&self) -> &str {
+        &self.cluster
     }
 
     /// Starts an additional member on a free port with extra `arguments`, and waits until it
@@ -126,38 +148,61 @@ impl Processes {
         Ok(())
     }
 
+    /// Starts the members at these indices together, unless they are running, and waits until they
+    /// serve.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a process cannot be spawned, or exits before it serves.
+    pub fn restart_together(&mut self, indices: Range<usize>) -> io::Result<()> {
+        start_all(&mut self.processes[indices])
+    }
+
+    /// Starts a process of a member with extra `arguments`, and waits until it serves. The member
+    /// must be down.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the process cannot be spawned, or exits before it serves.
+    pub fn start_with(&self, at: usize, arguments: &[&str]) -> io::Result<Process> {
+        let mut process = Process::new(self.command(at, arguments));
+        process.start()?;
+        Ok(process)
+    }
+
+    /// Starts a process of a member, without waiting until it serves. The member must be down.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the process cannot be spawned.
+    pub fn watch(&self, at: usize) -> io::Result<Watched> {
+        Watched::spawn(self.command(at, &[]))
+    }
+
     /// Starts a member that is expected to exit at startup, and returns its standard error.
     ///
     /// # Errors
     ///
     /// Fails if the process cannot be spawned, or if it serves.
-    pub fn refusal(&mut self, at: usize) -> io::Result<String> {
-        let mut child = self.command(at, &[]).stderr(Stdio::piped()).spawn()?;
-        let output = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
-        let serves = BufReader::new(output).read_line(&mut String::new())? > 0;
-        if serves {
-            child.kill()?;
-        }
-        let stderr = child.wait_with_output()?.stderr;
-        if serves {
-            return Err(io::Error::other(format!(
-                "{:?} started unexpectedly",
-                self.peers[at]
-            )));
-        }
-        String::from_utf8(stderr).map_err(io::Error::other)
+    pub fn refusal(&self, at: usize) -> io::Result<String> {
+        self.watch(at)?.refusal()
     }
 
     pub(crate) fn command(&self, at: usize, arguments: &[&str]) -> Command {
+        self.command_in(&self.dir, at, arguments)
+    }
+
+    /// Returns the command of a member that keeps its file in `state`.
+    pub(crate) fn command_in(&self, state: &Path, at: usize, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.binary);
         command
             .args(["serve", "--id", &self.peers[at].id.to_string()])
             .args(["--peers", &peer::argument(&self.peers)])
+            .args(["--cluster", &self.cluster])
             .arg("--dir")
-            .arg(&self.dir)
+            .arg(state)
             .current_dir(&self.dir)
-            .args(arguments)
-            .stdout(Stdio::piped());
+            .args(arguments);
         command
     }
 
@@ -214,12 +259,15 @@ impl Processes {
     ///
     /// Fails if a process cannot be spawned, or exits before it serves.
     pub fn restart_all(&mut self) -> io::Result<()> {
-        (0..self.peers.len()).try_for_each(|at| self.restart(at))
+        start_all(&mut self.processes)
     }
 }
 
 /// Creates a manager that reconnects quickly to restarted members.
 async fn client(peers: &[Peer]) -> Result<Manager, ManagerError> {
     let backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(200));
-    peer::manager(peers).backoff(backoff).connect_lazy().await
+    peer::manager(peers, CLUSTER)
+        .backoff(backoff)
+        .connect_lazy()
+        .await
 }

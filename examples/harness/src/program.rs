@@ -18,7 +18,7 @@ use crate::member::{attentive, shutdown, told_to_end};
 use crate::output;
 use crate::peer::{self, Peer, PeerList};
 use crate::prompt::PromptError;
-use crate::serve::{MemberOptions, Origin, Protocol, Serve, ServeError};
+use crate::serve::{Loaded, Origin, Protocol, Serve, ServeError};
 
 /// Arguments that select an in-process cluster with a client, a single replica, a client alone, or
 /// a restore.
@@ -42,22 +42,16 @@ pub struct Program {
 #[derive(Debug, Subcommand)]
 enum Mode {
     /// Run one replica with its state on disk, until it is interrupted
-    Serve {
-        #[command(flatten)]
-        serve: Serve,
-
-        #[command(flatten)]
-        options: MemberOptions,
-    },
+    Serve(Serve),
     /// Connect a client to running replicas
     Client {
         /// Comma-separated ids and addresses of the replicas
         #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
         peers: Vec<PeerList>,
 
-        /// Name of the deployment; replicas with another name refuse this client
+        /// Name of the deployment, as the replicas have it
         #[arg(long, value_name = "NAME")]
-        cluster: Option<String>,
+        cluster: String,
     },
     /// Verify the files of a backup, and make them accept each other
     ///
@@ -75,6 +69,10 @@ enum Mode {
         /// Accept copies that were made at different times; this can lose writes, even later ones
         #[arg(long)]
         accept_outdated: bool,
+
+        /// Accept the files of running or killed members; safe if all were down together
+        #[arg(long)]
+        accept_unclosed: bool,
     },
 }
 
@@ -101,18 +99,18 @@ pub enum ProgramError {
 impl Program {
     /// Returns the ids in the `--peers` list of `serve`, or `None` in the other modes.
     pub fn listed_ids(&self) -> Option<Vec<NodeId>> {
-        let Some(Mode::Serve { serve, .. }) = &self.mode else {
+        let Some(Mode::Serve(serve)) = &self.mode else {
             return None;
         };
-        Some(serve.peers.iter().map(|peer| peer.id.into()).collect())
+        Some(serve.peers().iter().map(|peer| peer.id.into()).collect())
     }
 
-    /// Returns the `--cluster` of `client`, or `None` in the other modes.
-    pub fn client_cluster(&self) -> Option<String> {
-        let Some(Mode::Client { cluster, .. }) = &self.mode else {
-            return None;
-        };
-        cluster.clone()
+    /// Returns the cluster name of the program's client.
+    pub fn client_cluster(&self) -> String {
+        match &self.mode {
+            Some(Mode::Client { cluster, .. }) => cluster.clone(),
+            _ => Cluster::NAME.to_owned(),
+        }
     }
 
     /// Sets the client's limit on the size of messages. The replicas' routers have their own.
@@ -125,7 +123,7 @@ impl Program {
     ///
     /// `replica` builds the services of each replica. `client` runs the prompt, given a manager of
     /// all replicas and the call timeout.
-    pub fn run<S: Into<Router>, E: std::fmt::Display>(
+    pub fn run<S: Into<Loaded>, E: std::fmt::Display>(
         self,
         protocol: Protocol,
         replica: impl Fn(&System, Disk, Origin) -> Result<S, E>,
@@ -155,7 +153,7 @@ impl Program {
         }
     }
 
-    fn try_run<S: Into<Router>, E: std::fmt::Display>(
+    fn try_run<S: Into<Loaded>, E: std::fmt::Display>(
         self,
         protocol: Protocol,
         replica: impl Fn(&System, Disk, Origin) -> Result<S, E>,
@@ -163,13 +161,10 @@ impl Program {
     ) -> Result<ExitCode, ProgramError> {
         let runtime = Runtime::new().map_err(ProgramError::Runtime)?;
         let timeout = Duration::from_millis(self.timeout);
-        let run_client = |peers: &[Peer], cluster: Option<String>| {
-            let mut manager = attentive(peer::manager(peers))
+        let run_client = |peers: &[Peer], cluster: &str| {
+            let manager = attentive(peer::manager(peers, cluster))
                 .max_message_size(self.max_message_size)
                 .keep_connected();
-            if let Some(name) = cluster {
-                manager = manager.cluster(name);
-            }
             let manager = runtime.block_on(manager.connect_lazy())?;
             let exit = client(&runtime, &manager, timeout);
             runtime.block_on(shutdown(&manager));
@@ -178,32 +173,34 @@ impl Program {
         match self.mode {
             None => {
                 let founder = |system: &System, disk| {
-                    let services = replica(system, disk, Origin::Founder)?;
-                    Ok::<Router, E>(services.into())
+                    let loaded: Loaded = replica(system, disk, Origin::Founder)?.into();
+                    Ok::<Router, E>(loaded.router)
                 };
                 let cluster = runtime.block_on(Cluster::start(self.replicas, founder))?;
-                run_client(cluster.peers(), None)
+                run_client(cluster.peers(), Cluster::NAME)
             }
-            Some(Mode::Serve { serve, options }) => {
+            Some(Mode::Serve(serve)) => {
                 // A second listener would miss a signal that arrives before its creation.
                 let stop = runtime.block_on(async { told_to_end() });
                 let stop = stop.map_err(ServeError::Signals)?.shared();
                 runtime.spawn(enforce_shutdown(stop.clone()));
-                runtime.block_on(serve.run_member(protocol, options, stop, replica))?;
+                runtime.block_on(serve.run(protocol, stop, replica))?;
                 Ok(ExitCode::SUCCESS)
             }
             Some(Mode::Client { peers, cluster }) => {
                 let peers: Vec<Peer> = peers.into_iter().flatten().collect();
-                run_client(&peers, cluster)
+                run_client(&peers, &cluster)
             }
             Some(Mode::Restore {
                 files,
                 without,
                 accept_outdated,
+                accept_unclosed,
             }) => {
                 let options = RestoreOptions {
                     without,
                     accept_outdated,
+                    accept_unclosed,
                 };
                 Ok(restore(protocol, &files, &options))
             }

@@ -2,17 +2,16 @@
 //! `docs/backup.md`.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader};
-use std::process::{Child, Command, Output, Stdio};
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::thread;
-use std::time::Duration;
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::process::{Command, Output};
 
 use gorums_faults::Failure;
-use gorums_faults::processes::Process;
+use gorums_faults::processes::{Process, start_all};
 use tempfile::TempDir;
 
 use crate::run::run_in;
+use crate::watched::Watched;
 
 const PAGE: &str = include_str!("../../../docs/backup.md");
 
@@ -22,7 +21,7 @@ const PEERS: &str = "1=unix:1.sock,2=unix:2.sock,3=unix:3.sock";
 
 const DRILL_PEERS: &str = "1=unix:drill-1.sock,2=unix:drill-2.sock,3=unix:drill-3.sock";
 
-const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
+const CLUSTER: &str = "prod";
 
 /// A program under test, and the client commands that exercise its state.
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +45,7 @@ impl Runbook<'_> {
         let site = Site::new(self)?;
         let members = site.start_all("old")?;
         site.write("saved")?;
-        drop(members);
+        stop_all(members)?;
         for id in IDS {
             failure(site.run(&format!("DIR=wrong; {}", site.back_up), id))?;
             site.run(site.back_up, id)?;
@@ -56,6 +55,9 @@ impl Runbook<'_> {
         site.write("discarded")?;
         failure(site.run(&format!("BACKUP=wrong; {}", site.copy), 1))?;
         site.run(site.copy, 1)?;
+        for dir in ["backup dir", "backup dir/1", "work dir"] {
+            site.assert_private(dir)?;
+        }
         // Root could open a read-only file.
         if fs::metadata(site.root.path().join("work dir/1.redb"))?
             .permissions()
@@ -69,6 +71,7 @@ impl Runbook<'_> {
         )?;
         drop(members);
         let members = site.install_and_start()?;
+        site.assert_private("new dir 1")?;
         site.expect("saved")?;
         site.write("continued")?;
         drop(members);
@@ -80,8 +83,7 @@ impl Runbook<'_> {
         site.expect("discarded")
     }
 
-    /// Checks that a drill leaves a running original alone. The protocol must have founders, after
-    /// which the original is named.
+    /// Checks that a drill leaves a running original alone.
     ///
     /// `store_addresses` is a client command that puts the original's addresses into its state.
     /// The copy must serve if there is none, and must not serve otherwise.
@@ -96,7 +98,7 @@ impl Runbook<'_> {
         if let Some(command) = store_addresses {
             site.client(&format!("{command}\n"))?;
         }
-        drop(originals);
+        stop_all(originals)?;
         for id in IDS {
             site.run(site.back_up, id)?;
         }
@@ -104,12 +106,17 @@ impl Runbook<'_> {
         let mut originals = site.start_all("old")?;
         site.run(site.copy, 1)?;
         site.restore("")?;
-        // A copy that the originals refuse prints a warning instead of "is serving".
-        let start_copy = format!("exec {} 2>&1", site.drill);
+        let start_copy = format!("exec {}", site.drill);
         let mut copies = Vec::new();
         for id in IDS {
             site.run(site.install, id)?;
             copies.push(Watched::spawn(site.shell(&start_copy, id))?);
+        }
+        for copy in &mut copies {
+            match store_addresses {
+                Some(_) => contains(copy.waiting()?, "belongs to the cluster")?,
+                None => drop(copy.serving()?),
+            }
         }
         for original in &mut originals {
             original.kill()?;
@@ -136,10 +143,8 @@ impl Runbook<'_> {
         }
         site.expect("saved")?;
 
-        for copy in &mut copies {
-            if let Some(status) = copy.child.try_wait()? {
-                return Err(format!("a copy ended with {status}").into());
-            }
+        if copies.iter_mut().any(Watched::has_exited) {
+            return Err("a copy has exited".into());
         }
 
         // An original that had recorded a copy's run would now report lost state.
@@ -157,7 +162,7 @@ impl Runbook<'_> {
         let site = Site::new(self)?;
         let members = site.start_all("old")?;
         site.write("saved")?;
-        drop(members);
+        stop_all(members)?;
         site.run(site.back_up, 1)?;
         site.run(site.back_up, 2)?;
         site.run(site.copy, 1)?;
@@ -168,10 +173,9 @@ impl Runbook<'_> {
         failure(site.run(site.install, 3))?;
         site.run(r#"test ! -e "$NEW_DIR""#, 3)?;
         let mut members = [1, 2].map(|id| site.member("new", id));
-        for (id, member) in (1..).zip(&mut members) {
-            site.run(site.install, id)?;
-            member.start()?;
-        }
+        site.run(site.install, 1)?;
+        site.run(site.install, 2)?;
+        start_all(&mut members)?;
         site.expect("saved")
     }
 
@@ -185,7 +189,7 @@ impl Runbook<'_> {
         let site = Site::new(self)?;
         let members = site.start_all("old")?;
         site.write("saved")?;
-        drop(members);
+        stop_all(members)?;
         for id in IDS {
             site.run(site.back_up, id)?;
         }
@@ -198,13 +202,15 @@ impl Runbook<'_> {
             site.run(site.install, id)?;
         }
 
-        let restored = [site.watch("", "new", 1)?, site.watch("", "new", 2)?];
-        let mut stray = site.member("old", 3);
-        stray.start()?;
+        let mut restored = [site.watch("", "new", 1)?, site.watch("", "new", 2)?];
+        for member in &mut restored {
+            member.serving()?;
+        }
+        let stray = site.watch("", "old", 3)?;
         for member in restored {
             contains(&member.failure()?, "and member 3 use their restored files")?;
         }
-        stray.kill()?;
+        drop(stray);
         let _members = site.start_all("new")?;
         site.expect("saved")
     }
@@ -223,7 +229,7 @@ impl Runbook<'_> {
         site.write("saved")?;
         members[0].start()?;
         for (id, member) in IDS.into_iter().zip(&mut members) {
-            member.kill()?;
+            member.stop()?;
             site.run(site.back_up, id)?;
             member.start()?;
         }
@@ -260,7 +266,7 @@ impl Runbook<'_> {
             for _ in 0..3 {
                 site.write(&format!("before-copy-{id}"))?;
             }
-            member.kill()?;
+            member.stop()?;
             site.run(site.back_up, id)?;
             member.start()?;
         }
@@ -298,7 +304,15 @@ impl Runbook<'_> {
 
         // The new member will be empty, so member 1 must have the value by now.
         members[1].kill()?;
-        let alone = ["client", "--peers", "1=unix:1.sock", "--timeout", "10000"];
+        let alone = [
+            "client",
+            "--peers",
+            "1=unix:1.sock",
+            "--cluster",
+            CLUSTER,
+            "--timeout",
+            "10000",
+        ];
         let output = run_in(
             site.root.path(),
             self.binary,
@@ -317,11 +331,13 @@ impl Runbook<'_> {
     pub fn exits_after_a_failed_write(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
         // Member 3 stays down, so every write reaches member 1.
-        let mut other = site.member("old", 2);
-        other.start()?;
+        stop_all(site.start_all("old")?)?;
+        let mut other = site.watch("", "old", 2)?;
         // 4 MiB, in blocks of 512 bytes. With the signal ignored, growing the file fails as on a
         // full disk.
-        let member = site.watch("trap '' XFSZ; ulimit -f 8192;", "old", 1)?;
+        let mut member = site.watch("trap '' XFSZ; ulimit -f 8192;", "old", 1)?;
+        member.serving()?;
+        other.serving()?;
 
         let first = site.write("saved");
         // A log outgrows the limit with the first values, and a register with the last. Some
@@ -338,52 +354,6 @@ impl Runbook<'_> {
         let mut member = site.member("old", 1);
         member.start()?;
         site.write("continued")
-    }
-}
-
-/// A member whose output is read until it exits. Dropping it kills the process.
-struct Watched {
-    child: Child,
-    exit: mpsc::Receiver<()>,
-}
-
-impl Watched {
-    /// Starts `member`, and waits for its first line of output.
-    fn spawn(mut member: Command) -> Result<Self, Failure> {
-        let mut child = member
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()?;
-        let mut stdout = BufReader::new(child.stdout.take().ok_or("the output is not piped")?);
-        stdout.read_line(&mut String::new())?;
-        let (running, exit) = mpsc::channel();
-        thread::spawn(move || {
-            // The output ends when the process exits.
-            let _ = io::copy(&mut stdout, &mut io::sink());
-            drop(running);
-        });
-        Ok(Self { child, exit })
-    }
-
-    /// Waits for an exit with status 1, and returns the standard error.
-    fn failure(mut self) -> Result<String, Failure> {
-        if self.exit.recv_timeout(EXIT_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
-            self.child.kill()?;
-        }
-        let stderr = self.child.stderr.take().ok_or("the errors are not piped")?;
-        let stderr = io::read_to_string(stderr)?;
-        let status = self.child.wait()?;
-        if status.code() != Some(1) {
-            return Err(format!("the member ended with {status}: {stderr}").into());
-        }
-        Ok(stderr)
-    }
-}
-
-impl Drop for Watched {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -431,6 +401,7 @@ impl<'a> Site<'a> {
             .env("PROGRAM", self.runbook.binary)
             .env("ID", id.to_string())
             .env("PEERS", PEERS)
+            .env("CLUSTER", CLUSTER)
             .env("DRILL_PEERS", DRILL_PEERS)
             .env("DIR", format!("old dir {id}"))
             .env("BACKUP", "backup dir")
@@ -451,11 +422,22 @@ impl<'a> Site<'a> {
         Process::new(member)
     }
 
-    /// Starts a member after the shell commands in `setup`, and waits until it serves.
-    fn watch(&self, setup: &str, age: &str, id: u32) -> Result<Watched, Failure> {
+    /// Starts a member after the shell commands in `setup`.
+    fn watch(&self, setup: &str, age: &str, id: u32) -> io::Result<Watched> {
         let mut member = self.shell(&format!("{setup} exec {}", self.serve), id);
         member.env("NEW_DIR", format!("{age} dir {id}"));
         Watched::spawn(member)
+    }
+
+    /// Fails if other users can enter `dir`.
+    fn assert_private(&self, dir: &str) -> Result<(), Failure> {
+        let mode = fs::metadata(self.root.path().join(dir))?
+            .permissions()
+            .mode();
+        if mode & 0o077 != 0 {
+            return Err(format!("{dir} has the mode {mode:o}").into());
+        }
+        Ok(())
     }
 
     /// Runs the `restore` step with `flags` appended.
@@ -465,9 +447,7 @@ impl<'a> Site<'a> {
 
     fn start_all(&self, age: &str) -> io::Result<[Process; 3]> {
         let mut members = IDS.map(|id| self.member(age, id));
-        for member in &mut members {
-            member.start()?;
-        }
+        start_all(&mut members)?;
         Ok(members)
     }
 
@@ -479,7 +459,15 @@ impl<'a> Site<'a> {
     }
 
     fn client(&self, command: &str) -> Result<String, Failure> {
-        let arguments = ["client", "--peers", PEERS, "--timeout", "10000"];
+        let arguments = [
+            "client",
+            "--peers",
+            PEERS,
+            "--cluster",
+            CLUSTER,
+            "--timeout",
+            "10000",
+        ];
         let binary = self.runbook.binary;
         stdout(run_in(self.root.path(), binary, &arguments, command)?)
     }
@@ -493,6 +481,11 @@ impl<'a> Site<'a> {
         let command = format!("{}\n", self.runbook.read);
         contains(&self.client(&command)?, value)
     }
+}
+
+/// Stops the members so that they close their files.
+fn stop_all(mut members: [Process; 3]) -> io::Result<()> {
+    members.iter_mut().try_for_each(Process::stop)
 }
 
 /// Returns the standard output of a process that succeeded, or its standard error as an error.

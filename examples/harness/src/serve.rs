@@ -1,119 +1,78 @@
 //! The `serve` subcommand: one member with its state on disk.
 
+use std::fs::DirBuilder;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use clap::{ArgMatches, Command, FromArgMatches};
+use gorums_runtime::System;
 use gorums_runtime::errors::SystemError;
 use gorums_runtime::server::Router;
-use gorums_runtime::{Server, System};
 use gorums_store::{Disk, Owner, Store, StoreError};
 use tracing_subscriber::filter::{LevelFilter, filter_fn};
 use tracing_subscriber::prelude::*;
 
-use crate::founders::SameFounders;
-use crate::member::{builder, told_to_end};
+use crate::member::builder;
 use crate::output;
 use crate::peer::{self, Peer, PeerList};
 
 /// The arguments of `serve`.
-#[derive(Clone, Debug)]
-pub struct Serve {
-    /// This member's id.
-    pub id: u32,
-    /// All members, including this one.
-    pub peers: Vec<Peer>,
-    /// The directory of this member's file.
-    pub dir: PathBuf,
-}
-
-// `Serve` delegates to this type because clap's derive cannot parse one argument into any number of
-// peers.
-#[derive(clap::Args)]
-struct ServeArgs {
+#[derive(Debug, clap::Args)]
+pub(crate) struct Serve {
     /// This member's id, at least 1
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u32).range(1..))]
     id: u32,
 
-    /// Comma-separated ids and addresses of all members, including this one; members may start in
-    /// any order
+    /// Comma-separated ids and addresses of all members, including this one; a member serves once
+    /// it has reached others, so start them together
     #[arg(long, value_name = "ID=HOST:PORT,...", required = true)]
     peers: Vec<PeerList>,
+
+    /// Name of the deployment; the member refuses processes without this name
+    #[arg(long, value_name = "NAME")]
+    cluster: String,
 
     /// Directory for this member's state; created if it does not exist
     #[arg(long, value_name = "DIR")]
     dir: PathBuf,
-}
 
-impl clap::Args for Serve {
-    fn group_id() -> Option<clap::Id> {
-        ServeArgs::group_id()
-    }
+    /// Listen on this address instead of the member's address in --peers
+    #[arg(long, value_name = "HOST:PORT")]
+    listen: Option<String>,
 
-    fn augment_args(command: Command) -> Command {
-        ServeArgs::augment_args(command)
-    }
+    /// At the first start, do not wait for the other members; loses data if this member's file was
+    /// lost
+    #[arg(long)]
+    found_alone: bool,
 
-    fn augment_args_for_update(command: Command) -> Command {
-        ServeArgs::augment_args_for_update(command)
-    }
-}
+    /// At a later start, do not wait for another member; can serve an outdated file
+    #[arg(long)]
+    start_alone: bool,
 
-impl FromArgMatches for Serve {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        ServeArgs::from_arg_matches(matches).map(ServeArgs::flatten)
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        let Self { id, peers, dir } = self.clone();
-        let peers = vec![PeerList(peers)];
-        let mut args = ServeArgs { id, peers, dir };
-        args.update_from_arg_matches(matches)?;
-        *self = args.flatten();
-        Ok(())
-    }
-}
-
-impl ServeArgs {
-    fn flatten(self) -> Serve {
-        let Self { id, peers, dir } = self;
-        let peers = peers.into_iter().flatten().collect();
-        Serve { id, peers, dir }
-    }
-}
-
-/// The optional arguments of `serve`.
-#[derive(Debug, Default, clap::Args)]
-pub(crate) struct MemberOptions {
     /// Start empty although other members remember this id; can lose data if a quorum ever included
     /// this member
     #[arg(long)]
     new: bool,
 
-    /// Name of the deployment; the member remembers it, and refuses processes with another name
-    #[arg(long, value_name = "NAME")]
-    cluster: Option<String>,
-
-    /// Replace the stored cluster name with that of --cluster, or remove it if there is none
+    /// Replace the stored cluster name with that of --cluster
     #[arg(long)]
     rename_cluster: bool,
-
-    /// Listen on this address instead of the member's address in --peers
-    #[arg(long, value_name = "HOST:PORT")]
-    listen: Option<String>,
 }
 
-impl MemberOptions {
-    fn apply_to(&self, store: &Store) -> Result<(), StoreError> {
-        if self.new {
-            store.declare_new()?;
+/// A replica that has loaded its state.
+#[derive(Debug)]
+pub struct Loaded {
+    /// The replica's services.
+    pub router: Router,
+    /// Whether the state shows that this member is the only voter. It then waits for no other.
+    pub is_only_voter: bool,
+}
+
+impl<S: Into<Router>> From<S> for Loaded {
+    fn from(services: S) -> Self {
+        Self {
+            router: services.into(),
+            is_only_voter: false,
         }
-        if self.rename_cluster {
-            store.forget_cluster();
-        }
-        self.cluster
-            .as_ref()
-            .map_or(Ok(()), |name| store.set_cluster(name))
     }
 }
 
@@ -169,94 +128,115 @@ pub enum ServeError {
 }
 
 impl Serve {
-    /// Serves until SIGINT, SIGTERM or a failed write. `replica` builds the member's services.
-    ///
-    /// # Errors
-    ///
-    /// See [`ServeError`].
-    pub async fn run<S: Into<Router>, E: std::fmt::Display>(
-        self,
-        protocol: Protocol,
-        replica: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
-    ) -> Result<(), ServeError> {
-        let stop = told_to_end().map_err(ServeError::Signals)?;
-        self.run_member(protocol, MemberOptions::default(), stop, replica)
-            .await
+    pub(crate) fn peers(&self) -> Vec<Peer> {
+        self.peers.iter().cloned().flatten().collect()
     }
 
-    /// Like [`run`](Self::run), with `options`, and with `stop` in place of the signals.
-    pub(crate) async fn run_member<S: Into<Router>, E: std::fmt::Display>(
+    /// Serves until `stop` completes or the member fails. `load` restores the member's replica.
+    pub(crate) async fn run<S: Into<Loaded>, E: std::fmt::Display>(
         self,
         protocol: Protocol,
-        options: MemberOptions,
         stop: impl Future<Output = ()>,
-        replica: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
+        load: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
     ) -> Result<(), ServeError> {
-        let Self { id, peers, dir } = self;
         log_warnings();
-        std::fs::create_dir_all(&dir).map_err(|source| ServeError::Directory {
-            path: dir.clone(),
-            source,
-        })?;
-        let path = dir.join(format!("{id}.redb"));
-        let given = peers.iter().find(|peer| peer.id == id);
-        let given = given.map_or_else(String::new, |peer| peer.address.clone());
-        let has_founders = protocol.has_founders;
-        let owner = Owner {
-            system: protocol.name,
-            member: id,
-            founders: peers.clone().into_iter().filter(|_| has_founders).collect(),
-            replacement: protocol.replacement,
-        };
-        let store = Store::open(&path, owner)?;
-        options.apply_to(&store)?;
-        let founders = store.founders();
-        let (members, origin) = if founders.is_empty() {
-            (peers, Origin::Joiner)
-        } else {
-            (with_current_addresses(founders, &peers), Origin::Founder)
-        };
-        let members = members.into_iter().map(|peer| (peer.id, peer.address));
-        let mut system = builder(id, members);
-        if let Some(name) = store.cluster() {
-            system = system.cluster(name);
-        }
-        if let Some(address) = options.listen {
-            system = system.listen(address);
-        }
-        let same_founders = SameFounders::of(&store);
-        if let Some(check) = &same_founders {
-            system = system.manager(|manager| manager.metadata(check.metadata()));
-        }
-        let system = system.bind().await?;
-        let bound = system.address().map(|address| address.to_string());
-        let services = replica(&system, store.disk(), origin);
-        let services = services.map_err(|reason| ServeError::State {
+        let path = self.dir.join(format!("{}.redb", self.id));
+        let store = self.open(&path, protocol)?;
+        let (system, origin) = self.bind(&store).await?;
+
+        let replica = load(&system, store.disk(), origin).map_err(|reason| ServeError::State {
             path,
             reason: reason.to_string(),
         })?;
-        store.start()?;
-        let mut services = services.into().add_replica(store.service());
-        if let Some(check) = same_founders {
-            services = services.intercept(check);
+        let replica: Loaded = replica.into();
+        if self.start_alone || replica.is_only_voter {
+            store.start_alone();
         }
-        let running = system.serve(services.add_replica(system.status_service()))?;
+
+        let services = replica.router.add_replica(system.status_service());
+        let member = store.serve(&system, services)?;
         let serving = async {
-            store.meet(&system).await?;
-            output::inform(format_args!(
-                "member {id} is serving on {}",
-                bound.unwrap_or(given)
-            ));
-            Err(store.watch(&system).await)
+            member.ready().await?;
+            let address = self.address(&system);
+            output::inform(format_args!("member {} is serving on {address}", self.id));
+            Err(member.failed().await)
         };
         tokio::select! {
             () = stop => {}
             failed = serving => failed?,
         }
-        let (stopped, flushed) = tokio::join!(running.stop(), store.flush(Server::DEFAULT_GRACE));
-        flushed?;
-        Ok(stopped?)
+
+        Ok(member.stop().await?)
     }
+
+    /// Opens or creates the member's file, and applies the operator's requests.
+    fn open(&self, path: &Path, protocol: Protocol) -> Result<Store, ServeError> {
+        create_private_directory(&self.dir).map_err(|source| ServeError::Directory {
+            path: self.dir.clone(),
+            source,
+        })?;
+
+        let owner = Owner {
+            system: protocol.name,
+            member: self.id,
+            founders: if protocol.has_founders {
+                self.peers()
+            } else {
+                Vec::new()
+            },
+            replacement: protocol.replacement,
+        };
+        let store = Store::open(path, owner)?;
+
+        if self.new {
+            store.declare_new()?;
+        }
+        if self.found_alone {
+            store.found_alone()?;
+        }
+        if self.rename_cluster {
+            store.forget_cluster();
+        }
+        Ok(store)
+    }
+
+    /// Binds a system whose members are the stored founders, or else those of `--peers`.
+    async fn bind(&self, store: &Store) -> Result<(System, Origin), SystemError> {
+        let founders = store.founders();
+        let (members, origin) = if founders.is_empty() {
+            (self.peers(), Origin::Joiner)
+        } else {
+            (
+                with_current_addresses(founders, &self.peers()),
+                Origin::Founder,
+            )
+        };
+
+        let members = members.into_iter().map(|peer| (peer.id, peer.address));
+        let mut system = builder(self.id, members).cluster(&self.cluster);
+        if let Some(address) = &self.listen {
+            system = system.listen(address);
+        }
+        Ok((system.bind().await?, origin))
+    }
+
+    /// Returns the address that `system` has bound, or for a Unix socket the one in `--peers`.
+    fn address(&self, system: &System) -> String {
+        if let Some(bound) = system.address() {
+            return bound.to_string();
+        }
+
+        let own = self.peers().into_iter().find(|peer| peer.id == self.id);
+        own.map(|peer| peer.address).unwrap_or_default()
+    }
+}
+
+/// Creates `dir` and its parents, if they are missing, so that only this user can enter them.
+fn create_private_directory(dir: &Path) -> io::Result<()> {
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.recursive(true).create(dir)
 }
 
 /// Updates the founders' addresses from the `--peers` list.
@@ -275,11 +255,14 @@ fn with_current_addresses(mut founders: Vec<Peer>, given: &[Peer]) -> Vec<Peer> 
     founders
 }
 
-/// Prints warnings and the recoveries from them to standard error, unless the program has its own
-/// subscriber.
+/// Prints warnings, the recoveries from them and the creation of a file to standard error, unless
+/// the program has its own subscriber.
 fn log_warnings() {
     let filter = filter_fn(|event| {
-        *event.level() <= LevelFilter::WARN || event.name().ends_with("_recovered")
+        let name = event.name();
+        *event.level() <= LevelFilter::WARN
+            || name.ends_with("_recovered")
+            || name == "file_created"
     });
     let printer = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)

@@ -41,7 +41,14 @@ fn member_stops_after_a_signal_during_startup() -> Result<(), Box<dyn Error>> {
         let dir = tempfile::tempdir()?;
         let peers = format!("--peers=1=unix:{}/1.sock", dir.path().display());
         let state = format!("--dir={}", dir.path().display());
-        let arguments = Arguments::try_parse_from(["test", "serve", "--id=1", &peers, &state])?;
+        let arguments = Arguments::try_parse_from([
+            "test",
+            "serve",
+            "--id=1",
+            "--cluster=test",
+            &peers,
+            &state,
+        ])?;
 
         let code = arguments.program.run(
             PROTOCOL,

@@ -80,7 +80,7 @@ async fn start(members: u32) -> Result<(Cluster, Manager), Box<dyn Error + Send 
     for (system, groups) in processes.into_inner() {
         groups.insert(GROUP, openraft_kv::found(&system, GROUP).await?);
     }
-    let manager = attentive(peer::manager(cluster.peers())).keep_connected();
+    let manager = attentive(peer::manager(cluster.peers(), Cluster::NAME)).keep_connected();
     let manager = manager.connect_lazy().await?;
     Ok((cluster, manager))
 }

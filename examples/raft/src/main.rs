@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use harness::program::Program;
-use harness::serve::{Origin, Protocol};
+use harness::serve::{Loaded, Origin, Protocol};
 use raft::Replica;
 
 /// A key-value map replicated by Raft.
@@ -44,7 +44,10 @@ fn main() -> ExitCode {
             (Origin::Founder, None) => Replica::new(system, disk),
             (Origin::Joiner, _) => Replica::joining(system, disk),
         };
-        replica.map(Replica::services)
+        replica.map(|replica| Loaded {
+            is_only_voter: replica.is_only_voter(),
+            router: replica.services(),
+        })
     };
 
     let cluster = program.client_cluster();

@@ -21,7 +21,7 @@ const HAS_MEMBERS: &str = "it answers there, and already has members; unless it 
 
 /// The settings for trying an address.
 pub(crate) struct Preview {
-    pub(crate) cluster: Option<String>,
+    pub(crate) cluster: String,
     pub(crate) timeout: Duration,
 }
 
@@ -58,10 +58,7 @@ impl Preview {
 
     /// Checks that server `id`, and no other, answers at `address`. Returns its members.
     async fn probe(&self, id: NodeId, address: &str) -> Result<Members, Box<dyn Error>> {
-        let mut builder = Manager::builder().node(id, address);
-        if let Some(name) = &self.cluster {
-            builder = builder.cluster(name);
-        }
+        let builder = Manager::builder().node(id, address).cluster(&self.cluster);
         let manager = builder.default_timeout(self.timeout).connect_lazy().await?;
 
         let server = ClientsNode::new(manager.node(id)?).inspect(()).await?;

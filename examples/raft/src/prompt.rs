@@ -65,7 +65,7 @@ pub(crate) fn run(
     runtime: &Runtime,
     manager: &Manager,
     timeout: Duration,
-    cluster: Option<String>,
+    cluster: String,
 ) -> Result<ExitCode, PromptError> {
     let servers = ClientsConfiguration::new(manager.configuration());
     let client = Client::new(servers, timeout);

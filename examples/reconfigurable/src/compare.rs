@@ -95,7 +95,9 @@ pub(crate) async fn run(changes: u32, out: &mut impl Write) -> Result<(), Compar
     for _ in 0..ROUNDS {
         let replica = |_: &_, disk| Replica::new(disk).map(RegisterReplicaServer::new);
         let cluster = Cluster::start(INITIAL + changes, replica).await?;
-        let manager = peer::manager(cluster.peers()).connect().await?;
+        let manager = peer::manager(cluster.peers(), Cluster::NAME)
+            .connect()
+            .await?;
         for (_, algorithm, costs) in &mut all {
             costs.measure(&manager, *algorithm, changes).await?;
         }

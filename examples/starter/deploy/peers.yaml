@@ -71,8 +71,6 @@ spec:
             - serve
             # The id comes from the list, so a replacement can keep the pod's name.
             - --host=$(POD)
-            # An empty volume must not serve in place of a lost one.
-            - --require-witnesses
             - --dir=/var/lib/orders
             # On an IPv6-only network, write [::] instead of each 0.0.0.0.
             - --listen=0.0.0.0:4000

@@ -1,9 +1,18 @@
 //! The command line.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand};
 use gorums_store::PeerList;
+
+/// The peers of a cluster on this machine, which needs no options.
+const LOCAL_PEERS: [(u32, &str); 3] = [
+    (1, "127.0.0.1:4001"),
+    (2, "127.0.0.1:4002"),
+    (3, "127.0.0.1:4003"),
+];
+
+const LOCAL_CLUSTER: &str = "local";
 
 /// A replicated register.
 #[derive(Parser)]
@@ -17,19 +26,20 @@ pub struct Arguments {
 /// The options of both peers and clients.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Comma-separated ids and addresses of all peers
+    /// Comma-separated ids and addresses of all peers; needs --cluster [default: 1, 2 and 3 at the
+    /// ports 4001 to 4003 of 127.0.0.1]
     #[arg(
         long,
         global = true,
         env = "STARTER_PEERS",
-        value_name = "ID=HOST:PORT,...",
-        default_value = "1=127.0.0.1:4001,2=127.0.0.1:4002,3=127.0.0.1:4003"
+        value_name = "ID=HOST:PORT,..."
     )]
-    pub peers: Vec<PeerList>,
+    peers: Vec<PeerList>,
 
-    /// Name of this deployment; peers remember it, and refuse processes with another name
+    /// Name of this deployment; peers refuse processes without this name [default without --peers:
+    /// local]
     #[arg(long, global = true, env = "STARTER_CLUSTER", value_name = "NAME")]
-    pub cluster: Option<String>,
+    cluster: Option<String>,
 
     /// Use TLS with the certificates in this directory
     #[cfg(feature = "tls")]
@@ -39,9 +49,25 @@ pub struct Options {
 
 impl Options {
     /// Returns the id and address of each peer.
-    pub fn peers(&self) -> impl Iterator<Item = (u32, String)> {
+    pub fn peers(&self) -> Vec<(u32, String)> {
+        if self.peers.is_empty() {
+            return LOCAL_PEERS.map(|(id, address)| (id, address.into())).into();
+        }
+
         let peers = self.peers.iter().cloned().flatten();
-        peers.map(|peer| (peer.id, peer.address))
+        peers.map(|peer| (peer.id, peer.address)).collect()
+    }
+
+    /// Returns the cluster's name. A list of peers has no default name, because two deployments with
+    /// one name could mix.
+    pub fn cluster(&self) -> Result<&str, &'static str> {
+        match &self.cluster {
+            Some(name) => Ok(name),
+            None if self.peers.is_empty() => Ok(LOCAL_CLUSTER),
+            None => Err(
+                "--peers needs --cluster NAME or STARTER_CLUSTER; give each deployment a name of its own",
+            ),
+        }
     }
 
     /// Returns the id of the peer at `host`. The peer's address may add a domain to that name.
@@ -74,17 +100,21 @@ impl Options {
 #[derive(clap::Args)]
 pub struct ServeOptions {
     /// Run only the peer with this id [default: all peers]
-    #[arg(long, group = "peer")]
+    #[arg(long, group = "peer", requires = "dir")]
     pub id: Option<u32>,
 
     /// Run only the peer that --peers lists at this host; the domain may be left out
-    #[arg(long, group = "peer", value_name = "NAME")]
+    #[arg(long, group = "peer", requires = "dir", value_name = "NAME")]
     pub host: Option<String>,
 
-    /// With a new file, wait until more than half of the other peers have confirmed that it
-    /// replaces no lost one
-    #[arg(long)]
-    pub require_witnesses: bool,
+    /// At the first start, do not wait for the other peers; loses writes if this peer's file was
+    /// lost
+    #[arg(long, requires = "peer")]
+    pub found_alone: bool,
+
+    /// At a later start, do not wait for another peer; can serve an outdated file
+    #[arg(long, requires = "peer")]
+    pub start_alone: bool,
 
     /// Start empty although other peers remember this id; can lose writes that this peer
     /// acknowledged
@@ -99,18 +129,24 @@ pub struct ServeOptions {
     #[arg(long, requires = "peer", value_name = "HOST:PORT")]
     pub health: Option<String>,
 
-    /// Replace the stored cluster name with that of --cluster, or remove it if there is none
+    /// Replace the stored cluster name with that of --cluster
     #[arg(long)]
     pub rename_cluster: bool,
 
-    /// Directory for the peers' state
-    #[arg(long, default_value = "state")]
-    pub dir: PathBuf,
+    /// Directory for the peers' state; --id and --host need it [default: state]
+    #[arg(long)]
+    dir: Option<PathBuf>,
 
     /// Serve Prometheus metrics at /metrics on this address
     #[cfg(feature = "metrics")]
     #[arg(long, value_name = "HOST:PORT")]
     pub metrics: Option<String>,
+}
+
+impl ServeOptions {
+    pub fn dir(&self) -> &Path {
+        self.dir.as_deref().unwrap_or(Path::new("state"))
+    }
 }
 
 #[derive(Subcommand)]
@@ -141,6 +177,10 @@ pub enum Command {
         /// Accept copies that were made at different times; this can lose writes, even later ones
         #[arg(long)]
         accept_outdated: bool,
+
+        /// Accept the files of running or killed peers; safe if all were down together
+        #[arg(long)]
+        accept_unclosed: bool,
     },
 }
 

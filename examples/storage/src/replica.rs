@@ -75,7 +75,7 @@ impl Replica {
     fn members(&self) -> Result<&StorageConfiguration<Majority>, Status> {
         self.0.members.as_ref().ok_or_else(|| {
             Status::failed_precondition(
-                "this replica has no peers; start it with `storage serve --id ID --peers ID=HOST:PORT,...`",
+                "this replica has no peers; start it with `storage serve --id ID --peers ID=HOST:PORT,... --cluster NAME`",
             )
         })
     }

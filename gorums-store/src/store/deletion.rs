@@ -1,39 +1,42 @@
-//! Detects the deletion of an open file. On Unix, its reads and writes continue to succeed.
+//! Detects the deletion of an open file, and saves its content.
+//!
+//! On Unix, a deleted file stays usable until it is closed. Its member would keep acknowledging
+//! writes that end with the process.
 
-use std::convert::Infallible;
-use std::fs;
-use std::future::pending;
-use std::path::Path;
+use std::fs::{self, DirBuilder};
+use std::io::{self, Read, Seek};
+use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use gorums_runtime::System;
-use tokio::sync::watch;
-use tokio::time::sleep;
+use redb::StorageBackend;
 
-use super::File;
 use super::activity::DiskActivity;
-use super::event::emit;
+use super::file::{create_temporary, rename_durably, with_suffix};
+use crate::BoxError;
 
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two checks of an idle file, and between two attempts to save one.
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const CHUNK_BYTES: usize = 1 << 20;
 
-/// A second handle to a store's file, for its link count.
+/// A second handle to a store's file, for its link count and its content.
 #[derive(Clone, Debug)]
 pub(super) struct Links {
     file: Arc<fs::File>,
-    is_deleted: watch::Sender<bool>,
+    /// An absolute path, because the working directory may be deleted too.
+    path: PathBuf,
 }
 
 impl Links {
-    /// Opens the file at `path`. Returns `None` if it has no link count, or one of zero, which some
-    /// file systems report for every file.
-    pub(super) fn open(path: &Path) -> Option<Self> {
-        let file = fs::File::open(path).ok()?;
+    /// Opens the file at `current_path`, which belongs at `path`. Returns `None` if it has no link
+    /// count, or one of zero, which some file systems report for every file.
+    pub(super) fn open(current_path: &Path, path: &Path) -> Option<Self> {
+        let file = fs::File::open(current_path).ok()?;
+        let path = path::absolute(path).ok()?;
         (link_count(&file)? > 0).then(|| Self {
             file: Arc::new(file),
-            is_deleted: watch::Sender::new(false),
+            path,
         })
     }
 
@@ -42,35 +45,41 @@ impl Links {
         LinkCheck {
             links: self.clone(),
             activity: activity.clone(),
-            due_at: Instant::now() + CHECK_INTERVAL,
         }
     }
 }
 
-/// The periodic check of the link count. It can block like any operation of the disk.
+/// The check of the link count. It can block like any operation of the disk.
 #[derive(Debug)]
 pub(super) struct LinkCheck {
     links: Links,
     activity: DiskActivity,
-    due_at: Instant,
 }
 
 impl LinkCheck {
-    pub(super) fn time_until_due(&self) -> Duration {
-        self.due_at.saturating_duration_since(Instant::now())
+    pub(super) fn is_deleted(&self) -> bool {
+        self.activity.count(|| link_count(&self.links.file)) == Some(0)
     }
 
-    pub(super) fn run_if_due(&mut self) {
-        if Instant::now() < self.due_at {
-            return;
+    /// Copies the deleted file back to its path, or beside the file that is there now. Returns the
+    /// path of the copy. The file must not be written meanwhile.
+    pub(super) fn save(&self) -> Result<PathBuf, BoxError> {
+        let Links { file, path } = &self.links;
+        create_parent_directory(path)?;
+        let (temporary, storage) = create_temporary(path)?;
+        copy(file, &storage)?;
+
+        let destination = if exists(path)? {
+            spare_path(path)
+        } else {
+            path.clone()
+        };
+        if exists(&destination)? {
+            return Err(format!("{} exists", destination.display()).into());
         }
 
-        self.activity.count(|| {
-            if link_count(&self.links.file) == Some(0) {
-                self.links.is_deleted.send_replace(true);
-            }
-        });
-        self.due_at = Instant::now() + CHECK_INTERVAL;
+        rename_durably(&temporary, &destination)?;
+        Ok(destination)
     }
 }
 
@@ -86,76 +95,86 @@ fn link_count(_: &fs::File) -> Option<u64> {
     None
 }
 
-/// Logs the deletion of `file`, and reports it as a problem of `system`.
-pub(super) async fn report_deletion(file: &File, path: &Path, system: &System) -> Infallible {
-    let Some(links) = file.links() else {
-        return pending().await;
-    };
+fn create_parent_directory(path: &Path) -> io::Result<()> {
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
 
-    // The channel cannot close, because `links` has a sender.
-    let mut is_deleted = links.is_deleted.subscribe();
-    let _ = is_deleted.wait_for(|is_deleted| *is_deleted).await;
+    let parent = path.parent().ok_or(io::ErrorKind::NotFound)?;
+    builder.recursive(true).create(parent)
+}
+
+fn copy(mut source: &fs::File, destination: &impl StorageBackend) -> io::Result<()> {
+    source.rewind()?;
+
+    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut offset = 0;
+    while let len @ 1.. = source.read(&mut chunk)? {
+        destination.write(offset, &chunk[..len])?;
+        offset += len as u64;
+    }
+    destination.sync_data(false)
+}
+
+/// Like `Path::try_exists`, but counts a dangling link.
+fn exists(path: &Path) -> io::Result<bool> {
+    match path.symlink_metadata() {
+        Ok(_) => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns the path for the copy of a deleted file if another file has its `path`.
+fn spare_path(path: &Path) -> PathBuf {
+    with_suffix(path, ".deleted")
+}
+
+/// Fails if a deleted file has been saved beside `path`, because either file may be the right one.
+pub(super) fn refuse_beside_copy(path: &Path) -> Result<(), BoxError> {
+    let copy = spare_path(path);
+    if exists(&copy)? {
+        let remedy = remedy(path, &copy);
+        return Err(format!("it was deleted while its member ran; {remedy}").into());
+    }
+    Ok(())
+}
+
+/// Tells the operator how to continue after the file at `path` has been saved as `copy`.
+pub(super) fn remedy(path: &Path, copy: &Path) -> String {
+    if path.file_name() == copy.file_name() {
+        return "the member has copied it back with all acknowledged writes, so restart the member"
+            .to_owned();
+    }
 
     let path = path.display();
-    let text = format!(
-        "{path} has been deleted. This member still answers, but its data ends with this process, so replace it. \
-         If a majority is affected, export the data through a client before any member stops"
-    );
-    let _problem = system.report_problem(&text);
-    loop {
-        // The message has the event's name too, because most subscribers do not print that.
-        emit!(warn, name: "file_deleted", "file_deleted: {text}");
-        sleep(WARNING_INTERVAL).await;
-    }
+    let copy = copy.display();
+    format!(
+        "another file had taken its place, so the member has saved its state as {copy}. To continue with all acknowledged \
+         writes, rename that to {path}. To discard them, move it away"
+    )
 }
 
 #[cfg(all(test, unix))]
 mod tests {
-    use std::thread;
-
     use super::*;
-
-    fn is_deleted(links: &Links) -> bool {
-        let mut check = links.check(&DiskActivity::default());
-        check.due_at = Instant::now();
-        check.run_if_due();
-        *links.is_deleted.borrow()
-    }
-
-    /// Commits wait behind the check, so the report of stalls must see it.
-    #[test]
-    fn blocked_check_counts_as_a_write_on_a_busy_disk() {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("1.redb");
-        let file = File::create(&path, b"label").unwrap();
-        file.start(b"label").unwrap();
-
-        // The check blocks when it publishes the deletion.
-        let _blocking = file.links().unwrap().is_deleted.borrow();
-        fs::remove_file(&path).unwrap();
-
-        let deadline = Instant::now() + 30 * CHECK_INTERVAL;
-        while file.writer().current_write().is_none() || !file.is_disk_busy() {
-            assert!(Instant::now() < deadline, "the check is not visible");
-            thread::yield_now();
-        }
-    }
 
     #[test]
     fn file_is_deleted_only_with_its_last_link() {
         let dir = tempfile::tempdir().unwrap();
         let [first, moved, linked] = ["first", "moved", "linked"].map(|name| dir.path().join(name));
         fs::write(&first, "state").unwrap();
-        let links = Links::open(&first).unwrap();
-        assert!(!is_deleted(&links));
+        let links = Links::open(&first, &first).unwrap();
+        let check = links.check(&DiskActivity::default());
+        assert!(!check.is_deleted());
 
         fs::rename(&first, &moved).unwrap();
         fs::hard_link(&moved, &linked).unwrap();
         fs::remove_file(&moved).unwrap();
-        assert!(!is_deleted(&links));
+        assert!(!check.is_deleted());
 
         fs::write(&first, "another state").unwrap();
         fs::rename(&first, &linked).unwrap();
-        assert!(is_deleted(&links));
+        assert!(check.is_deleted());
     }
 }

@@ -4,17 +4,18 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use gorums_runtime::NodeId;
+use gorums_runtime::errors::SystemError;
 
-use super::Owner;
 use super::label::FORMAT;
+use super::{Owner, deletion};
 use crate::{BoxError, DiskFailed};
 
 /// An error that prevents a member from using its file.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
-    /// The file cannot be opened, for example because of an I/O error. This does not indicate
-    /// damage.
+    /// The file cannot be opened, for example because of an I/O error or another cluster name. This
+    /// does not indicate damage.
     #[error("cannot open {}: {source}", path.display())]
     Open {
         /// The file's path.
@@ -67,7 +68,7 @@ pub enum StoreError {
         /// The expected owner.
         owner: Box<Owner>,
     },
-    /// The file is empty or outdated: another member has recorded a run that it lacks. The witness
+    /// The file is empty or outdated: another member has recorded a later state. The witness
     /// reports the same if its own file is from an earlier cluster with the same name.
     #[error(
         "{} is not the latest state of member {}: {witness}.\n\
@@ -93,6 +94,19 @@ pub enum StoreError {
         /// The cause.
         source: DiskFailed,
     },
+    /// The file was deleted or replaced while the member ran, and the store has
+    /// [saved a copy](crate#a-deleted-file).
+    #[error("{} was deleted while the member ran; {}", path.display(), deletion::remedy(path, copy))]
+    #[non_exhaustive]
+    Deleted {
+        /// The file's path.
+        path: PathBuf,
+        /// The path of the copy: `path` itself, or `PATH.deleted` if another file is there.
+        copy: PathBuf,
+    },
+    /// The system already serves, or its server has failed.
+    #[error(transparent)]
+    System(#[from] SystemError),
 }
 
 impl StoreError {

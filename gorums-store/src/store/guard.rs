@@ -117,6 +117,12 @@ pub(super) fn check_length(storage: &impl StorageBackend) -> Result<(), BoxError
     Ok(())
 }
 
+/// Returns whether the last process that opened a valid file has also closed it.
+pub(super) fn was_closed(storage: &impl StorageBackend) -> io::Result<bool> {
+    let header = storage.read(0, HEADER_BYTES)?;
+    Ok(header[FLAGS_OFFSET] & RECOVERY_REQUIRED == 0)
+}
+
 /// Makes redb treat the file as crashed. redb clears this flag before a recovery has finished, and
 /// after a second power cut it would trust a half-written map of free pages, or panic on a length
 /// that it was about to reduce.

@@ -1,12 +1,14 @@
 //! Members behind DNS names, whose hosts change or fill up with clients.
 
-use futures::FutureExt;
 use futures::future::join_all;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::server::{Health, Router, StreamLimits};
 use gorums_runtime::status::ClusterStatus;
-use gorums_runtime::{CallOptions, Manager, NodeId, RunningSystem, Server, System, Transport};
-use gorums_store::{Owner, Store};
+use gorums_runtime::testing::{Link, Servers};
+use gorums_runtime::{
+    CallOptions, Manager, ManagerBuilder, NodeId, RunningSystem, Server, System, SystemBuilder,
+    Transport,
+};
 use tests::courier::{Courier, parcel};
 use tests::faulty::{Fault, FaultyNetwork, list, names};
 use tests::generated::courier::Task;
@@ -296,67 +298,6 @@ async fn clients_at_a_members_address_do_not_lock_it_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn store_with_a_rejected_name_waits_until_a_member_has_checked_it() {
-    let (network, dir) = (
-        FaultyNetwork::default(),
-        tempfile::tempdir().expect("a directory"),
-    );
-    let start = async |member: u32, name| {
-        let owner = Owner {
-            system: "test",
-            member,
-            founders: Vec::new(),
-            replacement: "",
-        };
-        let store = Store::open(dir.path().join(member.to_string()), owner).expect("a file");
-        store.set_cluster(name).expect("a valid name");
-        store.start().expect("it starts");
-        let serve = |system: &_, _| server(system, store.service().into());
-        let builder = network.member(member, list(3)).cluster(name);
-        (network.start_at(member, builder, serve).await, store)
-    };
-    // This member starts alone, and is rejected only later.
-    let ((early_system, early_running), early_store) = start(2, "old").await;
-    early_store.meet(&early_system).await.expect("it is alone");
-    let ((system, _running), store) = start(1, "new").await;
-    let mut meeting = Box::pin(store.meet(&system));
-    let early = async {
-        sleep(5 * SECOND).await;
-        let held = early_store.disk().ready();
-        // Both are written after the commit, and the second in a later group.
-        tokio::time::resume();
-        for _ in 0..2 {
-            early_store
-                .flush(600 * SECOND)
-                .await
-                .expect("it is written");
-        }
-        tokio::time::pause();
-        assert_eq!(held.now_or_never(), None);
-        let status = ClusterStatus::query(&network.client(2).await.configuration(), SECOND).await;
-        let report = status.to_string();
-        assert!(
-            report.contains("1 cannot serve: it is rejected"),
-            "{report}"
-        );
-    };
-    tokio::select! {
-        () = early => {}
-        met = &mut meeting => panic!("it was not held back: {met:?}"),
-        error = early_store.watch(&early_system) => panic!("{error}"),
-    }
-    drop(early_running);
-    timeout(20 * SECOND, &mut meeting)
-        .await
-        .expect_err("it is still unchecked");
-    let _accepting = start(3, "new").await;
-    timeout(20 * SECOND, meeting)
-        .await
-        .expect("it is checked")
-        .expect("it is intact");
-}
-
-#[tokio::test(start_paused = true)]
 async fn paused_member_is_not_blamed_on_tls() {
     let network = FaultyNetwork::new(true);
     let _members = join_all([1, 2, 3].map(|id| network.start(id, list(3), server))).await;
@@ -377,27 +318,74 @@ async fn client_avoids_another_cluster_and_recovers_with_dns() {
         let _unnamed = network
             .start_at(3, network.member(1, names(1)), server)
             .await;
-        for right_host in [1, 3] {
-            network.publish(1, 2);
+
+        for (own, right_host, wrong_host, names_in_error) in [
+            (Some("prod"), 1, 2, [r#""prod""#, r#""test""#]),
+            (Some("prod"), 1, 3, [r#""prod""#, "without a name"]),
+            (None, 3, 1, [r#""prod""#, "without a name"]),
+        ] {
+            network.publish(1, wrong_host);
             let builder = Manager::builder().nodes(names(1)).transport(transport);
-            let builder = builder.cluster("prod");
+            let builder = own.into_iter().fold(builder, ManagerBuilder::cluster);
             let node = courier(&network.client_with(builder).await, 1);
-            let of_tonic = check_health(&node).await.expect_err("another cluster");
+
+            // Only a health check without a name is open to all.
+            let checked = check_health(&node).await;
+            assert_eq!(checked.is_ok(), own.is_none(), "{checked:?}");
             sleep(SECOND).await;
+
             let error = call(&node).await.expect_err("another cluster");
-            for status in [&of_tonic, error.status()] {
+            for status in checked.err().iter().chain([error.status()]) {
                 assert_eq!(status.code(), Code::FailedPrecondition, "{status}");
-                let text = status.message();
-                assert!(
-                    text.contains("\"prod\"") && text.contains("\"test\""),
-                    "{text}"
-                );
+                for part in names_in_error.into_iter().chain(["gorums-cluster"]) {
+                    assert!(status.message().contains(part), "{status}");
+                }
             }
+
             network.publish(1, right_host);
             sleep(SECOND).await;
             call(&node).await.expect("DNS is correct");
             check_health(&node).await.expect("DNS is correct");
         }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_runs_no_handler_for_a_caller_without_its_name() {
+    on_both(async |transport| {
+        for (members, clients) in [(Some("prod"), None), (None, Some("prod"))] {
+            let network = FaultyNetwork::default();
+            let replica = Courier::default();
+            let member = members
+                .into_iter()
+                .fold(network.member(1, list(1)), SystemBuilder::cluster);
+            let _running = network
+                .start_at(1, member, |_, _| replica.router().into())
+                .await;
+
+            let builder = Manager::builder().nodes(list(1)).transport(transport);
+            let builder = clients.into_iter().fold(builder, ManagerBuilder::cluster);
+            let node = courier(&network.client_with(builder).await, 1);
+            call(&node).await.expect_err("another cluster");
+            let _ = node.post(parcel(Task::default(), 10)).await;
+
+            sleep(SECOND).await;
+            assert_eq!(replica.started(), 0, "{members:?}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn named_client_calls_a_server_that_is_no_member() {
+    on_both(async |transport| {
+        let servers = Servers::start([(Courier::default().router(), Link::new())]);
+        let builder = servers.client().transport(transport).cluster("prod");
+        let client = builder.connect().await.expect("it is up");
+        call(&courier(&client, 1))
+            .await
+            .expect("it has no name to compare");
     })
     .await;
 }

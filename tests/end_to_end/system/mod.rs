@@ -3,6 +3,7 @@
 mod access;
 mod clients;
 mod deployment;
+mod durable;
 mod given_ids;
 mod identity;
 mod itself;

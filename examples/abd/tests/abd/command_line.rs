@@ -85,15 +85,20 @@ fn value_survives_a_restart_of_all_processes() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut replicas = Processes::start(ABD, dir.path(), 3).expect("they serve");
     let peers = peer::argument(replicas.peers());
-    let client = |script: &str| run(ABD, &["client", "--peers", &peers], script).expect("it runs");
+    let client = |script: &str| {
+        run(
+            ABD,
+            &["client", "--cluster=test", "--peers", &peers],
+            script,
+        )
+        .expect("it runs")
+    };
     let written = client("write k v\n");
     assert_eq!(text(&written.stdout), "written\n");
     for at in 0..3 {
         replicas.kill(at).expect("it runs");
     }
-    for at in 0..2 {
-        replicas.restart(at).expect("it serves");
-    }
+    replicas.restart_together(0..2).expect("they serve");
     let read = client("read k\n");
     assert_eq!(text(&read.stdout), "v\n", "{}", text(&read.stderr));
 }
@@ -108,10 +113,16 @@ fn script_may_have_a_byte_order_mark_and_crlf() {
 #[test]
 fn peer_lists_may_be_padded_and_repeated() {
     let dir = tempfile::tempdir().expect("a directory");
-    let peers = ["--peers", "1=unix:1, 2=unix:2,", "--peers", "3=unix:3"];
+    let peers = [
+        "--cluster=test",
+        "--peers",
+        "1=unix:1, 2=unix:2,",
+        "--peers",
+        "3=unix:3",
+    ];
     let _replicas = ["2", "3"].map(|id| {
         let mut serve = std::process::Command::new(ABD);
-        serve.args(["serve", "--id", id, "--dir", "."]);
+        serve.args(["serve", "--id", id, "--dir", ".", "--found-alone"]);
         serve.args(peers).current_dir(&dir);
         let mut replica = gorums_faults::processes::Process::new(serve);
         replica.start().expect("it serves");
@@ -144,7 +155,14 @@ fn client_warns_of_omitted_replicas_without_waiting_for_a_hung_one() {
     ] {
         let peers = ids.iter().map(|id| format!("{id}=unix:{id}.sock,"));
         let peers: String = peers.collect();
-        let arguments = ["client", "--timeout", "60000", "--peers", &peers];
+        let arguments = [
+            "client",
+            "--timeout",
+            "60000",
+            "--cluster=test",
+            "--peers",
+            &peers,
+        ];
 
         let start = Instant::now();
         let output = harness::run::run_in(dir.path(), ABD, &arguments, script).expect("it runs");
@@ -167,15 +185,24 @@ fn client_warns_of_omitted_replicas_without_waiting_for_a_hung_one() {
 #[test]
 fn client_warns_although_one_replica_shares_its_short_list() {
     let dir = tempfile::tempdir().expect("a directory");
-    let mut complete = Processes::on_sockets(ABD, dir.path(), 3);
-    let mut short = complete.first(2);
-    short.restart(0).expect("it serves");
-    complete.restart(1).expect("it serves");
+    let complete = Processes::on_sockets(ABD, dir.path(), 3);
+    let short = complete.first(2);
+    let _first = short.start_with(0, &["--found-alone"]).expect("it serves");
+    let _second = complete
+        .start_with(1, &["--found-alone"])
+        .expect("it serves");
 
     // Either replica may answer first.
     for _ in 0..10 {
         let peers = "1=unix:1.sock,2=unix:2.sock";
-        let arguments = ["client", "--timeout", "60000", "--peers", peers];
+        let arguments = [
+            "client",
+            "--timeout",
+            "60000",
+            "--cluster=test",
+            "--peers",
+            peers,
+        ];
         let output = harness::run::run_in(dir.path(), ABD, &arguments, "write k v\n");
         let output = output.expect("it runs");
 

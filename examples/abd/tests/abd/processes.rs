@@ -27,7 +27,7 @@ async fn trial_fails_if_a_member_exits_by_itself() -> Result<(), Failure> {
     // Each member runs `sh serve --id ID ...` in the directory.
     let dir = tempfile::tempdir()?;
     let script = format!(
-        r#"if [ "$2" = 1 ]; then echo serving; exit 3; fi; exec "{}" serve "$@""#,
+        r#"if [ "$2" = 1 ]; then echo serving; exit 3; fi; exec "{}" serve --found-alone "$@""#,
         env!("CARGO_BIN_EXE_abd")
     );
     std::fs::write(dir.path().join("serve"), script)?;

@@ -61,16 +61,20 @@ fn value_survives_a_restart_of_all_processes() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut replicas = Processes::start(EPAXOS, dir.path(), 3).expect("they serve");
     let peers = peer::argument(replicas.peers());
-    let client =
-        |script: &str| run(EPAXOS, &["client", "--peers", &peers], script).expect("it runs");
+    let client = |script: &str| {
+        run(
+            EPAXOS,
+            &["client", "--cluster=test", "--peers", &peers],
+            script,
+        )
+        .expect("it runs")
+    };
     let put = client("put k v\n");
     assert_eq!(text(&put.stdout), "put\n", "{}", text(&put.stderr));
     for at in 0..3 {
         replicas.kill(at).expect("it runs");
     }
-    for at in 1..3 {
-        replicas.restart(at).expect("it serves");
-    }
+    replicas.restart_together(1..3).expect("they serve");
     let get = client("get k\n");
     assert_eq!(text(&get.stdout), "v\n", "{}", text(&get.stderr));
 }

@@ -70,16 +70,21 @@ fn value_survives_a_restart_of_all_processes() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut servers = Processes::start(RAFT, dir.path(), 3).expect("they serve");
     let peers = peer::argument(servers.peers());
-    let arguments = ["client", "--peers", &peers, "--timeout", "10000"];
+    let arguments = [
+        "client",
+        "--cluster=test",
+        "--peers",
+        &peers,
+        "--timeout",
+        "10000",
+    ];
     let client = |script: &str| run(RAFT, &arguments, script).expect("it runs");
     let written = client("put k v\n");
     assert_eq!(text(&written.stdout), "done\n", "{}", text(&written.stderr));
     for at in 0..3 {
         servers.kill(at).expect("it runs");
     }
-    for at in 0..2 {
-        servers.restart(at).expect("it serves");
-    }
+    servers.restart_together(0..2).expect("they serve");
     let read = client("get k\n");
     assert_eq!(text(&read.stdout), "v\n", "{}", text(&read.stderr));
 }
@@ -94,7 +99,14 @@ fn joining_process_replaces_a_failed_member() {
     servers.kill(2).expect("it runs");
     let new = servers.add(&["--join"]).expect("it serves");
     let peers = peer::argument(servers.peers());
-    let arguments = ["client", "--peers", &peers, "--timeout", "10000"];
+    let arguments = [
+        "client",
+        "--cluster=test",
+        "--peers",
+        &peers,
+        "--timeout",
+        "10000",
+    ];
     let client = |script: &str| run(RAFT, &arguments, script).expect("it runs");
     let id = servers.peers()[new].id;
     let changed = client(&format!("put k v\nmembers 1 2 {id}\n"));

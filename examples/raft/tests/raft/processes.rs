@@ -1,16 +1,16 @@
 //! Tests that kill and pause real processes with on-disk state.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use futures::future::try_join_all;
 use gorums_faults::Failure;
-use gorums_faults::processes::Process;
 use harness::peer::{self, Peer};
-use harness::processes::Processes;
+use harness::processes::{CLUSTER, Processes};
 use harness::runbook::Runbook;
+use harness::watched::Watched;
 use harness::workload::Workload;
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Client, Members};
@@ -75,7 +75,9 @@ fn drill_with_addresses_in_the_log_leaves_the_original_alone() -> Result<(), Fai
 }
 
 async fn connect(servers: &Processes) -> Result<Client, Failure> {
-    let manager = peer::manager(servers.peers()).connect_lazy().await?;
+    let manager = peer::manager(servers.peers(), servers.cluster())
+        .connect_lazy()
+        .await?;
     let servers = ClientsConfiguration::new(manager.configuration());
     Ok(Client::new(servers, Duration::from_secs(20)))
 }
@@ -137,19 +139,19 @@ async fn copy_with_snapshots_moves_to_new_addresses_and_replaces_a_member() -> R
 }
 
 /// Starts the first of `peers` with that list. Returns the server, and its warnings at the start.
-fn serve(dir: &Path, peers: &[Peer]) -> Result<(Process, String), Failure> {
-    let id = peers[0].id.to_string();
-    let log = dir.join(format!("{id}.log"));
-    let mut command = Command::new(RUNBOOK.binary);
+fn serve(dir: &Path, peers: &[Peer]) -> Result<(Watched, String), Failure> {
+    // One pipe keeps the warnings before the line that the server serves.
+    let mut command = Command::new("sh");
     command
-        .args(["serve", "--id", &id, "--peers", &peer::argument(peers)])
+        .args(["-c", r#"exec "$0" "$@" 2>&1"#, RUNBOOK.binary, "serve"])
+        .args(["--id", &peers[0].id.to_string(), "--start-alone"])
+        .args(["--peers", &peer::argument(peers), "--cluster", CLUSTER])
         .arg("--dir")
-        .arg(dir)
-        .stderr(File::create(&log)?);
+        .arg(dir);
 
-    let mut server = Process::new(command);
-    server.start()?;
-    Ok((server, fs::read_to_string(log)?))
+    let mut server = Watched::spawn(command)?;
+    let warnings = server.serving()?.to_owned();
+    Ok((server, warnings))
 }
 
 #[tokio::test(flavor = "multi_thread")]

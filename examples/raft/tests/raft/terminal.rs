@@ -10,7 +10,7 @@ const QUESTION: &str = "Change the members? [y/N]";
 
 /// Types `keys` at a client in a pseudo-terminal of `script(1)`, and returns the screen.
 fn type_at_client(peers: &str, keys: &str) -> String {
-    let client = format!("exec '{RAFT}' client --timeout 10000 --peers {peers}");
+    let client = format!("exec '{RAFT}' client --cluster test --timeout 10000 --peers {peers}");
     let script = [
         "script",
         "--quiet",
@@ -111,7 +111,7 @@ fn new_server_that_has_founded_its_own_cluster_is_shown() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut servers = Processes::start(RAFT, dir.path(), 3).expect("they serve");
     let founders = peer::argument(servers.peers());
-    let new = servers.add(&[]).expect("it serves");
+    let new = servers.add(&["--found-alone"]).expect("it serves");
     let address = &servers.peers()[new].address;
 
     let screen = type_at_client(&founders, &format!("put k v\nmembers 1 4={address}\nn\n"));

@@ -91,7 +91,14 @@ fn new_process_finds_the_current_replicas() {
     let mut nodes = Processes::start(RECONFIGURABLE, dir.path(), 6).expect("they serve");
     let peers = peer::argument(nodes.peers());
     let client = |script: &str| {
-        let arguments = ["client", "--peers", &peers, "--algorithm", "dynastore"];
+        let arguments = [
+            "client",
+            "--cluster=test",
+            "--peers",
+            &peers,
+            "--algorithm",
+            "dynastore",
+        ];
         run(RECONFIGURABLE, &arguments, script).expect("it runs")
     };
     let changed = client("write v\nchange +4 -1\nchange +5 -2\nchange +6 -3\n");
@@ -120,7 +127,14 @@ fn client_warns_of_an_omitted_initial_node() {
     nodes.kill(0).expect("it runs");
     let client = |peers: &[peer::Peer], script: &str| {
         let peers = peer::argument(peers);
-        let arguments = ["client", "--timeout", "10000", "--peers", &peers];
+        let arguments = [
+            "client",
+            "--timeout",
+            "10000",
+            "--cluster=test",
+            "--peers",
+            &peers,
+        ];
         run_in(dir.path(), RECONFIGURABLE, &arguments, script).expect("it runs")
     };
 

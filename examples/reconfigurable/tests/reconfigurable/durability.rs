@@ -9,6 +9,7 @@ const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     binary: env!("CARGO_BIN_EXE_reconfigurable"),
     write: "write bye\n",
     read: "read\n",
+    derived_name: None,
 };
 
 /// Returns a directory of stored files. Commit 1741eba wrote `format-1`, and ab29a1e `format-2`.
@@ -65,4 +66,19 @@ fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
     CHECKS.notices_lost_state("`change +NEW -OLD`")
+}
+
+#[test]
+fn two_empty_members_serve_nothing() -> Result<(), Box<dyn Error>> {
+    CHECKS.keeps_an_empty_majority_out()
+}
+
+#[test]
+fn snapshot_of_a_running_member_is_rejected() -> Result<(), Box<dyn Error>> {
+    CHECKS.notices_a_snapshot()
+}
+
+#[test]
+fn deletion_of_all_files_loses_no_write() -> Result<(), Box<dyn Error>> {
+    CHECKS.survives_the_deletion_of_all_files()
 }

@@ -50,6 +50,7 @@ fn client(addresses: &str, options: &[&OsStr]) -> Command {
     let mut client = Command::new(PROGRAM);
     client
         .args(["client", "--timeout", "1000", "--addrs", addresses])
+        .arg("--cluster=test")
         .args(options)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped());
@@ -102,6 +103,7 @@ impl Members {
                 "serve",
                 "--id",
                 &id.to_string(),
+                "--cluster=test",
                 "--peers",
                 &peers.join(","),
             ])

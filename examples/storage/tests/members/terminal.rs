@@ -20,7 +20,9 @@ impl Terminal {
     fn of(members: &Members) -> Self {
         let addresses = members.addresses.join(",");
         // Use `exec`, because Ctrl-C would end a parent shell. The path may contain spaces.
-        let client = format!(r#"exec "$PROGRAM" client --timeout 600000 --addrs {addresses}"#);
+        let client = format!(
+            r#"exec "$PROGRAM" client --cluster test --timeout 600000 --addrs {addresses}"#
+        );
         let process = Command::new("script")
             .args(["--quiet", "--return", "--command", &client, "/dev/null"])
             .env("PROGRAM", PROGRAM)

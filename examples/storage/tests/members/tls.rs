@@ -122,6 +122,7 @@ fn a_member_with_the_certificate_of_another_is_refused_and_logged_with_both_ids(
     let refused = runtime.block_on(async {
         let manager = Manager::builder()
             .node(NodeId::new(1), &members.addresses[0])
+            .cluster("test")
             .metadata(claim)
             .tls(credentials)
             .keep_connected()

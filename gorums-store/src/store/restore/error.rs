@@ -54,6 +54,20 @@ pub enum RestoreError {
         /// The members without a file.
         members: Vec<u32>,
     },
+    /// Some files were not closed, and [`RestoreOptions::accept_unclosed`] is not set.
+    ///
+    /// [`RestoreOptions::accept_unclosed`]: crate::RestoreOptions::accept_unclosed
+    #[error(
+        "these files were not closed, so their members were running or had been killed: {}. Copies of running members are from \
+         different times, so an older write can later replace an acknowledged one. Use another backup, or pass \
+         --accept-unclosed, which is safe if all members were down together while the files were copied",
+        join(paths)
+    )]
+    #[non_exhaustive]
+    Unclosed {
+        /// The files' paths.
+        paths: Vec<PathBuf>,
+    },
     /// Some copies are outdated, and [`RestoreOptions::accept_outdated`] is not set.
     ///
     /// [`RestoreOptions::accept_outdated`]: crate::RestoreOptions::accept_outdated
@@ -100,6 +114,14 @@ impl RestoreError {
             reason: reason.into(),
         }
     }
+}
+
+fn join(paths: &[PathBuf]) -> String {
+    let paths: Vec<String> = paths
+        .iter()
+        .map(|path| path.display().to_string())
+        .collect();
+    paths.join(", ")
 }
 
 impl From<ReadError> for RestoreError {

@@ -12,6 +12,7 @@ use redb::backends::{FileBackend, InMemoryBackend};
 
 use super::StoreError;
 use super::file::{self, File, IfMissing};
+use super::guard::was_closed;
 use super::proto::Label;
 use crate::BoxError;
 pub use error::RestoreError;
@@ -49,6 +50,7 @@ pub fn restore(
 ) -> Result<Restored, RestoreError> {
     let mut copies = Vec::new();
     let mut format_1_files = 0;
+    let mut unclosed = Vec::new();
     let mut seen = HashSet::new();
     for path in paths {
         let path = path.as_ref();
@@ -60,8 +62,19 @@ pub fn restore(
             }
         }
 
-        match Backup::read(path)? {
-            Some(copy) => copies.push(copy),
+        let storage =
+            file::lock(path, IfMissing::Fail).map_err(|error| StoreError::open(path, error))?;
+        let label = read_label(path, &storage)?;
+        if !was_closed(&storage).map_err(|error| StoreError::open(path, error))? {
+            unclosed.push(path.to_owned());
+        }
+
+        match label {
+            Some(label) => copies.push(Backup {
+                path: path.to_owned(),
+                storage,
+                label,
+            }),
             None => format_1_files += 1,
         }
     }
@@ -76,6 +89,10 @@ pub fn restore(
         .collect();
     let covered = members.union(&without).copied().collect();
     require_all(&copies, &covered, format_1_files)?;
+
+    if !unclosed.is_empty() && !options.accept_unclosed {
+        return Err(RestoreError::Unclosed { paths: unclosed });
+    }
 
     let accepted: Vec<Accepted> = copies
         .iter()
@@ -99,8 +116,8 @@ pub fn restore(
     })
 }
 
-/// The risks that an operator accepts in a [`restore`]. Errors refer to the fields as `--without`
-/// and `--accept-outdated`.
+/// The risks that an operator accepts in a [`restore`]. Errors refer to the fields as `--without`,
+/// `--accept-outdated` and `--accept-unclosed`.
 #[derive(Clone, Debug, Default)]
 pub struct RestoreOptions {
     /// The removed or lost members, which need no file. They must never start again.
@@ -110,6 +127,12 @@ pub struct RestoreOptions {
     /// **An accepted member forgets what it did after its copy was made.** That is
     /// unsafe; see "Copies from different times" in the repository's `docs/backup.md`.
     pub accept_outdated: bool,
+    /// Whether to accept files that their members had not closed, because those were running or
+    /// had been killed.
+    ///
+    /// This is safe if all members were down together while the files were copied. Otherwise it has
+    /// the risks of `accept_outdated`.
+    pub accept_unclosed: bool,
 }
 
 /// One member's verified and locked file.
@@ -120,25 +143,6 @@ struct Backup {
 }
 
 impl Backup {
-    /// Locks and verifies a file without changing it. Returns `None` for format 1.
-    fn read(path: &Path) -> Result<Option<Self>, RestoreError> {
-        let storage =
-            file::lock(path, IfMissing::Fail).map_err(|error| StoreError::open(path, error))?;
-
-        // redb writes to every file that it opens, so verify a copy.
-        let copy = in_memory(&storage).map_err(|error| StoreError::open(path, error))?;
-        let (_, label) = File::verify(path, copy)?;
-        let Some(label) = label else {
-            return Ok(None);
-        };
-
-        Ok(Some(Self {
-            path: path.to_owned(),
-            storage,
-            label: Label::parse(&label, path)?,
-        }))
-    }
-
     /// Lists the members that reject this file, if there are any.
     fn accepted(&self, copies: &[Self]) -> Option<Accepted> {
         let witnesses: Vec<u32> = copies
@@ -179,6 +183,16 @@ impl Backup {
         }
         Ok(())
     }
+}
+
+/// Verifies a file without changing it, and returns its label. Returns `None` for format 1.
+fn read_label(path: &Path, storage: &FileBackend) -> Result<Option<Label>, RestoreError> {
+    // redb writes to every file that it opens, so verify a copy.
+    let copy = in_memory(storage).map_err(|error| StoreError::open(path, error))?;
+    let (_, encoded) = File::verify(path, copy)?;
+
+    let label = encoded.map(|encoded| Label::parse(&encoded, path));
+    Ok(label.transpose()?)
 }
 
 fn in_memory(storage: &FileBackend) -> Result<InMemoryBackend, BoxError> {

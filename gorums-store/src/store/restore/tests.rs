@@ -4,6 +4,7 @@ use redb::{Database, TableDefinition};
 use tempfile::TempDir;
 
 use super::*;
+use crate::store::label::Runs;
 use crate::{Batch, Disk, Owner, Peer, Store};
 
 fn owner(member: u32) -> Owner {
@@ -29,7 +30,7 @@ impl Members {
         self.0[at].push_run(fastrand::u64(1..));
         for other in (0..self.0.len()).filter(|other| *other != at) {
             for (from, to) in [(at, other), (other, at)] {
-                let greeting = self.0[from].greeting(true);
+                let greeting = self.0[from].greeting(Some(0), Runs::All);
                 self.0[to].record(greeting.sender, &greeting);
             }
         }
@@ -73,6 +74,7 @@ fn accepting(without: &[u32]) -> RestoreOptions {
     RestoreOptions {
         without: without.to_vec(),
         accept_outdated: true,
+        accept_unclosed: false,
     }
 }
 
@@ -126,9 +128,9 @@ fn restored_copies_accept_each_other_and_no_other_outdated_file() {
             let store = Store::open(path, owner(copy.member)).unwrap();
             assert_eq!(store.disk().load().unwrap().len(), 1);
             let restored = store.label().clone();
-            assert!(restored.is_outdated_by(&members.0[3].greeting(true)));
+            assert!(restored.is_outdated_by(&members.0[3].greeting(Some(0), Runs::All)));
 
-            let greeting = restored.greeting(true);
+            let greeting = restored.greeting(Some(0), Runs::All);
             assert!(!copies.iter().any(|other| other.is_outdated_by(&greeting)));
             for other in outdated.iter().filter(|other| other.member != copy.member) {
                 assert!(other.is_outdated_by(&greeting), "seed {seed}");
@@ -191,7 +193,7 @@ fn file_of_a_rejected_start_is_refused() {
     let never_started = fresh.clone();
     fresh.push_run(1);
     // Member 4 has no record of member 1, so it does not object.
-    fresh.record(4, &Members::start(4).0[3].greeting(true));
+    fresh.record(4, &Members::start(4).0[3].greeting(Some(0), Runs::All));
 
     for (label, batch) in [
         (&never_started, Batch::new()),
@@ -251,7 +253,7 @@ fn format_1_file_stands_in_for_one_unmet_founder() -> Result<(), BoxError> {
     }
     assert_eq!(restore("map", &paths, &accepting(&[]))?.format_1_files, 2);
 
-    label.record(2, &Members::start(2).0[1].greeting(true));
+    label.record(2, &Members::start(2).0[1].greeting(Some(0), Runs::All));
     fs::remove_file(&paths[0])?;
     write(&paths[0], &label, Batch::new());
     assert_refused(&paths, "no file for member 2.");
@@ -295,4 +297,39 @@ fn format_1_file_stays_unchanged() -> Result<(), BoxError> {
     assert!(text.starts_with("files in format 1: 1;"), "{text}");
     assert!(contents(&paths) == before);
     Ok(())
+}
+
+#[test]
+fn copy_from_before_a_recorded_commit_is_rewound_only_on_request() {
+    let Members(mut labels) = Members::start(2);
+    let copy = labels[0].clone();
+    let counter = labels[0].raise_counter();
+    let greeting = labels[0].greeting(Some(counter), Runs::Current);
+    assert!(labels[1].record(1, &greeting));
+    let (_dir, paths) = files(&[copy, labels.remove(1)]);
+
+    let defaults = RestoreOptions::default();
+    assert_refused_with(&paths, &defaults, "a later state of member 1");
+    restore("map", &paths, &accepting(&[])).unwrap();
+    assert_eq!(restore("map", &paths, &defaults).unwrap().accepted, []);
+}
+
+// Only Unix lets the test read a locked file.
+#[cfg(unix)]
+#[test]
+fn copy_of_an_open_file_is_accepted_only_on_request() {
+    let (_dir, paths) = files(&Members::start(2).0);
+    let store = Store::open(&paths[1], owner(2)).unwrap();
+    let copy = fs::read(&paths[1]).unwrap();
+    drop(store);
+    restore("map", &paths, &RestoreOptions::default()).unwrap();
+
+    fs::write(&paths[1], copy).unwrap();
+    assert_refused(&paths, "2.redb. Copies of running members");
+
+    let options = RestoreOptions {
+        accept_unclosed: true,
+        ..RestoreOptions::default()
+    };
+    restore("map", &paths, &options).unwrap();
 }

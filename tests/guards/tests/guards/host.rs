@@ -1,26 +1,33 @@
 //! A member that has every kind of service behind one guard, and its caller.
 
+use std::future::ready;
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use gorums_runtime::interceptors::AllowedPeers;
 use gorums_runtime::server::{Groups, Health};
-use gorums_runtime::testing::{self, Systems};
+use gorums_runtime::testing::{Link, Socket};
 use gorums_runtime::tonic::Status;
 use gorums_runtime::tonic::metadata::MetadataMap;
 use gorums_runtime::{
     Context, Credentials, Manager, ManagerBuilder, NodeId, Server, System, SystemBuilder, Transport,
 };
-use gorums_store::{Owner, Store};
+use gorums_store::{Owner, RunningMember, Store};
 use rcgen::{CertificateParams, KeyPair, PublicKeyData, SanType, date_time_ymd};
 use tempfile::TempDir;
 use tests::authority::Authority;
 use tests::guard::{Admit, AdmitClient, Check, Intercept};
 use tests::numbered_replica::Cluster;
 use tests::recorder::Recorder;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::UnboundedReceiverStream;
 
 pub(crate) const SERVER: NodeId = NodeId::new(1);
 const CALLER: NodeId = NodeId::new(2);
+
+const ADDRESS: &str = "240.0.0.1:1";
+const CLUSTER: &str = "guards";
 
 /// The Raft group of the member.
 pub(crate) const GROUP: u64 = 7;
@@ -102,13 +109,16 @@ impl NodeKey {
 pub(crate) struct Host {
     guard: Guard,
     pub(crate) transport: Transport,
-    systems: Systems,
+    system: System,
+    /// Passes connections to the member.
+    connect: mpsc::UnboundedSender<io::Result<Socket>>,
     tls: Option<Tls>,
     is_revoked: Arc<AtomicBool>,
     /// The events of the numbered service, at the server and at clients.
     pub(crate) cluster: Cluster,
     /// The caller's manager that keeps a stream of messages open.
     pub(crate) sender: Option<Manager>,
+    _member: RunningMember,
     _directory: TempDir,
 }
 
@@ -120,58 +130,58 @@ impl Host {
             Guard::NodeKeys => Some(Tls::with_keys()),
             _ => None,
         };
+        let (connect, incoming) = mpsc::unbounded_channel();
         let credentials = tls.as_ref().map(|tls| tls.server.clone());
-        let configure = move |_, builder| {
-            credentials
-                .iter()
-                .cloned()
-                .fold(builder, SystemBuilder::tls)
-        };
+        let builder = System::builder(SERVER, [(SERVER, ADDRESS)]).cluster(CLUSTER);
+        // The caller does not listen.
+        let refuse = |_| ready(Err::<Socket, _>(io::ErrorKind::ConnectionRefused.into()));
+        let builder = builder.manager(|manager| manager.connector(refuse));
+        let builder = credentials.into_iter().fold(builder, SystemBuilder::tls);
+        let system = builder
+            .accept(UnboundedReceiverStream::new(incoming))
+            .await
+            .unwrap();
 
-        let directory = TempDir::new().unwrap();
-        let store = open_store(&directory);
         let groups = Groups::new();
         let cluster = Cluster::start(0);
         let router = openraft_kv::services(&groups)
             .add_replica(cluster.service(1))
-            .add_replica(store.service())
+            .add_replica(system.status_service())
             .add_service(Recorder::default());
 
         let is_revoked = Arc::new(AtomicBool::new(false));
-        let switch = Arc::clone(&is_revoked);
-        let serve = move |system: &System| {
-            let router = router.clone().add_replica(system.status_service());
-            let server = Server::new(router).health(&Health::new()).reflection([]);
-            let check = refusing_if(Arc::clone(&switch));
-            match guard {
-                Guard::Admit => server.intercept(Admit(check)),
-                Guard::Intercept => server.intercept(Intercept(check)),
-                Guard::AdmitClient => server.intercept(AdmitClient(check)),
-                Guard::AllowedPeers => server.intercept(AllowedPeers::members()),
-                Guard::MutualTls | Guard::NodeKeys => server,
-            }
+        let check = refusing_if(Arc::clone(&is_revoked));
+        let server = Server::new(router).health(&Health::new()).reflection([]);
+        let server = match guard {
+            Guard::Admit => server.intercept(Admit(check)),
+            Guard::Intercept => server.intercept(Intercept(check)),
+            Guard::AdmitClient => server.intercept(AdmitClient(check)),
+            Guard::AllowedPeers => server.intercept(AllowedPeers::members()),
+            Guard::MutualTls | Guard::NodeKeys => server,
         };
-        let systems = testing::systems_with(1, configure, serve).await.unwrap();
 
-        let system = systems.system(SERVER);
+        let directory = TempDir::new().unwrap();
+        let member = open_store(&directory).serve(&system, server).unwrap();
+        member.ready().await.unwrap();
         groups.insert(GROUP, openraft_kv::found(&system, GROUP).await.unwrap());
-        store.meet(&system).await.unwrap();
         system.add_member(CALLER, "240.0.0.2:1").unwrap();
 
         Self {
             guard,
             transport,
-            systems,
+            system,
+            connect,
             tls,
             is_revoked,
             cluster,
             sender: None,
+            _member: member,
             _directory: directory,
         }
     }
 
     pub(crate) fn system(&self) -> System {
-        self.systems.system(SERVER)
+        self.system.clone()
     }
 
     /// Makes the guard refuse the caller.
@@ -192,7 +202,16 @@ impl Host {
 
     /// Returns a builder for the caller as a client, which claims no id.
     pub(crate) fn client(&self) -> ManagerBuilder {
-        let builder = self.systems.client(CALLER).transport(self.transport);
+        let connect = self.connect.clone();
+        let builder = Manager::builder()
+            .node(SERVER, ADDRESS)
+            .connector(move |_| {
+                let (client, server) = Link::new().connect();
+                connect.send(Ok(server)).unwrap();
+                ready(Ok(client))
+            });
+
+        let builder = builder.cluster(CLUSTER).transport(self.transport);
         match &self.tls {
             Some(tls) => builder.tls(tls.caller.clone()),
             None => builder,
@@ -223,7 +242,5 @@ fn open_store(directory: &TempDir) -> Store {
         founders: Vec::new(),
         replacement: "replace it",
     };
-    let store = Store::open(directory.path().join("1.redb"), owner).unwrap();
-    store.start().unwrap();
-    store
+    Store::open(directory.path().join("1.redb"), owner).unwrap()
 }

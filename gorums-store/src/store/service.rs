@@ -1,0 +1,69 @@
+//! The service that answers the greetings of other members.
+
+use gorums_runtime::tonic::Status;
+use gorums_runtime::{Context, NodeId};
+
+use super::label::{NO_SENDER, Runs};
+use super::proto::Greeting;
+use super::proto::members_gorums::MembersReplica;
+use super::refusals::refuse_unlisted;
+use super::run::Run;
+
+/// The header with the id that a caller claims.
+const NODE_ID_HEADER: &str = "gorums-node-id";
+
+impl MembersReplica for Run {
+    async fn meet(&self, ctx: &Context, greeting: Greeting) -> Result<Greeting, Status> {
+        ctx.release();
+        let member = self.authorize(ctx)?;
+        self.receive(member, &greeting)
+            .map_err(|_| Status::unavailable("the member has lost its state"))?;
+
+        // The reply is made first, so that a record in it cannot be later than the sync.
+        let reply = self.reply_to(&greeting);
+        if greeting.sender == NO_SENDER {
+            return Ok(reply);
+        }
+
+        tokio::select! {
+            biased;
+            synced = self.writer().sync_label() => match synced {
+                Ok(()) => Ok(reply),
+                Err(error) => Err(Status::unavailable(error.to_string())),
+            },
+            () = ctx.cancelled() => Err(Status::deadline_exceeded("the member's disk is slow")),
+        }
+    }
+}
+
+impl Run {
+    fn reply_to(&self, greeting: &Greeting) -> Greeting {
+        let announced = *self.announced.borrow();
+        let label = self.store.label();
+        let runs = if label.is_recorded_by(greeting) {
+            Runs::Current
+        } else {
+            Runs::All
+        };
+        label.greeting(announced, runs)
+    }
+
+    /// Returns the id of a caller that may greet this member. The system need not list the caller,
+    /// because a new member starts before it is added. But with node keys, clients have ids too.
+    fn authorize(&self, ctx: &Context) -> Result<NodeId, Status> {
+        let id = if self.system.has_node_keys() {
+            ctx.peer()
+        } else {
+            ctx.claimed_id()
+        };
+        id.ok_or_else(|| refuse_unlisted(self.has_record_of_caller(ctx)))
+    }
+
+    /// Returns whether the file has a record of the id that the caller claims. The claim needs no
+    /// proof, because a host name cannot prove the id of a non-member.
+    fn has_record_of_caller(&self, ctx: &Context) -> bool {
+        let header = ctx.http_headers().get(NODE_ID_HEADER);
+        let claimed_id = header.and_then(|value| value.to_str().ok()?.parse().ok());
+        claimed_id.is_some_and(|id| self.store.label().has_record_of(id))
+    }
+}

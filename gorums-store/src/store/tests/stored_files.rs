@@ -1,0 +1,73 @@
+//! Opens the files in `tests/data/0.1.2/`, which that release wrote.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use flate2::read::GzDecoder;
+use tempfile::TempDir;
+
+use super::cluster::{Setup, open};
+use crate::StoreError;
+
+/// Returns a directory in which the stored file `name` is the file of member `id`.
+fn unpack(name: &str, id: u32) -> TempDir {
+    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/0.1.2");
+    let packed = File::open(data.join(format!("{name}.redb.gz"))).unwrap();
+
+    let dir = TempDir::new().unwrap();
+    let mut file = File::create(dir.path().join(format!("{id}.redb"))).unwrap();
+    io::copy(&mut GzDecoder::new(packed), &mut file).unwrap();
+    dir
+}
+
+#[test]
+fn file_that_has_served_keeps_its_data_and_takes_the_given_name() {
+    let dir = unpack("served", 2);
+
+    Setup::default().run(3, async |members| {
+        let store = open(&dir, 2);
+        let pairs = store.disk().load().unwrap();
+        assert_eq!(pairs, [(b"key".to_vec(), b"value".to_vec())]);
+
+        store.found_alone().unwrap_err();
+        store.start_alone();
+        members.serve(store).await.unwrap();
+        members.commit(2).await.unwrap();
+    });
+
+    assert_eq!(open(&dir, 2).label().cluster, "test");
+}
+
+#[test]
+fn file_that_has_served_rejects_a_member_with_an_empty_disk() {
+    let dir = unpack("served", 2);
+
+    Setup::default().run(3, async |members| {
+        members.start(open(&dir, 2)).await.unwrap();
+        let error = members.serve(open(&dir, 1)).await.unwrap_err();
+        assert!(matches!(error, StoreError::Lost { .. }), "{error}");
+    });
+}
+
+#[test]
+fn rejected_file_stays_rejected_without_its_witness() {
+    let dir = unpack("rejected", 1);
+
+    let served = Setup::default().run(3, async |members| members.serve(open(&dir, 1)).await);
+
+    let text = served.unwrap_err().to_string();
+    assert!(text.contains("member 2 has seen a later state"), "{text}");
+}
+
+#[test]
+fn file_that_awaits_witnesses_serves_only_after_they_answer() {
+    let dir = unpack("awaiting", 1);
+
+    Setup::default().run(3, async |members| {
+        for (id, serving) in [(1, &[][..]), (2, &[]), (3, &[1, 2, 3])] {
+            members.start(open(&dir, id)).await.unwrap();
+            assert_eq!(members.serving().await, serving);
+        }
+    });
+}
