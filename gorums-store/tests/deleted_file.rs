@@ -4,6 +4,7 @@
 #![cfg(unix)]
 
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
@@ -13,8 +14,9 @@ use gorums_runtime::System;
 use gorums_runtime::status::ClusterStatus;
 use gorums_store::{Batch, DiskFailed, Owner, RunningMember, Store, StoreError};
 use tempfile::TempDir;
+use tokio::runtime::Builder;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{pause, resume, timeout};
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 
@@ -126,6 +128,16 @@ async fn stop_saves_a_file_that_has_just_been_deleted() {
     assert_has_the_write(&member.path);
 }
 
+#[test]
+fn drop_saves_a_file_that_has_just_been_deleted() {
+    let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    let member = runtime.block_on(Member::start());
+    fs::remove_file(&member.path).unwrap();
+
+    drop((member.running, member.system, member.store, runtime));
+    assert_has_the_write(&member.path);
+}
+
 #[tokio::test]
 async fn replaced_file_is_saved_beside_the_other_and_blocks_starts() {
     let member = Member::start().await;
@@ -158,7 +170,7 @@ async fn member_stays_up_until_its_copy_succeeds() {
     let subscriber = tracing_subscriber::fmt().with_writer(Arc::clone(&log));
     // Log queries rely on this name.
     let name = filter_fn(|event| event.name() == "file_deleted");
-    let _logging = tracing::subscriber::set_default(subscriber.finish().with(name));
+    tracing::subscriber::set_global_default(subscriber.finish().with(name)).unwrap();
 
     // A directory at the copy's temporary name stops even root.
     let member = Member::start().await;
@@ -177,7 +189,14 @@ async fn member_stays_up_until_its_copy_succeeds() {
     assert!(member.running.failed().now_or_never().is_none());
     assert_eq!(member.store.disk().ready().await, Err(DiskFailed));
 
+    let mut stop = pin!(member.running.stop());
+    pause();
+    timeout(TIMEOUT, &mut stop)
+        .await
+        .expect_err("it waits for the copy");
+    resume();
+
     fs::remove_dir(obstacle).unwrap();
-    member.failed().await;
+    assert!(matches!(stop.await, Err(StoreError::Deleted { .. })));
     assert_has_the_write(&member.path);
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use gorums_runtime::NodeId;
 use tokio::time::{Instant, timeout};
 
-use super::event::emit;
+use super::event::{WARNING_INTERVAL, emit};
 use super::greetings::{GREETING_TIMEOUT, MAX_RETRY_DELAY};
-use super::run::{Phase, Run, WARNING_INTERVAL};
+use super::run::{Phase, Run};
 use super::witnesses::{Answer, Requirement, Witnesses};
 use crate::DiskFailed;
 

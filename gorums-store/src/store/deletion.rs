@@ -57,6 +57,10 @@ pub(super) struct LinkCheck {
 }
 
 impl LinkCheck {
+    pub(super) fn path(&self) -> &Path {
+        &self.links.path
+    }
+
     pub(super) fn is_deleted(&self) -> bool {
         self.activity.count(|| link_count(&self.links.file)) == Some(0)
     }

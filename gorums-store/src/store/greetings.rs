@@ -21,6 +21,9 @@ use super::witnesses::Answer;
 
 pub(super) const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The timeout of a greeting that announces a run. Its reply waits for the other member's disk.
+const ANNOUNCEMENT_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The delay before the first repetition of a greeting. It doubles with each further one.
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(25);
 
@@ -146,7 +149,8 @@ impl Run {
 
         let greeting = self.store.label().greeting(announced, runs);
         let call = MembersNode::new(node).meet(greeting);
-        let reply = call.with_timeout(GREETING_TIMEOUT).never_shed().await?;
+        let timeout = announced.map_or(GREETING_TIMEOUT, |_| ANNOUNCEMENT_TIMEOUT);
+        let reply = call.with_timeout(timeout).never_shed().await?;
 
         if self.receive(member, &reply).is_err() {
             // The run has ended.

@@ -11,16 +11,13 @@ use gorums_runtime::{NodeId, System};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::event::emit;
+use super::event::{WARNING_INTERVAL, emit};
 use super::label::MAX_MEMBERS;
 use super::proto::{Greeting, Label};
 use super::witnesses::Witnesses;
 use super::writer::{Failure, Writer};
 use super::{Store, StoreError, Witness};
 use crate::Durable;
-
-/// The time between two warnings about one lasting problem.
-pub(super) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The time for which the report of lost state waits for the file's mark. The program must get the
 /// report even if its disk has stalled.
@@ -151,7 +148,6 @@ impl Run {
     pub(super) async fn failed_file(&self) -> End {
         let mut failures = self.writer().watch_failure();
         let mut _problem = None;
-        let mut warn_at = Instant::now();
 
         loop {
             let failure = failures.borrow_and_update().clone();
@@ -162,20 +158,10 @@ impl Run {
             match failure {
                 Some(Failure::Write { .. }) => return End::Write,
                 Some(Failure::Saved { copy }) => return End::Deleted { copy },
-                Some(Failure::Deleted { cause: Some(cause) }) => {
-                    let text = format!(
-                        "{}: {cause}. This process holds the last copy and keeps trying, so do not stop it",
-                        self.store.0.path.display()
-                    );
-                    if Instant::now() >= warn_at {
-                        warn_at = Instant::now() + WARNING_INTERVAL;
-                        // The message has the event's name too, because most subscribers do not
-                        // print that.
-                        emit!(warn, name: "file_deleted", "file_deleted: {text}");
-                    }
-                    _problem = Some(self.system.report_problem(&text));
+                Some(Failure::Deleted { cause }) => {
+                    _problem = cause.map(|cause| self.system.report_problem(&cause));
                 }
-                Some(Failure::Deleted { cause: None }) | None => {}
+                None => {}
             }
 
             // The channel cannot close, because the writer has a sender.

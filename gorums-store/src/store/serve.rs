@@ -9,7 +9,6 @@ use gorums_runtime::prost::Message;
 use gorums_runtime::server::Servable;
 use gorums_runtime::{RunningSystem, Server, System, store};
 use tokio::task::AbortHandle;
-use tokio::time::timeout;
 
 use super::event::emit;
 use super::proto::members_gorums::{MembersReplicaServer, MembersService};
@@ -181,7 +180,9 @@ impl RunningMember {
     /// Stops the system as [`RunningSystem::stop`] does, and gives the disk ten seconds to sync the
     /// earlier commits.
     ///
-    /// If the disk takes longer, dropping the store no longer waits for it, and the file stays
+    /// If the file has been [deleted](crate#a-deleted-file), this waits until its copy is made.
+    ///
+    /// If a write takes longer, dropping the store no longer waits for it, and the file stays
     /// locked until the disk responds. A stall that begins later still blocks the drop, so the
     /// starter also bounds its whole shutdown.
     ///
@@ -205,12 +206,18 @@ impl RunningMember {
 pub(super) struct Monitor {
     pub(super) run: Arc<Run>,
     task: AbortHandle,
+    /// Whether a last write follows the drop, which also checks for a deletion.
+    flushes: bool,
 }
 
 impl Monitor {
     fn start(run: Arc<Run>) -> Self {
         let task = tokio::spawn(monitor(Arc::clone(&run))).abort_handle();
-        Self { run, task }
+        Self {
+            run,
+            task,
+            flushes: false,
+        }
     }
 
     pub(super) async fn ready(&self) -> Result<(), StoreError> {
@@ -238,8 +245,9 @@ impl Monitor {
     }
 
     /// Ends the task, and waits until the disk has synced all earlier commits.
-    pub(super) async fn stop(self) -> Result<(), StoreError> {
+    pub(super) async fn stop(mut self) -> Result<(), StoreError> {
         let run = Arc::clone(&self.run);
+        self.flushes = true;
         drop(self);
 
         // A real write also tests an idle disk, on which closing the file would hang.
@@ -250,8 +258,7 @@ impl Monitor {
             return Err(run.error(End::Lost(witness)));
         }
         if flushed.is_err() {
-            let end = timeout(MAX_FLUSH_TIME, run.failed_file()).await;
-            return Err(run.error(end.unwrap_or(End::Write)));
+            return Err(run.error(run.failed_file().await));
         }
         Ok(())
     }
@@ -264,6 +271,11 @@ impl Drop for Monitor {
         // A member that serves lets the accepted calls finish.
         if !self.run.is_serving() {
             self.run.gate.close("the member is shutting down");
+        }
+
+        // The store may close before the writer's next check. A later deletion is the program's own.
+        if !self.flushes && self.run.store.0.file.is_deleted() {
+            drop(self.run.writer().sync_label());
         }
     }
 }

@@ -158,3 +158,26 @@ fn founders_of_a_member_of_0_1_2_are_compared() {
         }
     });
 }
+
+#[test]
+fn waiting_file_takes_a_corrected_list_and_name() {
+    let cluster = Cluster::new(3);
+    cluster.run_with(named("typo"), &[], async |members| {
+        members
+            .start(cluster.open_as(founder(1, &[1, 2])))
+            .await
+            .unwrap();
+        assert!(members.ready(1).await.is_none());
+    });
+
+    cluster.run(&[], async |members| {
+        for id in cluster.ids() {
+            members
+                .start(cluster.open_as(founder(id, &[1, 2, 3])))
+                .await
+                .unwrap();
+        }
+        assert_eq!(members.serving().await, [1, 2, 3]);
+    });
+    assert_eq!(cluster.open_as(founder(1, &[1])).founders().len(), 3);
+}

@@ -148,6 +148,32 @@ fn member_counts_only_once_its_record_is_durable() {
 }
 
 #[test]
+fn witness_whose_syncs_take_long_is_waited_for() {
+    let cluster = Cluster::new(2);
+    cluster.run(&[], async |members| {
+        members.serve(cluster.open_alone(2)).await.unwrap();
+        members.stalled.set(Some(2));
+        let stall = cluster.disks[1].stall().await;
+        members.start(cluster.open(1)).await.unwrap();
+        sleep(5 * SECOND).await;
+
+        drop(stall);
+        members.stalled.set(None);
+        members.ready(1).await.unwrap().unwrap();
+
+        // On a busy disk, each repetition of a greeting would time out too.
+        let error = members
+            .system(1)
+            .manager()
+            .status()
+            .nodes
+            .remove(1)
+            .last_error;
+        assert!(error.is_none(), "{error:?}");
+    });
+}
+
+#[test]
 fn check_passes_only_once_the_end_of_the_wait_is_durable() {
     let cluster = Cluster::new(2);
     cluster.run(&[], async |members| {
