@@ -200,7 +200,8 @@ impl Grantor {
 #[cfg(test)]
 mod tests {
     use std::collections::VecDeque;
-    use std::task::Waker;
+    use std::future::poll_fn;
+    use std::task::{Poll, Waker};
 
     use tokio::task::coop::{consume_budget, has_budget_remaining};
     use tokio::time::sleep;
@@ -211,6 +212,12 @@ mod tests {
     const MAX_WINDOW: usize = 4 << 20;
     const MAX_BACKLOG: usize = 1 << 20;
     const MAX_COST: usize = 2 << 20;
+
+    /// Returns the task's waker. With `Waker::noop`, a poll can pass for an eager one, which starts
+    /// no timer.
+    async fn task_waker() -> Waker {
+        poll_fn(|cx| Poll::Ready(cx.waker().clone())).await
+    }
 
     enum Sent {
         Request(usize),
@@ -348,7 +355,8 @@ mod tests {
         let mut model = Model::new();
         model.send(MAX_COST);
         model.settle();
-        let mut cx = Context::from_waker(Waker::noop());
+        let waker = task_waker().await;
+        let mut cx = Context::from_waker(&waker);
         assert_eq!(model.server.poll_idle(&mut cx), None);
         assert!(model.server.reservation.bytes() > 0);
 
@@ -421,7 +429,8 @@ mod tests {
         window_after(&mut server, 10 << 20, 0);
         let _others = Reservation::new(server.reservation.budget(), 30 << 20);
 
-        let mut cx = Context::from_waker(Waker::noop());
+        let waker = task_waker().await;
+        let mut cx = Context::from_waker(&waker);
         for _ in 0..2 {
             assert_eq!(server.poll_idle(&mut cx), None);
             sleep(IDLE_INTERVAL * 2 / 3).await;
@@ -438,7 +447,8 @@ mod tests {
             consume_budget().await;
         }
 
-        let mut cx = Context::from_waker(Waker::noop());
+        let waker = task_waker().await;
+        let mut cx = Context::from_waker(&waker);
         assert_eq!(server.poll_idle(&mut cx), None);
         sleep(2 * IDLE_INTERVAL).await;
         assert!(server.poll_idle(&mut cx).is_some());
