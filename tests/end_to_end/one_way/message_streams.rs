@@ -45,10 +45,10 @@ fn lost(manager: &Manager) -> u64 {
     manager.nodes().next().unwrap().lost_messages()
 }
 
-/// Returns a source of tokens, and a check that refuses the expired ones with `code`.
+/// Returns a source of tokens, which renews its token ten times a second, and a check that refuses the expired ones with `code`.
 fn expiring_tokens(code: Code) -> (impl Fn() -> String, impl Check) {
     let start = Instant::now();
-    let issue = move || start.elapsed().as_millis().to_string();
+    let issue = move || (start.elapsed().as_millis() / 100 * 100).to_string();
     let check = move |context: &Context| {
         let issued = Duration::from_millis(token(context).unwrap().parse().unwrap());
         if start.elapsed() > issued + TOKEN_LIFETIME {
@@ -98,16 +98,20 @@ async fn messages_with_fresh_tokens_are_all_handled() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stream_that_never_pauses_recovers_from_an_expired_token() {
-    // The round trip is longer than the interval, and the first token expires halfway.
+async fn stream_that_never_pauses_loses_nothing_when_its_token_is_renewed() {
+    // The round trip is longer than the interval between the messages.
     let handled = handled_with_fresh_tokens(Transport::Grpc, 6 * MS).await;
-    assert!(handled >= MESSAGES - 12, "{handled}");
+    assert_eq!(handled, MESSAGES);
 }
 
 /// An interceptor that makes each message take 10 ms.
 struct Slow;
 
 impl ServerInterceptor for Slow {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         sleep(10 * MS).await;
         next.run(call).await
@@ -141,21 +145,6 @@ async fn backlog_is_handled_once_and_in_order_although_admit_sees_tokens_expire(
         assert!(confirmed.is_ok(), "seed {seed}: {confirmed:?}");
         assert_eq!(cluster.began_at(1), Vec::from_iter(0..sent), "seed {seed}");
     }
-}
-
-#[tokio::test(start_paused = true)]
-async fn messages_that_precede_the_first_response_are_sent_again() {
-    let mut cluster = Cluster::start(0);
-    let check = refusing(Code::Unauthenticated, |checks| checks == 3);
-    let router = cluster.router(1).intercept(Admit(check));
-    let manager = client_of(router, Transport::Grpc).connect().await.unwrap();
-
-    let service = NumberedConfiguration::new(manager.configuration());
-    for number in 0..10 {
-        service.multicast_stream(request(number)).detach();
-    }
-    manager.shutdown(SECOND).await.expect("all are confirmed");
-    assert_eq!(cluster.began_at(1), Vec::from_iter(0..10));
 }
 
 #[tokio::test(start_paused = true)]
@@ -281,7 +270,11 @@ fn refusing(code: Code, refuses: fn(u64) -> bool) -> impl Check {
 
 #[tokio::test(start_paused = true)]
 async fn occasional_refusals_lose_no_other_message_of_a_busy_stream() {
-    let guards: [fn(Router) -> Router; 2] = [
+    let guards: [fn(Router) -> Router; 3] = [
+        |router| {
+            let access_list = refusing(Code::PermissionDenied, |checks| checks % 10 == 5);
+            router.intercept(Admit(access_list))
+        },
         |router| {
             let rate_limit = refusing(Code::ResourceExhausted, |checks| checks % 10 == 5);
             router.intercept(Admit(rate_limit))
@@ -295,7 +288,6 @@ async fn occasional_refusals_lose_no_other_message_of_a_busy_stream() {
     on_both(async |transport| {
         for guard in guards {
             let mut cluster = Cluster::start(0);
-            // The metadata differs for each message, as a trace id does.
             let (issue, _) = expiring_tokens(Code::Ok);
             let builder = client_of(guard(cluster.router(1)), transport);
             let manager = builder.intercept(SendToken(issue)).connect().await.unwrap();

@@ -8,5 +8,5 @@ mod many_messages;
 mod message_streams;
 mod multicast_stream;
 mod receipts;
-mod resending;
+mod stream_metadata;
 mod unattended;

@@ -28,6 +28,10 @@ const REFUSE: u64 = 1;
 const CALL: u64 = 9;
 
 impl ServerInterceptor for Scripted {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let number = call.request_as::<Request>().map_or(0, |it| it.number);
         if number >= 10 {

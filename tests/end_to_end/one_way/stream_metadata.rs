@@ -1,5 +1,5 @@
-//! Over plain gRPC, a streaming multicast moves to a new call when its metadata is outdated. No
-//! message is handled twice.
+//! Over plain gRPC, a streaming multicast moves to a new call when its metadata changes. Each
+//! message runs under its own token, in order and at most once.
 
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,9 +12,9 @@ use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{CallOptions, Context, Manager, NodeId, Transport};
+use gorums_runtime::{CallOptions, Context, Manager, NodeId, Server, Transport};
 use http_body::Frame;
-use http_body_util::{BodyExt, BodyStream, StreamBody};
+use http_body_util::{BodyStream, StreamBody};
 use tests::golden::one_way::Entry;
 use tests::golden::one_way::one_way_gorums::{
     OneWayConfiguration, OneWayReplica, OneWayReplicaServer,
@@ -33,8 +33,6 @@ use tonic::server::NamedService;
 use tonic::service::Routes;
 use tonic::{Code, Status};
 
-const TRAILER: &str = "gorums-stopped-after";
-
 const HANDLER_TIMEOUT: Duration = SECOND;
 
 type Response = http::Response<Body>;
@@ -44,7 +42,6 @@ type Response = http::Response<Body>;
 struct Proxy {
     server: Routes,
     edit: Arc<dyn Fn(Response) -> Response + Send + Sync>,
-    delay: Duration,
 }
 
 impl NamedService for Proxy {
@@ -65,7 +62,6 @@ impl Service<http::Request<Body>> for Proxy {
         let response = async move {
             let response = proxy.server.call(request).await?;
             let response = response.map(buffered);
-            sleep(proxy.delay).await;
             Ok((proxy.edit)(response))
         };
         response.boxed()
@@ -81,16 +77,6 @@ fn buffered(body: Body) -> Body {
 
 fn unchanged(response: Response) -> Response {
     response
-}
-
-fn without_trailer(response: Response) -> Response {
-    let hide = |mut frame: Frame<_>| {
-        if let Some(trailers) = frame.trailers_mut() {
-            trailers.remove(TRAILER);
-        }
-        frame
-    };
-    response.map(|body| Body::new(body.map_frame(hide)))
 }
 
 /// Ends `response` with `status` after `time`.
@@ -124,7 +110,6 @@ struct Replica {
     /// The status for an expired token.
     refusal: Status,
     checks_in_admit: bool,
-    response_delay: Duration,
 }
 
 fn token_number(context: &Context) -> u64 {
@@ -139,7 +124,6 @@ impl Replica {
             gate: Gate::closed(),
             refusal: Status::unauthenticated("the token has expired"),
             checks_in_admit: true,
-            response_delay: Duration::ZERO,
         }
     }
 
@@ -148,10 +132,9 @@ impl Replica {
         let proxy = Proxy {
             server: self.router().into_routes(),
             edit: Arc::new(edit),
-            delay: self.response_delay,
         };
         let link = Link::new().with_delay(5 * MS);
-        let servers = Servers::start([(Router::new().add_service(proxy), link)]);
+        let servers = Servers::start([(Router::new().add_unguarded_service(proxy), link)]);
 
         let builder = servers.client().transport(Transport::Grpc);
         Client(builder.connect().await.unwrap())
@@ -203,7 +186,7 @@ impl Replica {
         Vec::from_iter(self.handled().iter().map(|(number, _)| *number))
     }
 
-    /// Lets token 1 expire while the messages `1..count`, with token 2, wait on its stream.
+    /// Lets token 1 expire while the messages `1..count`, with token 2, wait behind it.
     async fn expire_ahead_of_backlog(&self, client: &Client, count: u64) {
         client.send(1, wish(0, Wish::Wait));
         let service = client.with(&[("token", 2)]);
@@ -265,11 +248,7 @@ async fn proxy_that_ends_the_call_causes_no_duplicates() {
     for seed in 0..12 {
         let mut random = fastrand::Rng::with_seed(seed);
         let codes = [Code::Unauthenticated, Code::PermissionDenied, Code::Aborted];
-        let mut status = Status::new(random.choice(codes).unwrap(), "ended by the proxy");
-        if random.bool() {
-            // The proxy passes on the status of another call.
-            status.metadata_mut().insert(TRAILER, 1000.into());
-        }
+        let status = Status::new(random.choice(codes).unwrap(), "ended by the proxy");
         let time = random.u32(..80) * MS;
 
         let replica = Replica::new();
@@ -304,86 +283,120 @@ async fn proxy_that_drops_the_last_receipt_causes_no_duplicates() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn messages_count_as_lost_if_a_proxy_drops_the_announced_trailer() {
-    let replica = Replica::new();
-    let client = replica.client(without_trailer).await;
-    replica.expire_ahead_of_backlog(&client, 10).await;
+async fn each_message_of_several_users_runs_under_its_own_token_and_in_order() {
+    for seed in 0..8 {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let replica = Replica::new();
+        replica.expire_tokens_below(0);
+        let client = replica.client(unchanged).await;
 
-    sleep(SECOND).await;
-    assert_eq!(replica.numbers(), [0]);
-    assert_eq!(client.lost(), 9);
-}
-
-#[tokio::test(start_paused = true)]
-async fn backlog_is_sent_again_after_a_large_refusal() {
-    let mut replica = Replica::new();
-    let reason = "x".repeat(10_000).parse().unwrap();
-    replica.refusal.metadata_mut().insert("reason", reason);
-    let client = replica.client(unchanged).await;
-    replica.expire_ahead_of_backlog(&client, 10).await;
-
-    client.confirm_all().await;
-    assert_eq!(replica.numbers(), Vec::from_iter(0..10));
-}
-
-#[tokio::test(start_paused = true)]
-async fn backlog_is_sent_again_although_the_response_headers_are_late() {
-    let mut replica = Replica::new();
-    replica.response_delay = 25 * SECOND;
-    let client = replica.client(unchanged).await;
-    replica.expire_ahead_of_backlog(&client, 10).await;
-
-    client.confirm_all().await;
-    assert_eq!(replica.numbers(), Vec::from_iter(0..10));
-}
-
-#[tokio::test(start_paused = true)]
-async fn copies_are_kept_again_once_a_very_late_response_arrives() {
-    let mut replica = Replica::new();
-    replica.response_delay = 40 * SECOND;
-    let client = replica.client(unchanged).await;
-    client.send(1, request(100));
-    sleep(41 * SECOND).await;
-    replica.expire_ahead_of_backlog(&client, 3).await;
-
-    client.confirm_all().await;
-    assert_eq!(replica.numbers(), [100, 0, 1, 2]);
-}
-
-#[tokio::test(start_paused = true)]
-async fn backlog_of_many_small_messages_is_sent_again() {
-    let replica = Replica::new();
-    let client = replica.client(unchanged).await;
-    client.send(1, wish(0, Wish::Wait));
-    // This message holds up the others, to save the time of handling them.
-    client.send(2, wish(1, Wish::Cancelled));
-
-    let service = client.with(&[("token", 2)]);
-    for _ in 0..6 {
-        for _ in 0..11_000 {
-            service.multicast_stream(request(2)).detach();
+        // The user 0 sends no token.
+        let sent: Vec<(u64, u64)> = (0..200).map(|number| (number, random.u64(..3))).collect();
+        for &(number, user) in &sent {
+            let headers = Vec::from_iter((user > 0).then_some(("token", user)));
+            client
+                .with(&headers)
+                .multicast_stream(request(number))
+                .detach();
+            if random.u8(..10) == 0 {
+                sleep(random.u32(..100) * MS).await;
+            }
         }
-        sleep(100 * MS).await;
+
+        client.confirm_all().await;
+        assert_eq!(replica.handled(), sent, "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn trace_headers_open_no_further_stream() {
+    let replica = Replica::new();
+    let calls = Arc::new(AtomicU64::new(0));
+    let counted = Arc::clone(&calls);
+    let count = move |response| {
+        counted.fetch_add(1, Ordering::SeqCst);
+        response
+    };
+    let client = replica.client(count).await;
+
+    for number in 0..10 {
+        let headers = [
+            ("token", 1),
+            ("traceparent", number),
+            ("tracestate", number),
+        ];
+        let service = client.with(&headers[..1 + number as usize % 3]);
+        service.multicast_stream(request(number)).detach();
+        sleep(SECOND).await;
     }
 
-    replica.expire_tokens_below(2);
-    replica.gate.open();
-    sleep(100 * MS).await;
-    assert_eq!(replica.handled(), [(0, 1), (1, 2)]);
-    assert_eq!(client.lost(), 0);
+    client.confirm_all().await;
+    assert_eq!(replica.numbers(), Vec::from_iter(0..10));
+    assert_eq!(calls.load(Ordering::SeqCst), 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn message_on_an_idle_stream_has_its_own_token_after_a_resend() {
+async fn stall_on_an_aged_connection_loses_no_message_while_the_token_changes() {
+    let replica = Replica::new();
+    let service = closure_replica::service({
+        let replica = replica.clone();
+        move |context, request| replica.clone().handle(context, request)
+    });
+    let server = Server::new(service).max_connection_age(2 * SECOND);
+    let servers = Servers::start([(server, Link::new().with_delay(5 * MS))]);
+    let client = Client(
+        servers
+            .client()
+            .transport(Transport::Grpc)
+            .connect()
+            .await
+            .unwrap(),
+    );
+
+    // The handler of message 300 stalls for three timeouts of a message, across a GOAWAY.
+    let sent: Vec<(u64, u64)> = (0..2000).map(|number| (number, 1 + number / 50)).collect();
+    for &(number, token) in &sent {
+        match number {
+            300 => client.send(token, wish(number, Wish::Wait)),
+            _ => client.send(token, request(number)),
+        }
+        if number == 900 {
+            replica.gate.open();
+        }
+        sleep(5 * MS).await;
+    }
+
+    client.confirm_all().await;
+    assert_eq!(replica.handled(), sent);
+}
+
+#[tokio::test(start_paused = true)]
+async fn awaited_messages_with_a_token_each_meet_backpressure_instead_of_a_limit() {
     let replica = Replica::new();
     let client = replica.client(unchanged).await;
-    replica.expire_ahead_of_backlog(&client, 2).await;
-    sleep(SECOND).await;
 
-    replica.expire_tokens_below(1);
-    client.send(1, request(2));
+    for number in 0..4500 {
+        let service = client.with(&[("token", 1 + number)]);
+        let service = service.with_options(CallOptions::inherit().with_timeout(60 * SECOND));
+        service.multicast_stream(request(number)).await.unwrap();
+    }
+
     client.confirm_all().await;
-    assert_eq!(replica.handled(), [(0, 1), (1, 2), (2, 1)]);
+    assert_eq!(replica.numbers(), Vec::from_iter(0..4500));
+}
+
+#[tokio::test(start_paused = true)]
+async fn closing_the_manager_counts_the_waiting_messages_as_lost() {
+    let replica = Replica::new();
+    let client = replica.client(unchanged).await;
+    let node = client.0.nodes().next().unwrap();
+    client.send(1, wish(0, Wish::Wait));
+    (1..10).for_each(|number| client.send(2, request(number)));
+    sleep(100 * MS).await;
+
+    client.0.close();
+    sleep(SECOND).await;
+    assert_eq!(node.lost_messages(), 10);
 }
 
 #[tokio::test(start_paused = true)]
@@ -400,96 +413,7 @@ async fn message_does_not_get_the_token_of_a_cancelled_one() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tokens_are_renewed_while_other_headers_come_and_go() {
-    for seed in 0..8 {
-        let mut random = fastrand::Rng::with_seed(seed);
-        let replica = Replica::new();
-        let client = replica.client(unchanged).await;
-        let rarity = random.u8(2..30);
-
-        let mut token = 1;
-        for number in 0..120 {
-            // A token expires once its last message has arrived.
-            match number % 20 {
-                5 => token += 1,
-                15 => replica.expire_tokens_below(token),
-                _ => {}
-            }
-            let mut headers = vec![("token", token)];
-            for name in ["trace", "baggage"] {
-                // Headers of the first message alone could be a token that is sent once.
-                if number < 2 || random.u8(..rarity) == 0 {
-                    headers.push((name, number));
-                }
-            }
-
-            let is_idle = random.u8(..30) == 0;
-            sleep(if is_idle { SECOND } else { 5 * MS }).await;
-            let service = client.with(&headers);
-            service.multicast_stream(request(number)).detach();
-            if is_idle {
-                sleep(SECOND).await;
-                assert_eq!(replica.handled().pop(), Some((number, token)), "{seed}");
-            }
-        }
-
-        client.confirm_all().await;
-        assert_eq!(replica.numbers(), Vec::from_iter(0..120), "seed {seed}");
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn token_that_is_sent_only_when_it_changes_covers_the_later_messages() {
-    for pause in [Duration::ZERO, SECOND] {
-        let replica = Replica::new();
-        let client = replica.client(unchanged).await;
-        let messages = [
-            (&[("trace", 0), ("token", 1)][..], request(0)),
-            (&[("trace", 1)], request(1)),
-            (&[("trace", 2), ("token", 2)], wish(2, Wish::Wait)),
-            (&[("trace", 3)], request(3)),
-            (&[], request(4)),
-        ];
-        for (headers, message) in messages {
-            sleep(pause / 4).await;
-            client.with(headers).multicast_stream(message).detach();
-        }
-
-        sleep(100 * MS).await;
-        replica.expire_tokens_below(2);
-        replica.gate.open();
-        client.confirm_all().await;
-        assert_eq!(replica.numbers(), Vec::from_iter(0..5));
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn token_of_the_first_message_alone_is_not_sent_again_with_a_trace_id() {
-    let replica = Replica::new();
-    let calls = Arc::new(AtomicU64::new(0));
-    let counted = Arc::clone(&calls);
-    let count = move |response| {
-        counted.fetch_add(1, Ordering::SeqCst);
-        response
-    };
-    let client = replica.client(count).await;
-
-    let first = client.with(&[("trace", 0), ("token", 1)]);
-    first.multicast_stream(request(0)).detach();
-    for number in 1..10 {
-        sleep(SECOND).await;
-        let service = client.with(&[("trace", number)]);
-        service.multicast_stream(request(number)).detach();
-    }
-
-    client.confirm_all().await;
-    assert_eq!(replica.numbers(), Vec::from_iter(0..10));
-    // A proxy checks the token of each new call, and the token may have expired by then.
-    assert_eq!(calls.load(Ordering::SeqCst), 1);
-}
-
-#[tokio::test(start_paused = true)]
-async fn messages_with_expired_tokens_do_not_take_the_whole_backlog_with_them() {
+async fn only_the_messages_with_expired_tokens_are_lost() {
     for (expired, stall) in [(1, 100 * MS), (5, 2 * HANDLER_TIMEOUT), (40, 100 * MS)] {
         let replica = Replica::new();
         let client = replica.client(unchanged).await;
@@ -503,15 +427,13 @@ async fn messages_with_expired_tokens_do_not_take_the_whole_backlog_with_them() 
         let lost_before = client.lost();
         replica.expire_tokens_below(2 + expired);
         replica.gate.open();
-        sleep(200 * MS).await;
+        sleep(10 * SECOND).await;
 
-        let lost = client.lost() - lost_before;
-        assert!((expired..2 * expired).contains(&lost), "{lost} are lost");
-        assert_eq!(replica.numbers()[1..], Vec::from_iter(1 + lost..100));
+        assert_eq!(client.lost() - lost_before, expired);
+        assert_eq!(replica.numbers()[1..], Vec::from_iter(1 + expired..100));
     }
 }
 
-/// Each trace id gives the client new metadata to try, so the stream never fails as a whole.
 #[tokio::test(start_paused = true)]
 async fn refusal_of_traced_messages_is_a_delivery_failure_that_no_success_clears() {
     for code in [Code::Unauthenticated, Code::PermissionDenied] {
@@ -520,7 +442,7 @@ async fn refusal_of_traced_messages_is_a_delivery_failure_that_no_success_clears
         let client = replica.client(unchanged).await;
         let send_with_token = async |token| {
             for number in 0..100 {
-                let service = client.with(&[("token", token), ("trace", number)]);
+                let service = client.with(&[("token", token), ("traceparent", number)]);
                 service.multicast_stream(request(number)).detach();
                 sleep(MS).await;
             }
@@ -594,7 +516,7 @@ async fn messages_with_a_fresh_token_outlast_a_late_handler() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn backlog_is_sent_again_although_the_only_report_is_a_timeout() {
+async fn next_stream_starts_after_a_handler_that_has_timed_out() {
     let replica = Replica::new();
     let client = replica.client(unchanged).await;
     client.send(1, wish(0, Wish::Wait));
@@ -626,7 +548,7 @@ impl OneWayReplica for Replica {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_messages_behind_a_late_handler_meet_backpressure_at_96_mib() {
+async fn large_messages_behind_a_late_handler_meet_backpressure_at_the_queue_limit() {
     const MESSAGE_BYTES: usize = 3 << 20;
     let replica = Replica::new();
     let service = OneWayReplicaServer::new(replica.clone()).timeout(HANDLER_TIMEOUT);
@@ -644,14 +566,17 @@ async fn large_messages_behind_a_late_handler_meet_backpressure_at_96_mib() {
     send("1", 0).await.unwrap();
     sleep(2 * HANDLER_TIMEOUT).await;
 
-    for _ in 0..32 {
+    // The default limit is 64 MiB, and it covers all waiting streams.
+    for _ in 0..21 {
         send("2", MESSAGE_BYTES).await.unwrap();
     }
-    send("2", MESSAGE_BYTES)
-        .await
-        .expect_err("the copy is full");
+    for token in ["2", "3"] {
+        send(token, MESSAGE_BYTES)
+            .await
+            .expect_err("there is no room");
+    }
 
     replica.gate.open();
     sleep(SECOND).await;
-    assert_eq!(replica.handled()[1..], [(MESSAGE_BYTES as u64, 2); 32]);
+    assert_eq!(replica.handled()[1..], [(MESSAGE_BYTES as u64, 2); 21]);
 }
