@@ -147,8 +147,8 @@ async fn start(args: &Server, serving: &mut JoinSet<Result<(), Error>>) -> Resul
         .add_replica(BenchReplicaServer::new(echo))
         .add_replica(StorageReplicaServer::new(Register::default()))
         // For clients without --tonic-remotes.
-        .add_service(plain.clone())
-        .add_service(bare)
+        .add_unguarded_service(plain.clone())
+        .add_unguarded_service(bare)
         .max_message_size(usize::MAX)
         // A slow server must run all handlers that `memory` starts.
         .stream_limits(StreamLimits::new().handlers(MAX_HANDLERS));

@@ -69,8 +69,8 @@ impl Hostile {
     /// Returns a router that serves this node.
     pub(crate) fn router(&self) -> Router {
         Router::new()
-            .add_service(Streams(self.clone()))
-            .add_service(Calls(self.clone()))
+            .add_unguarded_service(Streams(self.clone()))
+            .add_unguarded_service(Calls(self.clone()))
     }
 
     /// Checks that the reply was not meant for a request other than `number`.

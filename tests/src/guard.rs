@@ -20,6 +20,10 @@ impl<F: Fn(&Context) -> Result<(), Status> + Send + Sync + 'static> Check for F 
 pub struct Admit<F: Check>(pub F);
 
 impl<F: Check> ServerInterceptor for Admit<F> {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     fn admit(&self, _: &MethodDescriptor, context: &Context) -> Result<(), Status> {
         (self.0)(context)
     }
@@ -40,22 +44,24 @@ impl<F: Check> ServerInterceptor for AdmitClient<F> {
 pub struct Intercept<F: Check>(pub F);
 
 impl<F: Check> ServerInterceptor for Intercept<F> {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         (self.0)(call.context())?;
         next.run(call).await
     }
 }
 
-/// A client interceptor that sends the function's token, except to clients.
+/// A client interceptor that sends the function's token.
 #[derive(Debug)]
 pub struct SendToken<F>(pub F);
 
 impl<F: Fn() -> String + Send + Sync + 'static> ClientInterceptor for SendToken<F> {
     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
-        if !call.is_reverse() {
-            let token = (self.0)().parse().expect("ASCII");
-            call.metadata_mut().insert("token", token);
-        }
+        let token = (self.0)().parse().expect("ASCII");
+        call.metadata_mut().insert("token", token);
         Ok(None)
     }
 }

@@ -75,7 +75,7 @@ pub struct RawService<S> {
 impl<S: ServiceName + 'static> RawService<S> {
     /// Returns a router that answers every call with `response`.
     pub fn router(response: RawResponse) -> Router {
-        Router::new().add_service(Self {
+        Router::new().add_unguarded_service(Self {
             response,
             service: PhantomData,
         })

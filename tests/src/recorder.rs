@@ -58,7 +58,7 @@ impl Recorder {
 
     /// Returns a router with this service.
     pub fn router(&self) -> Router {
-        Router::new().add_service(self.clone())
+        Router::new().add_unguarded_service(self.clone())
     }
 
     /// Returns the recorded requests in order of arrival.

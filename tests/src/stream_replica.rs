@@ -73,7 +73,7 @@ impl Cluster {
             behaviour,
             ..self.replica.clone()
         };
-        let services = Router::new().add_service(OneWayServer::new(replica));
+        let services = Router::new().add_unguarded_service(OneWayServer::new(replica));
         self.network.serve_with_tonic(number, services);
     }
 

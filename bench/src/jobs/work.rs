@@ -72,6 +72,10 @@ impl CallCounter {
 }
 
 impl ServerInterceptor for CallCounter {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         self.count();
         next.run(call).await

@@ -35,6 +35,10 @@ impl ClientInterceptor for Token {
 }
 
 impl ServerInterceptor for Token {
+    fn admit_client(&self, _: &Context) -> std::result::Result<(), Status> {
+        Ok(())
+    }
+
     fn admit(&self, _: &MethodDescriptor, context: &Context) -> std::result::Result<(), Status> {
         if context.metadata().contains_key("token") {
             return Ok(());
@@ -112,6 +116,10 @@ async fn services_work_with_a_token_that_the_members_have() -> Result {
 struct Jitter(AtomicBool);
 
 impl ServerInterceptor for Jitter {
+    fn admit_client(&self, _: &Context) -> std::result::Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(
         &self,
         call: ServerCall,

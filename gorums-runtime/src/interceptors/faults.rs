@@ -92,6 +92,10 @@ impl Faults {
 }
 
 impl ServerInterceptor for Faults {
+    fn admit_client(&self, _: &crate::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let (delay, outcome) = self.next();
         if !delay.is_zero() {

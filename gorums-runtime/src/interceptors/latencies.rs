@@ -92,6 +92,10 @@ impl Latencies {
 }
 
 impl ServerInterceptor for Latencies {
+    fn admit_client(&self, _: &crate::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let started = Instant::now();
         // Clients choose the names of unknown methods, so using them would make the map unbounded.

@@ -39,6 +39,10 @@ pub struct Logging;
 const TARGET: &str = "gorums_runtime::calls";
 
 impl ServerInterceptor for Logging {
+    fn admit_client(&self, _: &crate::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let started = Instant::now();
         // The caller chooses the name of an unknown method.

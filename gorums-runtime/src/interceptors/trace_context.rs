@@ -85,6 +85,10 @@ impl ClientInterceptor for TraceContext {
 }
 
 impl ServerInterceptor for TraceContext {
+    fn admit_client(&self, _: &crate::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, mut call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         if let Some(caller) = traceparent::read(call.context().metadata()) {
             call.set_parent(OtelContext::new().with_remote_span_context(caller));

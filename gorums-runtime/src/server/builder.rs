@@ -99,7 +99,7 @@ impl Server {
     /// from their [`Context`](crate::Context::peer_certificates). Pass [`RotatingCredentials`] to
     /// replace the credentials at run time.
     ///
-    /// This does not authenticate node ids. In a system, use
+    /// This does not authenticate node ids, so a system needs
     /// [`SystemBuilder::tls`](crate::SystemBuilder::tls) instead.
     ///
     /// Failed handshakes are logged; see [`telemetry`](crate::telemetry). Requires the `tls-ring`
@@ -118,7 +118,7 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// If the credentials have no certificate.
+    /// If the credentials have no certificate, or trust public CAs.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     pub fn tls(mut self, credentials: impl Into<RotatingCredentials>) -> Result<Self, ServerError> {
         let credentials = credentials.into();
@@ -318,7 +318,7 @@ impl Server {
     }
 
     /// Also serves gRPC's reflection service, which describes the services in `descriptor_set` to
-    /// clients such as grpcurl. The set is an encoded `FileDescriptorSet` with all imports.
+    /// clients such as grpcurl, if they pass [`admit`](ServerInterceptor::admit). The set is an encoded `FileDescriptorSet` with all imports.
     /// `gorums_build` writes one, and so does `protoc --include_imports --descriptor_set_out=FILE`.
     ///
     /// In a build script, call `gorums_build::configure().descriptor_set_out("descriptors.bin")`,
@@ -371,7 +371,7 @@ impl Server {
     /// * Decoded messages, which can be larger than their encoding, and a handler's own
     ///   allocations. That includes a reply while `ReplySink::send` waits.
     /// * For each open plain gRPC call, a request of up to 1 KiB and 32 KiB of its reply. For a
-    ///   service from `add_service`, the requests that tonic has read, and a window of 16 KiB per
+    ///   service from `add_unguarded_service`, the requests that tonic has read, and a window of 16 KiB per
     ///   call.
     /// * hyper's send buffers. If a client stops reading its socket, each response holds up to 400
     ///   KiB, or 10 MiB for a stream of tiny replies. With hostile clients, lower
@@ -419,10 +419,16 @@ impl Server {
     ///
     /// # Errors
     ///
-    /// If the address is not valid or already in use.
+    /// If the address is not valid or already in use, or if a guard names an unknown method.
     pub async fn bind(self, address: impl Into<String>) -> Result<BoundServer, ServerError> {
+        self.check_guards()?;
         let listener = Listener::bind(address.into()).await?;
         Ok(BoundServer::new(self, listener))
+    }
+
+    /// Fails if a guard names a method that the server does not have.
+    pub(crate) fn check_guards(&self) -> Result<(), ServerError> {
+        Ok(self.router.check_guards(&self.standard.guarded_methods())?)
     }
 
     /// Serves on `address` (see [`bind`](Self::bind)) while the returned future is polled.

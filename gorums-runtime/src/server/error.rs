@@ -4,6 +4,7 @@ use std::io;
 
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::CredentialsError;
+use crate::rpc::UnmatchedName;
 use crate::rpc::status::root_cause;
 use crate::util::debug_is_text;
 
@@ -24,6 +25,9 @@ pub enum ServerError {
     /// The server failed, or one of its options is not valid.
     #[error("the server failed: {}", root_cause(.0))]
     Transport(#[from] tonic::transport::Error),
+    /// A guard names a method that the server does not have.
+    #[error(transparent)]
+    Guard(#[from] UnmatchedName),
     /// The credentials cannot be used to serve.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     #[error(transparent)]

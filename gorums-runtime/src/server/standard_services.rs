@@ -6,9 +6,19 @@ use tonic::server::NamedService;
 use tonic_reflection::server::{Builder, v1, v1alpha};
 
 use super::error::ServerError;
+#[cfg(feature = "reflection")]
+use super::service::Admitted;
 #[cfg(feature = "health")]
 use super::service::Health;
 use super::service::Router;
+#[cfg(feature = "reflection")]
+use crate::rpc::MethodDescriptor;
+
+#[cfg(feature = "reflection")]
+static REFLECTION_METHODS: [MethodDescriptor; 2] = [
+    MethodDescriptor::new("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"),
+    MethodDescriptor::new("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"),
+];
 
 /// The standard gRPC services that are enabled: health and reflection.
 #[derive(Debug, Default)]
@@ -27,7 +37,7 @@ impl StandardServices {
         let router = match &self.health {
             Some(health) => {
                 health.serve(router.names());
-                router.add_service(health.service())
+                router.add_unguarded_service(health.service())
             }
             None => router,
         };
@@ -35,6 +45,18 @@ impl StandardServices {
         #[cfg(feature = "reflection")]
         let router = with_reflection(router, &self.descriptor_sets)?;
         Ok(router)
+    }
+
+    /// Returns the full names of the enabled methods that pass the interceptors.
+    pub(super) fn guarded_methods(&self) -> Vec<&'static str> {
+        #[cfg(feature = "reflection")]
+        if !self.descriptor_sets.is_empty() {
+            return REFLECTION_METHODS
+                .iter()
+                .map(MethodDescriptor::full_name)
+                .collect();
+        }
+        Vec::new()
     }
 
     /// Makes the health service report `NOT_SERVING` for all services.
@@ -55,7 +77,11 @@ fn with_reflection(router: Router, descriptor_sets: &[Vec<u8>]) -> Result<Router
     // Clients of both versions are in use.
     let v1 = reflection_builder(&router, descriptor_sets).build_v1()?;
     let v1alpha = reflection_builder(&router, descriptor_sets).build_v1alpha()?;
-    Ok(router.add_service(v1).add_service(v1alpha))
+    let v1 = Admitted::new(v1, &REFLECTION_METHODS[0], router.shared());
+    let v1alpha = Admitted::new(v1alpha, &REFLECTION_METHODS[1], router.shared());
+    Ok(router
+        .add_unguarded_service(v1)
+        .add_unguarded_service(v1alpha))
 }
 
 /// Describes the services of `router`, and both versions of the reflection service.

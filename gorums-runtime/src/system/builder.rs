@@ -14,12 +14,11 @@ use super::tls::SystemTls;
 use super::{System, SystemParts, Unserved};
 use crate::client::manager::{Manager, ManagerBuilder};
 use crate::client::node_stream::ReverseService;
+use crate::client::options::{ClientInterceptor, ClientInterceptors};
 use crate::net::dial::Connector;
 use crate::net::io::{BoxedConnection, Connection};
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::{Credentials, IdentityRule, PeerCertificate};
-#[cfg(feature = "_tls-any")]
-use crate::observe::telemetry;
 use crate::rpc::NodeId;
 use crate::server::Listener;
 use crate::server::accept::Incoming;
@@ -37,6 +36,8 @@ pub struct SystemBuilder {
     listen: Option<String>,
     cluster: Option<String>,
     manager: ManagerBuilder,
+    /// The interceptors of the calls to clients.
+    client_interceptors: ClientInterceptors,
     #[cfg(feature = "_tls-any")]
     credentials: Option<Credentials>,
     #[cfg(feature = "_tls-any")]
@@ -51,6 +52,7 @@ impl SystemBuilder {
             listen: None,
             cluster: None,
             manager: Manager::builder(),
+            client_interceptors: ClientInterceptors::default(),
             #[cfg(feature = "_tls-any")]
             credentials: None,
             #[cfg(feature = "_tls-any")]
@@ -130,13 +132,11 @@ impl SystemBuilder {
 
     /// Configures calls and connections to the members; see [`ManagerBuilder`].
     ///
-    /// Nodes that are added here are ignored: the members are the nodes. A connector, TLS and pings
-    /// do not apply to the process's calls to itself.
+    /// Add no nodes or services here, because the system has its own. A connector, TLS and pings do
+    /// not apply to the process's calls to itself.
     ///
-    /// The options for calls, including interceptors, also apply to the calls to the system's
-    /// [`Clients`]. By default, any client can receive those, so an interceptor must not add a
-    /// secret to a [reverse call](crate::interceptors::ClientCall::is_reverse). The manager's
-    /// [`metadata`](ManagerBuilder::metadata) goes only to members.
+    /// The options for calls also apply to the calls to the system's [`Clients`]. Metadata and
+    /// interceptors do not, because they may carry the members' token.
     ///
     /// ```
     /// # fn example(builder: gorums_runtime::SystemBuilder) -> gorums_runtime::SystemBuilder {
@@ -150,13 +150,21 @@ impl SystemBuilder {
         self
     }
 
+    /// Adds an interceptor for the calls to the system's [`Clients`]. It runs inside the ones that
+    /// were added before.
+    pub fn intercept_calls_to_clients(mut self, interceptor: impl ClientInterceptor) -> Self {
+        self.client_interceptors.push(interceptor);
+        self
+    }
+
     /// Binds the listener and starts connecting to all members in the background. Members may be
     /// down. Incoming calls wait until the system [serves](System::serve).
     ///
     /// # Errors
     ///
     /// If the process is not among the members, an address is not valid or given twice, the process
-    /// cannot listen on its address, or its own certificate does not prove its id.
+    /// cannot listen on its address, or its own certificate does not prove its id. Also if the
+    /// [`manager`](Self::manager) has nodes or services, or `identify_by` is set without `tls`.
     ///
     /// # Panics
     ///
@@ -203,12 +211,18 @@ impl SystemBuilder {
             return Err(self.not_a_member());
         }
 
+        self.check_settings()?;
+
         let (pipes, loopback) = loopback();
         let ids = self.members.iter().map(|(id, _)| *id);
         let reverse = ReverseService::default();
-        let clients = Clients::of_system(ids.clone(), self.manager.clone().without_nodes());
+        let client_options = self
+            .manager
+            .clone()
+            .with_interceptors(self.client_interceptors);
+        let clients = Clients::of_system(ids.clone(), client_options);
 
-        let mut options = self.manager.without_nodes().member(self.id, loopback);
+        let mut options = self.manager.member(self.id, loopback);
         if let Some(name) = self.cluster {
             options = options.cluster(name);
         }
@@ -217,10 +231,6 @@ impl SystemBuilder {
             return Err(SystemError::InvalidCluster { name });
         }
 
-        #[cfg(feature = "_tls-any")]
-        if self.credentials.is_none() && matches!(self.proof, IdentityRule::Rule(_)) {
-            telemetry::node_ids_unverified("SystemBuilder::identify_by");
-        }
         #[cfg(feature = "_tls-any")]
         let tls = match self.credentials {
             Some(credentials) => Some(SystemTls::new(credentials, self.proof)?),
@@ -261,6 +271,31 @@ impl SystemBuilder {
             tls,
             unserved: Mutex::new(Some(Unserved { incoming, pipes })),
         })))
+    }
+
+    fn check_settings(&self) -> Result<(), SystemError> {
+        let unsupported = |setting, remedy| Err(SystemError::Unsupported { setting, remedy });
+
+        if self.manager.has_nodes() {
+            return unsupported(
+                "the nodes in SystemBuilder::manager",
+                "list them among the members, or call them with a manager of their own",
+            );
+        }
+        if self.manager.has_services() {
+            return unsupported(
+                "the services in SystemBuilder::manager",
+                "pass them to System::serve",
+            );
+        }
+        #[cfg(feature = "_tls-any")]
+        if self.credentials.is_none() && matches!(self.proof, IdentityRule::Rule(_)) {
+            return unsupported(
+                "identify_by without TLS, because any process could pose as a member",
+                "pass credentials to SystemBuilder::tls",
+            );
+        }
+        Ok(())
     }
 
     fn not_a_member(&self) -> SystemError {

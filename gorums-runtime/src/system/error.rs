@@ -46,6 +46,16 @@ pub enum SystemError {
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     #[error("the system does not use TLS; set it up with credentials")]
     NoTls,
+    /// The builder or the server has a setting that would have no effect in a system, or would let
+    /// any process pose as a member.
+    #[error("a system cannot use {setting}; {remedy}")]
+    #[non_exhaustive]
+    Unsupported {
+        /// A description of the setting.
+        setting: &'static str,
+        /// The way to get its purpose.
+        remedy: &'static str,
+    },
     /// The system is already serving, or has been stopped.
     #[error(
         "the system is already serving, or has been stopped; serve all services with one router"
@@ -65,7 +75,9 @@ debug_is_text!(SystemError);
 #[cfg(feature = "_tls-any")]
 fn refused(error: &CredentialsError) -> String {
     match error {
-        CredentialsError::NotValidNow { .. } => error.to_string(),
+        CredentialsError::NotValidNow { .. } | CredentialsError::PublicAuthorities => {
+            error.to_string()
+        }
         _ => format!("members of a system need a certificate and a CA: {error}"),
     }
 }

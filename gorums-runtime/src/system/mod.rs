@@ -27,7 +27,6 @@ use crate::client::node_state::Connectivity;
 use crate::client::node_stream::ReverseService;
 #[cfg(feature = "_tls-any")]
 use crate::net::tls::Credentials;
-use crate::observe::telemetry;
 use crate::rpc::NodeId;
 use crate::server::Server;
 use crate::server::accept::Incoming;
@@ -368,17 +367,21 @@ impl System {
 
     /// Serves `services` in the background, on the current tokio runtime: one
     /// [`ReplicaServer`](crate::server::ReplicaServer), a [`Router`](crate::server::Router) of
-    /// several services, or a [`Server`] with options of its own. The system's
-    /// [`clients`](Self::clients) replace any that the server has been given.
+    /// several services, or a [`Server`] with options of its own.
     ///
     /// # Errors
     ///
-    /// [`SystemError::ServesAlready`] if called more than once.
+    /// [`SystemError::ServesAlready`] if called more than once. Also fails if the server has other
+    /// `Clients` than the [system's](Self::clients), has TLS although the system has none, or has a
+    /// guard that names an unknown method.
     ///
     /// # Panics
     ///
     /// Outside of a tokio runtime.
     pub fn serve(&self, services: impl Servable<Server>) -> Result<RunningSystem, SystemError> {
+        let server = services.into_service();
+        self.check_server(&server)?;
+
         let unserved = self.0.unserved.lock().take();
         let Unserved { incoming, pipes } = unserved.ok_or(SystemError::ServesAlready)?;
         let SystemParts {
@@ -389,11 +392,6 @@ impl System {
             ..
         } = &*self.0;
 
-        let server = services.into_service();
-        if server.router.has_other_clients_than(clients) {
-            telemetry::clients_ignored();
-        }
-
         let mut server = server.clients(clients.clone());
         server.pipes = Some(pipes);
         #[cfg(feature = "metrics")]
@@ -401,8 +399,6 @@ impl System {
         #[cfg(feature = "_tls-any")]
         if let Some(tls) = &self.0.tls {
             server.tls = Some(tls.credentials.clone());
-        } else if server.tls.is_some() {
-            telemetry::node_ids_unverified("Server::tls");
         }
 
         // Join first, so that the handlers of reverse calls also see the membership.
@@ -416,6 +412,23 @@ impl System {
             server,
             incoming,
         ))
+    }
+
+    fn check_server(&self, server: &Server) -> Result<(), SystemError> {
+        if server.router.has_other_clients_than(&self.0.clients) {
+            return Err(SystemError::Unsupported {
+                setting: "the Clients of its server",
+                remedy: "call the clients through System::clients",
+            });
+        }
+        #[cfg(feature = "_tls-any")]
+        if server.tls.is_some() && self.0.tls.is_none() {
+            return Err(SystemError::Unsupported {
+                setting: "Server::tls, because any process could pose as a member",
+                remedy: "pass the credentials to SystemBuilder::tls",
+            });
+        }
+        Ok(server.check_guards()?)
     }
 }
 

@@ -39,9 +39,9 @@ impl ManagerBuilder {
     /// # Ok(())
     /// # }
     /// ```
-    pub fn serve(self, services: impl Servable<Router>) -> Self {
+    pub fn serve(mut self, services: impl Servable<Router>) -> Self {
         let router = services.into_service();
-        router.check_interceptors();
+        self.unmatched_name = router.check_guards(&[]).err();
 
         let service = ReverseService::default();
         service.begin(router.reverse_server());

@@ -69,7 +69,11 @@ impl Servers {
             let stop = CancellationToken::new();
             let incoming = network.listen(id);
             let stopped = stop.clone().cancelled_owned();
-            let task = tokio::spawn(server.into_service().serve_connections(incoming, stopped));
+            let server = server.into_service();
+            if let Err(error) = server.check_guards() {
+                panic!("{error}");
+            }
+            let task = tokio::spawn(server.serve_connections(incoming, stopped));
 
             let host = Host {
                 link,

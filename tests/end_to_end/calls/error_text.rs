@@ -14,6 +14,10 @@ const ESCAPED: &str = r#"ä "a\b"\r\nERROR \u{1b}[2J\u{85}\u{2028}\u{202e}"#;
 struct Fail(Status);
 
 impl ServerInterceptor for Fail {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, _: ServerCall, _: Next<'_>) -> Result<AnyMessage, Status> {
         Err(self.0.clone())
     }

@@ -21,6 +21,10 @@ enum Answer {
 }
 
 impl ServerInterceptor for Answer {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let reply = AnyMessage::new(parcel(Task::Answer, 0));
         match self {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gorums_runtime::interceptors::AllowedPeers;
 use gorums_runtime::server::{Clients, Router};
 use gorums_runtime::testing::{self, Link, Servers};
 use gorums_runtime::{Context, Manager, ManagerBuilder, NodeId, Server, SystemBuilder};
@@ -219,5 +220,48 @@ async fn members_token_reaches_members_but_not_clients() {
                 assert_eq!(tokens.next().await.as_deref(), expected);
             }
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_to_clients_have_their_own_interceptors() {
+    let (report, mut tokens) = Events::channel();
+    let report_token = move |context: &Context| {
+        report.send(token(context).map(str::to_owned)).unwrap();
+        Ok(())
+    };
+    let cluster = Cluster::start(0);
+    let router = cluster.router(1);
+
+    let configure = |_, builder: SystemBuilder| {
+        let builder = builder.manager(|manager| manager.intercept(SendToken(|| SECRET.to_owned())));
+        builder.intercept_calls_to_clients(SendToken(|| "public".to_owned()))
+    };
+    let systems = testing::systems_with(1, configure, move |_| router.clone());
+    let systems = systems.await.unwrap();
+    let served = cluster.router(2).intercept(Admit(report_token));
+    let _client = systems
+        .client(NodeId::new(100))
+        .serve(served)
+        .connect()
+        .await
+        .unwrap();
+    sleep(SECOND).await;
+
+    let clients = systems.system(SERVER).clients().configuration();
+    let clients = NumberedConfiguration::new(clients);
+    clients.aggregate(request(1)).all().await.unwrap();
+    assert_eq!(tokens.next().await.as_deref(), Some("public"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn allowed_peers_admit_clients_only_if_they_restrict_some_methods() {
+    for (guard, expected) in [
+        (AllowedPeers::members(), 0),
+        (AllowedPeers::members().of("numbered.Numbered/Call"), 1),
+    ] {
+        let host = Host::start(|_: &Context| Ok(()), |server| server.intercept(guard));
+        let _manager = host.connect(2, |builder| builder).await;
+        assert_eq!(host.answering().await, expected);
     }
 }

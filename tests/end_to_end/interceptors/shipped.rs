@@ -25,7 +25,6 @@ async fn only_allowed_peers_can_call_restricted_methods() {
                 Router::from(Member::server(system))
                     .intercept(AllowedPeers::members().of("register.Register/ReadAgreed"))
                     .intercept(AllowedPeers::only([1, 2]).of("register.Register/Write"))
-                    .intercept(AllowedPeers::members().of("another.Service"))
             },
         );
         let systems = systems.await.expect("they start");

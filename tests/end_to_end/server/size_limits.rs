@@ -290,9 +290,11 @@ impl Serve<Echo> for Counted {
 #[tokio::test(start_paused = true)]
 async fn request_of_a_refused_peer_is_not_decoded() {
     on_both(async |transport| {
-        for (restricted, decoded) in [("size_limits.Limited", 0), ("other.Service", 1)] {
-            let router = Router::from(ReplicaServer::<Counted>::new(Echo));
-            let router = router.intercept(AllowedPeers::members().of(restricted));
+        for (is_guarded, decoded) in [(true, 0), (false, 1)] {
+            let mut router = Router::from(ReplicaServer::<Counted>::new(Echo));
+            if is_guarded {
+                router = router.intercept(AllowedPeers::members());
+            }
             let (_network, _, one) = connect(transport, router).await;
             let code = one.both(blob(10, 0)).await.err().map(|it| it.code());
             assert_eq!(code, (decoded == 0).then_some(Code::PermissionDenied));
@@ -306,6 +308,10 @@ async fn request_of_a_refused_peer_is_not_decoded() {
 async fn admit_applies_to_every_kind_of_method() {
     struct Refuse;
     impl ServerInterceptor for Refuse {
+        fn admit_client(&self, _: &Context) -> Result<(), Status> {
+            Ok(())
+        }
+
         fn admit(&self, method: &MethodDescriptor, _: &Context) -> Result<(), Status> {
             assert_ne!(method.name(), "Each");
             Err(Status::permission_denied("refused"))

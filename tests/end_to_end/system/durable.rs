@@ -62,7 +62,8 @@ impl Site {
         let builder = self.network.member(member, list(2)).cluster("test");
         let system = self.network.bind_at(member, builder).await;
         let router = self.courier.router().add_replica(system.status_service());
-        let server = Server::new(router.add_service(self.recorder.clone())).health(&Health::new());
+        let server =
+            Server::new(router.add_unguarded_service(self.recorder.clone())).health(&Health::new());
         store.serve(&system, server).expect("a named system")
     }
 

@@ -12,6 +12,7 @@ mod misdirected;
 mod multicast;
 mod nested;
 mod refusals;
+mod settings;
 mod simulated_client;
 mod status;
 mod stop;

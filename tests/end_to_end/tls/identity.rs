@@ -552,6 +552,10 @@ async fn waiting_one_way_message_outlasts_its_timeout_but_not_its_key() {
 struct Decoded(Arc<AtomicUsize>);
 
 impl ServerInterceptor for Decoded {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         self.0
             .fetch_add(call.request().is_some().into(), Ordering::Relaxed);

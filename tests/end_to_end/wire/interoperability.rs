@@ -72,7 +72,7 @@ fn answering(value: &str, timestamp: i64) -> Router {
         timestamp,
         unknown_to_us: "a field of a later version".to_string(),
     };
-    Router::new().add_service(Answering(state))
+    Router::new().add_unguarded_service(Answering(state))
 }
 
 #[tokio::test(start_paused = true)]

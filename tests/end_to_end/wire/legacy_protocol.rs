@@ -109,6 +109,10 @@ async fn server_replies_in_the_legacy_framing() {
 struct RequireToken;
 
 impl ServerInterceptor for RequireToken {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         if !call.context().metadata().contains_key("token") {
             return Err(Status::permission_denied("no"));

@@ -60,7 +60,7 @@ impl RawNode {
     pub(crate) fn new(kind: Kind) -> (Self, Router) {
         let (opened, streams) = mpsc::unbounded_channel();
         let service = RawService { kind, opened };
-        (Self(streams), Router::new().add_service(service))
+        (Self(streams), Router::new().add_unguarded_service(service))
     }
 
     /// Waits for the next stream. Returns `None` once the router has been dropped.

@@ -44,7 +44,7 @@ pub(super) async fn serve(system: &System) -> Result<Server, Box<dyn Error + Sen
     }
     let replica = Replica(raft);
     let services = Router::new()
-        .add_service(TonicRaftServer::new(Service::Single(replica.clone())))
+        .add_unguarded_service(TonicRaftServer::new(Service::Single(replica.clone())))
         .add_replica(WritesReplicaServer::new(replica));
     Ok(Server::new(services))
 }

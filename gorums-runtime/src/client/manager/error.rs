@@ -52,6 +52,10 @@ pub enum ManagerError {
         /// The node that was given later.
         second: NodeSpec,
     },
+    /// A guard of the [served](crate::ManagerBuilder::serve) services names a method that they do
+    /// not have.
+    #[error(transparent)]
+    Guard(#[from] crate::rpc::UnmatchedName),
     /// The name of the cluster cannot be sent in a header.
     #[error("the cluster's name {name:?} is not valid; give 1 to 128 visible ASCII characters")]
     InvalidCluster {

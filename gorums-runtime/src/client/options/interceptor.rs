@@ -29,16 +29,11 @@ use crate::util::debug_fields;
 /// use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 /// use gorums_runtime::tonic::Status;
 ///
-/// /// Sends a token with each call to a server, and reports the nodes that refuse it.
+/// /// Sends a token with each call, and reports the nodes that refuse it.
 /// struct Token(&'static str);
 ///
 /// impl ClientInterceptor for Token {
 ///     fn start(&self, call: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
-///         if call.is_reverse() {
-///             // The clients of this process must not learn its token.
-///             return Ok(None);
-///         }
-///
 ///         let token = self.0.parse().map_err(|_| Status::internal("the token is not ASCII"))?;
 ///         call.metadata_mut().insert("token", token);
 ///         Ok(Some(Box::new(Refusals)))
@@ -112,8 +107,7 @@ impl ClientCall<'_> {
         self.nodes
     }
 
-    /// Returns whether the call goes to a server's [`Clients`](crate::server::Clients). A
-    /// system's interceptors also run for those calls, and should add no secret to them.
+    /// Returns whether the call goes to a server's [`Clients`](crate::server::Clients).
     pub fn is_reverse(&self) -> bool {
         self.is_reverse
     }

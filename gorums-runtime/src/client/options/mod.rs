@@ -12,6 +12,7 @@ pub use call::CallOptions;
 pub(crate) use call::GROUP;
 pub use extras::Verify;
 pub(crate) use extras::{Extras, GraceLength};
+pub(crate) use interceptor::ClientInterceptors;
 pub use interceptor::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 pub(crate) use manager::{BufferedReplies, DEFAULT_REPLY_LIMIT, ManagerOptions};
 pub use retry::Retry;

@@ -44,7 +44,6 @@ pub struct CredentialsBuilder {
     identity: Option<IdentityPem>,
     authorities: Vec<Vec<u8>>,
     keys: Option<NodeKeys>,
-    #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
     trusts_public: bool,
     server_name: Option<String>,
     allow_anonymous: bool,
@@ -114,9 +113,8 @@ impl CredentialsBuilder {
     /// Also trusts the platform's root certificates (feature `tls-native-roots`) and Mozilla's
     /// (feature `tls-webpki-roots`).
     ///
-    /// A server then trusts those CAs for client certificates too, so any holder of a public
-    /// certificate for client authentication can connect. Give a server or a system its own
-    /// credentials without this option, or check each client's certificate in an interceptor.
+    /// Only a manager accepts such credentials. A server or a system would let in any holder of a
+    /// public certificate, so give it credentials of its own.
     #[cfg(any(feature = "tls-native-roots", feature = "tls-webpki-roots"))]
     pub fn public_authorities(mut self) -> Self {
         self.trusts_public = true;
@@ -206,6 +204,7 @@ impl CredentialsBuilder {
             client,
             server,
             strict_server,
+            trusts_public: self.trusts_public,
         }))
     }
 
@@ -420,7 +419,8 @@ fn default_provider() -> CryptoProvider {
 mod tests {
     #[cfg(feature = "tls-webpki-roots")]
     #[test]
-    fn public_roots_suffice_for_a_client() {
+    fn public_roots_suit_only_a_client() {
+        use crate::errors::CredentialsError;
         use crate::net::tls::credentials::Credentials;
 
         let empty = Credentials::builder()
@@ -429,9 +429,13 @@ mod tests {
         empty.check_client().expect_err("nobody is trusted");
 
         let public = Credentials::builder().public_authorities().build();
-        public
-            .expect("valid")
-            .check_client()
-            .expect("they are trusted");
+        let public = public.expect("valid");
+        public.check_client().expect("they are trusted");
+
+        let error = public.check_server().expect_err("any client would pass");
+        assert!(
+            matches!(error, CredentialsError::PublicAuthorities),
+            "{error}"
+        );
     }
 }

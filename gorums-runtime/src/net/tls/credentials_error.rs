@@ -39,6 +39,11 @@ pub enum CredentialsError {
     /// A manager or a system member was given credentials without trusted CAs.
     #[error("managers need a trusted CA; add the servers' CA certificates to the credentials")]
     NoAuthority,
+    /// A server or a member of a system was given credentials that trust public CAs.
+    #[error(
+        "a server must not trust public CAs, because any holder of a public certificate could connect; give it credentials without public_authorities"
+    )]
+    PublicAuthorities,
     /// The credentials have both trusted CAs and node keys.
     #[error("the credentials have both trusted CAs and node keys; remove one of the two")]
     AuthoritiesAndKeys,

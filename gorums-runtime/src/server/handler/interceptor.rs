@@ -33,8 +33,9 @@ use crate::util::{catch_panic, catch_panic_async, debug_fields};
 /// error. Requests over a size limit are rejected before any interceptor runs.
 ///
 /// The status service and the services of `gorums-store` and `gorums-openraft` are replicas, so
-/// members must pass a check like the one below too. Health, reflection and the services of
-/// [`add_service`](crate::server::Router::add_service) skip the interceptors.
+/// members must pass a check like the one below too. Reflection passes only [`admit`](Self::admit).
+/// Health checks and [unguarded services](crate::server::Router::add_unguarded_service) skip the
+/// interceptors.
 ///
 /// tower layers and tonic interceptors see HTTP requests instead, and a whole node stream is a
 /// single HTTP request. Per-call checks, such as authorization, therefore belong in a
@@ -98,17 +99,16 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// The status fails the call, and the handler does not run. Over plain gRPC, `Unauthenticated`
-    /// and `PermissionDenied` end the whole stream of a streaming `multicast`, whose messages share
-    /// the metadata of the first. The client then offers the refused message again with its own
-    /// metadata; see [the guide](crate::guide::streaming_multicasts#metadata-of-a-stream).
+    /// The status fails the call, and the handler does not run. For a standard gRPC client,
+    /// `Unauthenticated` and `PermissionDenied` end the whole stream of a streaming `multicast`.
     fn admit(&self, _method: &MethodDescriptor, _context: &Context) -> Result<(), Status> {
         Ok(())
     }
 
     /// Decides whether a client that [accepts calls](crate::ManagerBuilder::serve) joins the
-    /// server's [`Clients`](crate::server::Clients). The default admits every client, even if its
-    /// own calls are refused.
+    /// server's [`Clients`](crate::server::Clients). Such a client receives the server's calls with
+    /// their metadata, and counts in their quorums. So an interceptor that refuses callers must
+    /// apply its check here too. Any other returns `Ok(())`.
     ///
     /// It is called whenever such a client opens a node stream, so also after each reconnection.
     /// [`max_connection_age`](crate::Server::max_connection_age) makes clients reconnect, but a
@@ -125,9 +125,7 @@ pub trait ServerInterceptor: Send + Sync + 'static {
     /// The status refuses the stream, so the client's own calls on node streams fail too. The
     /// client also finds the status in its [`connectivity`](crate::Manager::connectivity), and
     /// retries with back-off.
-    fn admit_client(&self, _context: &Context) -> Result<(), Status> {
-        Ok(())
-    }
+    fn admit_client(&self, context: &Context) -> Result<(), Status>;
 
     /// Handles a call, or lets `next` handle it. The default does the latter.
     ///
@@ -143,9 +141,12 @@ pub trait ServerInterceptor: Send + Sync + 'static {
         next.run(call)
     }
 
-    /// Receives the full names of the served methods when a server starts. For `AllowedPeers`.
+    /// Returns a name in this interceptor's settings that matches none of the served `methods`. For
+    /// `AllowedPeers`.
     #[doc(hidden)]
-    fn check_served_methods(&self, _methods: &[&str]) {}
+    fn unmatched_name(&self, _methods: &[&str]) -> Option<&str> {
+        None
+    }
 }
 
 /// Placeholder descriptor for calls to unknown methods.
@@ -170,7 +171,7 @@ impl From<Status> for RequestRejection {
 
 /// A dyn-compatible [`ServerInterceptor`].
 trait DynInterceptor: Send + Sync {
-    fn check_served_methods(&self, methods: &[&str]);
+    fn unmatched_name(&self, methods: &[&str]) -> Option<&str>;
 
     fn admit(&self, context: &Context) -> Result<(), Status>;
 
@@ -184,8 +185,8 @@ trait DynInterceptor: Send + Sync {
 }
 
 impl<I: ServerInterceptor> DynInterceptor for I {
-    fn check_served_methods(&self, methods: &[&str]) {
-        ServerInterceptor::check_served_methods(self, methods);
+    fn unmatched_name(&self, methods: &[&str]) -> Option<&str> {
+        ServerInterceptor::unmatched_name(self, methods)
     }
 
     fn admit(&self, context: &Context) -> Result<(), Status> {
@@ -257,11 +258,10 @@ impl Interceptors {
         Arc::make_mut(&mut chain.get_or_insert_default().0).quota = Some(quota);
     }
 
-    /// Shows the full names of the served `methods` to each interceptor.
-    pub(crate) fn check_served_methods(&self, methods: &[&str]) {
-        for interceptor in &self.0.interceptors {
-            interceptor.check_served_methods(methods);
-        }
+    /// Returns a name in an interceptor's settings that matches none of the served `methods`.
+    pub(crate) fn unmatched_name(&self, methods: &[&str]) -> Option<&str> {
+        let mut interceptors = self.0.interceptors.iter();
+        interceptors.find_map(|interceptor| interceptor.unmatched_name(methods))
     }
 
     /// Returns the semaphore that limits the handlers of a call's identity, if there is one.

@@ -39,10 +39,8 @@ use crate::wire::StreamMessage;
 /// # }
 /// ```
 ///
-/// **By default, every client that can connect and offers to accept calls joins the set**, even if
-/// interceptors refuse its own calls. It then receives each call with its metadata, and counts in
-/// quorums. Choose the clients with
-/// [`ServerInterceptor::admit_client`](crate::interceptors::ServerInterceptor::admit_client).
+/// Every client that offers to accept calls joins the set, unless an interceptor refuses it in
+/// [`admit_client`](crate::interceptors::ServerInterceptor::admit_client).
 ///
 /// A client with two connections counts twice, and its calls end with their connection, as an
 /// exception to the [guarantees](crate::guide::guarantees) of single counting and delivery. A

@@ -70,6 +70,10 @@ fn without_three(system: &System, router: Router) -> Server {
 struct DemandToken(Code);
 
 impl ServerInterceptor for DemandToken {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     fn admit(&self, _: &MethodDescriptor, context: &Context) -> Result<(), Status> {
         if context.metadata().contains_key("token") {
             return Ok(());
@@ -238,6 +242,10 @@ fn check_works_with_a_token_and_with_the_managers_compression() {
 struct HoldStatus;
 
 impl ServerInterceptor for HoldStatus {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         if call.name().starts_with("gorums.status") {
             call.context().release();

@@ -142,6 +142,10 @@ fn rollback_and_second_upgrade_are_admitted_by_a_witness_that_missed_them() {
 struct CountRuns(Arc<AtomicUsize>);
 
 impl ServerInterceptor for CountRuns {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         let count = |greeting: Option<&Greeting>| {
             let runs = greeting.map_or(0, |greeting| greeting.runs.len());

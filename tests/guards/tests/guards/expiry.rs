@@ -15,6 +15,10 @@ struct Unexpired;
 
 impl ServerInterceptor for Unexpired {
     fn admit(&self, _: &MethodDescriptor, context: &Context) -> Result<(), Status> {
+        self.admit_client(context)
+    }
+
+    fn admit_client(&self, context: &Context) -> Result<(), Status> {
         match context.peer_certificates() {
             Some([leaf, ..]) if leaf.not_after() < SystemTime::now() => {
                 Err(Status::unauthenticated("the certificate has expired"))

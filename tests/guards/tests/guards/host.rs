@@ -147,7 +147,7 @@ impl Host {
         let router = openraft_kv::services(&groups)
             .add_replica(cluster.service(1))
             .add_replica(system.status_service())
-            .add_service(Recorder::default());
+            .add_unguarded_service(Recorder::default());
 
         let is_revoked = Arc::new(AtomicBool::new(false));
         let check = refusing_if(Arc::clone(&is_revoked));

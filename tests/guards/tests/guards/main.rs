@@ -25,10 +25,10 @@ const SHUT: bool = false;
 const TABLE: [(Way, [bool; 6]); 9] = [
     (Way::Call, [SHUT, SHUT, OPEN, SHUT, SHUT, SHUT]),
     (Way::LaterMessage, [SHUT, SHUT, OPEN, SHUT, OPEN, SHUT]),
-    (Way::CallToClient, [OPEN, OPEN, SHUT, OPEN, SHUT, SHUT]),
+    (Way::CallToClient, [OPEN, OPEN, SHUT, SHUT, SHUT, SHUT]),
     (Way::AddedService, [OPEN, OPEN, OPEN, OPEN, SHUT, SHUT]),
     (Way::Health, [OPEN, OPEN, OPEN, OPEN, SHUT, SHUT]),
-    (Way::Reflection, [OPEN, OPEN, OPEN, OPEN, SHUT, SHUT]),
+    (Way::Reflection, [SHUT, OPEN, OPEN, SHUT, SHUT, SHUT]),
     (Way::Status, [SHUT, SHUT, OPEN, SHUT, SHUT, SHUT]),
     (Way::Store, [SHUT, SHUT, OPEN, SHUT, SHUT, SHUT]),
     (Way::Raft, [SHUT, SHUT, OPEN, SHUT, SHUT, SHUT]),
@@ -40,7 +40,13 @@ async fn each_guard_shuts_exactly_its_ways() {
         for (column, guard) in GUARDS.into_iter().enumerate() {
             let mut host = Host::start(guard, transport).await;
             for (way, _) in TABLE {
-                assert!(way.is_open(&mut host).await, "{way:?} before {guard:?}");
+                // A client is never among the allowed peers.
+                let is_open = !matches!((way, guard), (Way::CallToClient, Guard::AllowedPeers));
+                assert_eq!(
+                    way.is_open(&mut host).await,
+                    is_open,
+                    "{way:?} before {guard:?}"
+                );
             }
 
             // A new stream of the caller would replace the one that carries the later message.

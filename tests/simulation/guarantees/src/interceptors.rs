@@ -18,6 +18,10 @@ impl ClientInterceptor for PassThrough {
 impl CallWatch for PassThrough {}
 
 impl ServerInterceptor for PassThrough {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         tokio::task::yield_now().await;
         next.run(call).await

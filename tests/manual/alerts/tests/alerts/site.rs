@@ -119,6 +119,10 @@ impl Processes {
 struct CheckToken(Processes, NodeId);
 
 impl ServerInterceptor for CheckToken {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     fn admit(&self, _: &MethodDescriptor, _: &Context) -> Result<(), Status> {
         let Self(processes, id) = self;
         match processes.behavior(*id) {

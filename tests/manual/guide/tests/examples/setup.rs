@@ -29,6 +29,10 @@ enum Fault {
 struct Hang(Arc<AtomicBool>);
 
 impl ServerInterceptor for Hang {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> std::result::Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(
         &self,
         call: ServerCall,

@@ -38,6 +38,10 @@ fn with_start_hook(on_start: impl Fn(&System, &Disk) + Send + Sync + 'static) ->
 fn with_failing_handlers(fail: fn() -> Status, clients: Clients<User>) -> Simulation<User> {
     struct Failing(fn() -> Status);
     impl ServerInterceptor for Failing {
+        fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+            Ok(())
+        }
+
         async fn intercept(&self, _: ServerCall, _: Next<'_>) -> Result<AnyMessage, Status> {
             Err((self.0)())
         }
@@ -185,6 +189,10 @@ fn a_run_frees_replicas_that_hold_their_system() {
         _held: (System, Arc<()>),
     }
     impl ServerInterceptor for Holder {
+        fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+            Ok(())
+        }
+
         async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
             next.run(call).await
         }

@@ -76,6 +76,10 @@ impl Client for Asking {
 struct RefusesTime(bool);
 
 impl ServerInterceptor for RefusesTime {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, next: Next<'_>) -> Result<AnyMessage, Status> {
         if self.0 && call.method().is_some_and(|it| it.path().ends_with("Time")) {
             return Err(Status::unavailable("broken"));

@@ -69,6 +69,10 @@ struct Actor<T> {
 }
 
 impl<T: Message + Clone + 'static> ServerInterceptor for Actor<T> {
+    fn admit_client(&self, _: &gorums_runtime::Context) -> Result<(), Status> {
+        Ok(())
+    }
+
     async fn intercept(&self, call: ServerCall, _: Next<'_>) -> Result<AnyMessage, Status> {
         let script = self.script.lock().unwrap().clone().expect("a script");
         let turn = (self.index + self.nodes - script.first_node) % self.nodes;
