@@ -318,8 +318,9 @@ impl Server {
     }
 
     /// Also serves gRPC's reflection service, which describes the services in `descriptor_set` to
-    /// clients such as grpcurl, if they pass [`admit`](ServerInterceptor::admit). The set is an encoded `FileDescriptorSet` with all imports.
-    /// `gorums_build` writes one, and so does `protoc --include_imports --descriptor_set_out=FILE`.
+    /// clients such as grpcurl, if they pass [`admit`](ServerInterceptor::admit). The set is an
+    /// encoded `FileDescriptorSet` with all imports. `gorums_build` writes one, and so does
+    /// `protoc --include_imports --descriptor_set_out=FILE`.
     ///
     /// In a build script, call `gorums_build::configure().descriptor_set_out("descriptors.bin")`,
     /// and load the file with `include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"))`.
@@ -371,8 +372,8 @@ impl Server {
     /// * Decoded messages, which can be larger than their encoding, and a handler's own
     ///   allocations. That includes a reply while `ReplySink::send` waits.
     /// * For each open plain gRPC call, a request of up to 1 KiB and 32 KiB of its reply. For a
-    ///   service from `add_unguarded_service`, the requests that tonic has read, and a window of 16 KiB per
-    ///   call.
+    ///   service from `add_unguarded_service`, the requests that tonic has read, and a window of 16
+    ///   KiB per call.
     /// * hyper's send buffers. If a client stops reading its socket, each response holds up to 400
     ///   KiB, or 10 MiB for a stream of tiny replies. With hostile clients, lower
     ///   `max_concurrent_streams` and set [`max_connections`](Self::max_connections).

@@ -372,8 +372,8 @@ impl System {
     /// # Errors
     ///
     /// [`SystemError::ServesAlready`] if called more than once. Also fails if the server has other
-    /// `Clients` than the [system's](Self::clients), has TLS although the system has none, or has a
-    /// guard that names an unknown method.
+    /// `Clients` than the [system's](Self::clients), has TLS of its own, or has a guard that names
+    /// an unknown method.
     ///
     /// # Panics
     ///
@@ -422,9 +422,9 @@ impl System {
             });
         }
         #[cfg(feature = "_tls-any")]
-        if server.tls.is_some() && self.0.tls.is_none() {
+        if server.tls.is_some() {
             return Err(SystemError::Unsupported {
-                setting: "Server::tls, because any process could pose as a member",
+                setting: "Server::tls, which does not check the ids of members",
                 remedy: "pass the credentials to SystemBuilder::tls",
             });
         }

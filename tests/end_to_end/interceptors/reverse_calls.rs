@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use gorums_runtime::interceptors::AllowedPeers;
 use gorums_runtime::server::{Clients, Router};
 use gorums_runtime::testing::{self, Link, Servers};
-use gorums_runtime::{Context, Manager, ManagerBuilder, NodeId, Server, SystemBuilder};
+use gorums_runtime::{Context, Manager, ManagerBuilder, NodeId, Server, SystemBuilder, Transport};
 use tests::authority::Authority;
 use tests::guard::{Admit, AdmitClient, Check, SECRET, SendToken, check_token, token, with_token};
 use tests::numbered::Wish;
@@ -219,6 +219,35 @@ async fn members_token_reaches_members_but_not_clients() {
             for _ in 1..=4 {
                 assert_eq!(tokens.next().await.as_deref(), expected);
             }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn union_of_members_and_clients_sends_the_clients_nothing() {
+    for transport in [Transport::NodeStream, Transport::Grpc] {
+        let cluster = Cluster::start(0);
+        let router = cluster.router(1);
+        let configure = move |_, builder: SystemBuilder| {
+            let token = SendToken(|| SECRET.to_owned());
+            builder.manager(|manager| manager.transport(transport).intercept(token))
+        };
+        let systems = testing::systems_with(1, configure, move |_| router.clone());
+        let systems = systems.await.unwrap();
+        let builder = systems.client(NodeId::new(100)).serve(cluster.router(2));
+        let _client = builder.connect().await.unwrap();
+        sleep(SECOND).await;
+
+        let system = systems.system(SERVER);
+        let clients = system.clients().configuration();
+        let nodes = NumberedConfiguration::new(system.configuration().union(&clients));
+        let one_way = nodes.multicast(request(1)).await.unwrap_err();
+        let two_way = nodes.aggregate(request(2)).all().await.unwrap_err();
+
+        for errors in [one_way.errors(), two_way.errors()] {
+            assert_eq!(errors.len(), 1);
+            assert!(clients.contains(errors[0].node_id()));
+            assert_eq!(errors[0].code(), Code::FailedPrecondition);
         }
     }
 }

@@ -324,8 +324,9 @@ async fn trace_headers_open_no_further_stream() {
             ("token", 1),
             ("traceparent", number),
             ("tracestate", number),
+            ("x-b3-spanid", number),
         ];
-        let service = client.with(&headers[..1 + number as usize % 3]);
+        let service = client.with(&headers[..1 + number as usize % 4]);
         service.multicast_stream(request(number)).detach();
         sleep(SECOND).await;
     }
@@ -383,6 +384,27 @@ async fn awaited_messages_with_a_token_each_meet_backpressure_instead_of_a_limit
 
     client.confirm_all().await;
     assert_eq!(replica.numbers(), Vec::from_iter(0..4500));
+}
+
+#[tokio::test(start_paused = true)]
+async fn delivery_continues_while_tokens_change_faster_than_the_round_trip() {
+    let replica = Replica::new();
+    let client = replica.client(unchanged).await;
+
+    // The round trip allows 100 changes per second, and the streams reach their limit after 5 s.
+    let mut handled = 0;
+    for period in 0..7 {
+        for number in 2500 * period..2500 * (period + 1) {
+            client.send(1 + number % 2, request(number));
+            sleep(2 * MS).await;
+        }
+
+        let before = std::mem::replace(&mut handled, replica.numbers().len());
+        assert!(handled - before >= 450, "period {period}");
+    }
+
+    sleep(60 * SECOND).await;
+    assert_at_most_once(&replica, &client, 7 * 2500);
 }
 
 #[tokio::test(start_paused = true)]
@@ -463,7 +485,7 @@ async fn refusal_of_traced_messages_is_a_delivery_failure_that_no_success_clears
 }
 
 #[tokio::test(start_paused = true)]
-async fn renewal_that_loses_no_message_is_no_delivery_failure() {
+async fn change_of_token_is_no_delivery_failure() {
     let replica = Replica::new();
     let client = replica.client(unchanged).await;
     replica.expire_ahead_of_backlog(&client, 10).await;

@@ -97,9 +97,7 @@ async fn tls_that_proves_no_ids_is_refused() {
         .bind()
         .await
         .expect("a port");
-    let _running = system
-        .serve(with_tls())
-        .expect("the system's TLS checks ids");
+    assert_fails(system.serve(with_tls()), "Server::tls");
 }
 
 #[tokio::test]

@@ -109,7 +109,7 @@ impl Multicast {
         let envelope = Envelope::new(method, options.metadata, scope.deadline, scope.started_at);
         if let CallKind::Unicast(node) = kind {
             let encoded = encode(node, request, &envelope);
-            call.sending = vec![PendingSend::start(node.clone(), encoded, &envelope)];
+            call.sending = vec![PendingSend::start(node.clone(), Ok(encoded), &envelope)];
         } else {
             // Encode all requests first, so that nothing is sent if `per_node` panics.
             match catch_panic(|| encode_all(kind, request, per_node.as_mut(), &envelope)) {
@@ -225,9 +225,11 @@ fn encode_all<'a>(
     request: &dyn DynMessage,
     mut per_node: Option<&mut PerNode>,
     envelope: &Envelope,
-) -> Vec<(&'a Node, Encoded)> {
+) -> Vec<(&'a Node, Result<Encoded, Status>)> {
+    let nodes = kind.as_slice();
     let mut shared = None;
-    kind.nodes()
+    nodes
+        .iter()
         .filter_map(|node| {
             let encoded = match &mut per_node {
                 Some(per_node) => per_node.encode(request, node.id(), |derived| {
@@ -237,7 +239,8 @@ fn encode_all<'a>(
                     .get_or_insert_with(|| encode(node, request, envelope))
                     .clone(),
             };
-            Some((node, encoded))
+            let checked = node.check_same_manager(&nodes[0]);
+            Some((node, checked.map(|()| encoded)))
         })
         .collect()
 }

@@ -227,6 +227,12 @@ impl StreamTask {
     async fn run(self, channels: Channels, previous: Option<CancellationToken>) {
         if let Some(previous) = previous {
             previous.cancelled().await;
+
+            // An RPC without messages would only delay the next stream.
+            if self.stream.queue.is_drained() && self.stream.messages() == (0, 0) {
+                self.stream.ended.cancel();
+                return;
+            }
         }
 
         match self.send_all(&channels).await {
