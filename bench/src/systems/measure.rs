@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
 use gorums_runtime::Manager;
-use harness::peer;
 use serde::Serialize;
 use tokio::runtime::Builder;
 use tokio::task::JoinSet;
@@ -133,14 +132,19 @@ async fn clients(
     replicas: &Replicas,
     tallies: &[Tally],
 ) -> Result<(Used, u64), Error> {
-    let manager: Manager = match candidate.serves() {
-        Serves::Etcd => {
-            peer::manager(replicas.peers(), CLUSTER)
-                .connect_lazy()
-                .await?
-        }
-        _ => peer::manager(replicas.peers(), CLUSTER).connect().await?,
+    let nodes = replicas
+        .peers()
+        .iter()
+        .map(|peer| (peer.id, &*peer.address));
+    let mut builder = Manager::builder().nodes(nodes);
+    if replicas.is_durable() {
+        builder = builder.cluster(CLUSTER);
+    }
+    let manager = match candidate.serves() {
+        Serves::Etcd => builder.connect_lazy().await?,
+        _ => builder.connect().await?,
     };
+
     let sessions = (1..).zip(tallies).map(|(id, tally)| Session {
         client: candidate.client(id, manager.configuration()),
         conflicts: candidate.conflicts(),

@@ -112,6 +112,10 @@ impl Replicas {
         &self.peers
     }
 
+    pub(super) fn is_durable(&self) -> bool {
+        self.files.is_some()
+    }
+
     /// Returns the replicas' total CPU time, if available.
     pub(super) fn cpu(&self) -> Option<Duration> {
         let processes = self.processes.iter();
