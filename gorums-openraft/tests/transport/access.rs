@@ -87,7 +87,7 @@ async fn members_replicate_over_tls_and_clients_cannot_take_part() -> Result {
         }
 
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let operator = client().cluster("prod").connect().await?;
+        let operator = client().connect().await?;
         let status = ClusterStatus::query(&operator.configuration(), TIMEOUT).await;
         assert!(status.is_healthy(), "{:?}", status.problems());
     }

@@ -452,8 +452,13 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
         let nodes = processes
             .values()
             .map(|process| (process.system.id(), address(process.host)));
-        self.network
-            .attach(OPERATOR_HOST, Manager::builder().nodes(nodes))
+        let mut builder = Manager::builder().nodes(nodes);
+
+        let first = processes.values().next();
+        if let Some(name) = first.and_then(|process| process.system.cluster()) {
+            builder = builder.cluster(name);
+        }
+        self.network.attach(OPERATOR_HOST, builder)
     }
 
     /// Returns the problems in the cluster's status, one on each line.
