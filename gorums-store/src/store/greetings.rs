@@ -29,7 +29,7 @@ const MIN_RETRY_DELAY: Duration = Duration::from_millis(25);
 
 pub(super) const MAX_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The limit on that delay from a member that serves to one that is not connected. The latter is
+/// The longest delay before a serving member greets a disconnected member again. A member is
 /// greeted as soon as it connects, so more attempts would only count as failed calls.
 const MAX_DISCONNECTED_RETRY_DELAY: Duration = Duration::from_secs(30);
 

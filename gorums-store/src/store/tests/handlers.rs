@@ -84,7 +84,8 @@ fn held_call_of_a_member_does_not_delay_its_greetings() {
     let cluster = Cluster::new(2);
     cluster.run_with(setup, &[1, 2], async |members| {
         let started_at = Instant::now();
-        let (first, second) = (members.system(1), members.system(2));
+        let first = members.system(1);
+        let second = members.system(2);
 
         tokio::try_join!(read(first.manager(), 2), read(second.manager(), 1)).unwrap();
         assert!(started_at.elapsed() < SECOND);
