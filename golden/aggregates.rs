@@ -424,12 +424,12 @@ pub mod aggregates_gorums {
 
         /// Each node streams its values.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn watch(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Value,
-            replies: gorums_runtime::ReplySink<super::Value>,
+            replies: &gorums_runtime::ReplySink<super::Value>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
@@ -1159,12 +1159,12 @@ pub mod deciding_gorums {
 
         /// Handles `aggregates.Deciding/CountStream`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn count_stream(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Value,
-            replies: gorums_runtime::ReplySink<super::Value>,
+            replies: &gorums_runtime::ReplySink<super::Value>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

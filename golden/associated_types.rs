@@ -620,12 +620,12 @@ pub mod paxos_gorums {
 
         /// Shares a type with the correctables below, which need it to be `Sync`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn collect(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Ballot,
-            replies: gorums_runtime::ReplySink<super::Promise>,
+            replies: &gorums_runtime::ReplySink<super::Promise>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
@@ -641,12 +641,12 @@ pub mod paxos_gorums {
 
         /// Handles `associated_types.Paxos/Watch`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn watch(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Ballot,
-            replies: gorums_runtime::ReplySink<super::Promise>,
+            replies: &gorums_runtime::ReplySink<super::Promise>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

@@ -278,24 +278,24 @@ pub mod correctables_gorums {
 
         /// The replies of each node get better, too.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn read_prelim(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Value,
-            replies: gorums_runtime::ReplySink<super::Value>,
+            replies: &gorums_runtime::ReplySink<super::Value>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
 
         /// Handles `correctables.Correctables/ReadStream`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn read_stream(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Value,
-            replies: gorums_runtime::ReplySink<super::Value>,
+            replies: &gorums_runtime::ReplySink<super::Value>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

@@ -505,12 +505,12 @@ pub mod old_service_gorums {
 
         /// Handles `deprecated.OldService/Watch`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn watch(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Apart,
-            replies: gorums_runtime::ReplySink<super::New>,
+            replies: &gorums_runtime::ReplySink<super::New>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

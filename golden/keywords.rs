@@ -323,12 +323,12 @@ pub mod type_service_gorums {
 
         /// Handles `keywords.type_service/read_stream`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn read_stream(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Type,
-            replies: gorums_runtime::ReplySink<super::Self_>,
+            replies: &gorums_runtime::ReplySink<super::Self_>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

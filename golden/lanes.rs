@@ -415,12 +415,12 @@ pub mod blobs_gorums {
 
         /// Handles `lanes.Blobs/Scan`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn scan(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Blob,
-            replies: gorums_runtime::ReplySink<super::Blob>,
+            replies: &gorums_runtime::ReplySink<super::Blob>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

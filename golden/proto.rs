@@ -279,12 +279,12 @@ pub mod storage_gorums {
 
         /// Reads what each node sends, one reply after the other.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn read_correctable(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::ReadRequest,
-            replies: gorums_runtime::ReplySink<super::ReadResponse>,
+            replies: &gorums_runtime::ReplySink<super::ReadResponse>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

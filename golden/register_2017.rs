@@ -704,12 +704,12 @@ pub mod register_gorums {
 
         /// Reads a state that gets better with each of the states that the replicas stream.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn read_prelim(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::ReadRequest,
-            replies: gorums_runtime::ReplySink<super::State>,
+            replies: &gorums_runtime::ReplySink<super::State>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

@@ -191,12 +191,12 @@ pub mod limited_gorums {
 
         /// Handles `size_limits.Limited/Download`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn download(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Blob,
-            replies: gorums_runtime::ReplySink<super::Blob>,
+            replies: &gorums_runtime::ReplySink<super::Blob>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

@@ -224,24 +224,24 @@ pub mod transfer_gorums {
 
         /// Handles `streaming.Transfer/Download`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn download(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Receipt,
-            replies: gorums_runtime::ReplySink<super::Chunk>,
+            replies: &gorums_runtime::ReplySink<super::Chunk>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
 
         /// Handles `streaming.Transfer/Exchange`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn exchange(
             &self,
             ctx: &gorums_runtime::Context,
             requests: gorums_runtime::tonic::Streaming<super::Chunk>,
-            replies: gorums_runtime::ReplySink<super::Chunk>,
+            replies: &gorums_runtime::ReplySink<super::Chunk>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

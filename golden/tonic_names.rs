@@ -595,12 +595,12 @@ pub mod context_gorums {
     pub trait ContextReplica: Send + Sync + 'static {
         /// Handles `tonic_names.context/A`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn a(
             &self,
             ctx: &gorums_runtime::Context,
             requests: gorums_runtime::tonic::Streaming<super::M>,
-            replies: gorums_runtime::ReplySink<super::M>,
+            replies: &gorums_runtime::ReplySink<super::M>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
@@ -1728,12 +1728,12 @@ pub mod b_gorums {
     pub trait BReplica: Send + Sync + 'static {
         /// Handles `tonic_names.B/A`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn a(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::M,
-            replies: gorums_runtime::ReplySink<super::M>,
+            replies: &gorums_runtime::ReplySink<super::M>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

@@ -145,7 +145,7 @@ impl NumberedReplica for Replica {
         &self,
         ctx: &Context,
         request: Request,
-        replies: ReplySink<Reply>,
+        replies: &ReplySink<Reply>,
     ) -> Result<(), Status> {
         let _handler = HandlerGuard::new(&self.two_way);
         for _ in 0..request.size.min(MAX_REPLIES) {

@@ -66,7 +66,7 @@ impl NumberedReplica for Replica {
         &self,
         ctx: &Context,
         request: Request,
-        replies: ReplySink<Reply>,
+        replies: &ReplySink<Reply>,
     ) -> Result<(), Status> {
         replies.send(Reply::default()).await?;
         (self.0)(ctx.clone(), request).await

@@ -56,7 +56,7 @@ impl FeedReplica for Feed {
         &self,
         ctx: &Context,
         query: Query,
-        sink: ReplySink<Item>,
+        sink: &ReplySink<Item>,
     ) -> Result<(), Status> {
         for _ in 0..query.count {
             sink.send(item(query).await).await?;

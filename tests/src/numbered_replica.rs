@@ -237,7 +237,7 @@ impl NumberedReplica for Replica {
         &self,
         ctx: &Context,
         request: Request,
-        replies: ReplySink<Reply>,
+        replies: &ReplySink<Reply>,
     ) -> Result<(), Status> {
         self.begin(&request);
         let number = request.number;

@@ -85,7 +85,7 @@ impl RegisterReplica for Replica {
         &self,
         _: &Context,
         _: ReadRequest,
-        replies: ReplySink<State>,
+        replies: &ReplySink<State>,
     ) -> Result<(), Status> {
         let mut state = self.read().await?;
         for _ in 0..2 {

@@ -102,7 +102,7 @@ impl TransferReplica for Replica {
         &self,
         ctx: &Context,
         request: Receipt,
-        replies: ReplySink<Chunk>,
+        replies: &ReplySink<Chunk>,
     ) -> Result<(), Status> {
         for sent in 0..request.length {
             let content = vec![0; 1024];
@@ -120,7 +120,7 @@ impl TransferReplica for Replica {
         &self,
         _: &Context,
         mut requests: Streaming<Chunk>,
-        replies: ReplySink<Chunk>,
+        replies: &ReplySink<Chunk>,
     ) -> Result<(), Status> {
         while let Some(mut chunk) = self.next(&mut requests).await? {
             if chunk.content == b"fail at length" {

@@ -19,7 +19,7 @@ impl ScansReplica for Table {
         &self,
         _: &Context,
         count: Count,
-        sink: ReplySink<Payload>,
+        sink: &ReplySink<Payload>,
     ) -> Result<(), Status> {
         for _ in 0..count.replies {
             sink.send(payload(16)).await?;

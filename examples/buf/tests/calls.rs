@@ -39,7 +39,7 @@ macro_rules! variant {
                     &self,
                     _: &Context,
                     _: WatchRequest,
-                    replies: ReplySink<WatchResponse>,
+                    replies: &ReplySink<WatchResponse>,
                 ) -> Result<(), Status> {
                     let value = self.0.lock().expect("no panic").value.clone();
                     let _ = replies.send(WatchResponse { value }).await;

@@ -427,12 +427,12 @@ pub mod storage_gorums {
         /// Reads the newest value of a key as replies arrive: its level is the number of replicas that have answered, up to a
         /// majority.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn read_correctable(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::ReadRequest,
-            replies: gorums_runtime::ReplySink<super::ReadResponse>,
+            replies: &gorums_runtime::ReplySink<super::ReadResponse>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

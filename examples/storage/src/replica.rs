@@ -102,7 +102,7 @@ impl StorageReplica for Replica {
         &self,
         _: &Context,
         request: ReadRequest,
-        replies: ReplySink<ReadResponse>,
+        replies: &ReplySink<ReadResponse>,
     ) -> Result<(), Status> {
         replies.send(self.read(&request)).await
     }

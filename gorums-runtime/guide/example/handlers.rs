@@ -30,7 +30,7 @@ macro_rules! guide_handlers {
             &self,
             _: &Context,
             key: Key,
-            replies: ReplySink<Entry>,
+            replies: &ReplySink<Entry>,
         ) -> Result<(), Status> {
             replies.send(self.entries.get(&key)).await
         }

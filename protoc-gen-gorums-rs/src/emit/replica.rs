@@ -76,7 +76,7 @@ fn signature(code: &MethodCode<'_>) -> Signature {
     let shape = code.method.shape;
     let one = quote!(request: #request,);
     let many = quote!(requests: gorums_runtime::tonic::Streaming<#request>,);
-    let sink = quote!(replies: gorums_runtime::ReplySink<#reply>,);
+    let sink = quote!(replies: &gorums_runtime::ReplySink<#reply>,);
 
     if code.method.is_one_way() {
         let register = if shape.client_stream {
@@ -114,7 +114,7 @@ fn function(code: &MethodCode<'_>) -> TokenStream {
     } else if code.method.is_one_way() {
         Some("The caller does not wait for a reply.")
     } else if shape.server_stream {
-        Some("The reply stream ends once the handler has returned and `replies` is dropped.")
+        Some("The result ends the reply stream, unless the handler detaches `replies`.")
     } else {
         None
     };

@@ -23,18 +23,21 @@ use tonic::{Code, Request, Response, Status, Streaming};
 
 pub(super) const NODE: NodeId = NodeId::new(1);
 
-/// The arguments of a handler of any streaming method.
+/// The arguments of a handler of any streaming method, apart from its sink.
 pub(super) struct Call {
     pub(super) ctx: Context,
     pub(super) requests: Option<Streaming<Row>>,
-    pub(super) sink: Option<ReplySink<Row>>,
 }
+
+pub(super) type Sink = ReplySink<Row>;
 
 /// The number of rows that a handler has processed, or its error.
 pub(super) type Handled = Result<u32, Status>;
 
+type Handler = dyn Fn(Call, Option<&Sink>) -> BoxFuture<'_, Handled> + Send + Sync;
+
 struct Replica {
-    handler: Box<dyn Fn(Call) -> BoxFuture<'static, Handled> + Send + Sync>,
+    handler: Box<Handler>,
     meeting: Barrier,
 }
 
@@ -43,20 +46,15 @@ impl Replica {
         &self,
         ctx: &Context,
         requests: Option<Streaming<Row>>,
-        sink: Option<ReplySink<Row>>,
+        sink: Option<&Sink>,
     ) -> Handled {
         let ctx = ctx.clone();
-        (self.handler)(Call {
-            ctx,
-            requests,
-            sink,
-        })
-        .await
+        (self.handler)(Call { ctx, requests }, sink).await
     }
 }
 
 impl RowsReplica for Replica {
-    async fn scan(&self, ctx: &Context, _: Count, sink: ReplySink<Row>) -> Result<(), Status> {
+    async fn scan(&self, ctx: &Context, _: Count, sink: &Sink) -> Result<(), Status> {
         self.handle(ctx, None, Some(sink)).await.map(drop)
     }
 
@@ -69,7 +67,7 @@ impl RowsReplica for Replica {
         &self,
         ctx: &Context,
         requests: Streaming<Row>,
-        sink: ReplySink<Row>,
+        sink: &Sink,
     ) -> Result<(), Status> {
         self.handle(ctx, Some(requests), Some(sink)).await.map(drop)
     }
@@ -80,14 +78,29 @@ impl RowsReplica for Replica {
     }
 }
 
+/// Returns a service whose `handler` gets a sink if the method has one.
+pub(super) fn service_with_sinks(
+    handler: impl Fn(Call, Option<&Sink>) -> BoxFuture<'_, Handled> + Send + Sync + 'static,
+) -> RowsReplicaServer {
+    RowsReplicaServer::new(Replica {
+        handler: Box::new(handler),
+        meeting: Barrier::new(2),
+    })
+}
+
+/// Returns a service for the methods with a sink.
+pub(super) fn sending_service(
+    handler: impl Fn(Call, &Sink) -> BoxFuture<'_, Handled> + Send + Sync + 'static,
+) -> RowsReplicaServer {
+    service_with_sinks(move |call, sink| handler(call, sink.expect("a reply stream")))
+}
+
+/// Returns a service that sends no rows.
 pub(super) fn service<F>(handler: impl Fn(Call) -> F + Send + Sync + 'static) -> RowsReplicaServer
 where
     F: Future<Output = Handled> + Send + 'static,
 {
-    RowsReplicaServer::new(Replica {
-        handler: Box::new(move |call| handler(call).boxed()),
-        meeting: Barrier::new(2),
-    })
+    service_with_sinks(move |call, _| handler(call).boxed())
 }
 
 pub(super) fn row(bytes: usize) -> Row {

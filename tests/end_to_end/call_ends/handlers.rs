@@ -3,12 +3,14 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use gorums_runtime::DetachedSink;
+use tests::generated::rows::Row;
 use tokio::task::{JoinHandle, yield_now};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Status};
 
-use super::fixture::{Call, Handled, panic_quietly, row};
+use super::fixture::{Call, Handled, Sink, panic_quietly, row};
 
 /// The number of rows in a complete stream.
 pub(super) const ROWS: u32 = 20;
@@ -75,16 +77,17 @@ pub(super) struct Handler {
 }
 
 impl Handler {
-    pub(super) async fn handle(self: Arc<Self>, mut call: Call) -> Handled {
+    pub(super) async fn handle(self: Arc<Self>, call: Call, sink: Option<&Sink>) -> Handled {
         if self.releases {
             call.ctx.release();
         }
-        if !self.idiom.pauses() {
-            call.sink = call.sink.map(|sink| sink.with_buffer_limit(self.row_bytes));
+        if let Some(sink) = sink
+            && !self.idiom.pauses()
+        {
+            sink.set_buffer_limit(self.row_bytes);
         }
 
         let ctx = call.ctx.clone();
-        let has_sink = call.sink.is_some();
         let transfer = Transfer {
             handler: Arc::clone(&self),
             call,
@@ -92,11 +95,11 @@ impl Handler {
             is_complete: false,
         };
         if !matches!(self.idiom, Idiom::Spawn | Idiom::Store) {
-            return transfer.run().await;
+            return transfer.run(sink).await;
         }
 
-        let task = tokio::spawn(transfer.run());
-        if has_sink {
+        let task = tokio::spawn(transfer.run_detached(sink.map(Sink::detach)));
+        if sink.is_some() {
             // The task starts to wait for a request while the handler still runs.
             yield_now().await;
             yield_now().await;
@@ -124,23 +127,31 @@ struct Transfer {
 }
 
 impl Transfer {
-    async fn run(mut self) -> Handled {
+    async fn run_detached(self, sink: Option<DetachedSink<Row>>) -> Handled {
+        let rows = self.run(sink.as_deref()).await?;
+        if let Some(sink) = sink {
+            sink.finish();
+        }
+        Ok(rows)
+    }
+
+    async fn run(mut self, sink: Option<&Sink>) -> Handled {
         let ctx = self.call.ctx.clone();
         let result = match self.handler.idiom {
-            Idiom::Break => self.all_rows().await.or(Ok(())),
+            Idiom::Break => self.all_rows(sink).await.or(Ok(())),
             Idiom::Select => tokio::select! {
                 biased;
                 () = ctx.cancelled() => Ok(()),
-                result = self.all_rows() => result,
+                result = self.all_rows(sink) => result,
             },
-            _ => self.all_rows().await,
+            _ => self.all_rows(sink).await,
         };
 
         if let Err(status) = &result {
             assert_eq!(status.code(), Code::Cancelled);
         }
 
-        let seen = match &self.call.sink {
+        let seen = match sink {
             _ if self.is_complete => Seen::Completion,
             Some(sink) if sink.send(row(0)).await.is_ok() => Seen::OpenSink,
             _ => Seen::Interruption,
@@ -149,7 +160,7 @@ impl Transfer {
         result.map(|()| self.rows)
     }
 
-    async fn all_rows(&mut self) -> Result<(), Status> {
+    async fn all_rows(&mut self, sink: Option<&Sink>) -> Result<(), Status> {
         while !self.is_complete {
             match self.handler.idiom {
                 _ if self.handler.panics && self.rows == FIRST_ROWS => panic_quietly(),
@@ -157,12 +168,12 @@ impl Transfer {
                 Idiom::Check if self.call.ctx.is_cancelled() => break,
                 _ => {}
             }
-            self.next_row().await?;
+            self.next_row(sink).await?;
         }
         Ok(())
     }
 
-    async fn next_row(&mut self) -> Result<(), Status> {
+    async fn next_row(&mut self, sink: Option<&Sink>) -> Result<(), Status> {
         let next = match &mut self.call.requests {
             Some(requests) => requests.message().await?,
             None => (self.rows < ROWS).then(|| row(self.handler.row_bytes)),
@@ -172,7 +183,7 @@ impl Transfer {
             return Ok(());
         };
 
-        if let Some(sink) = &self.call.sink {
+        if let Some(sink) = sink {
             sink.send(row).await?;
         }
         self.rows += 1;

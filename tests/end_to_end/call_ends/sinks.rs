@@ -12,7 +12,7 @@ use tests::{MS, SECOND, soon};
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
-use super::fixture::{Call, ClientKind, Host, panic_quietly, row, service};
+use super::fixture::{ClientKind, Host, panic_quietly, row, sending_service, service};
 
 const MIB: usize = 1024 * 1024;
 
@@ -21,24 +21,26 @@ async fn producer_failure_follows_its_replies_even_while_the_handler_waits() {
     for kind in ClientKind::ALL {
         for code in [Code::DataLoss, Code::Internal, Code::OutOfRange] {
             for handler_waits in [false, true] {
-                let service = service(move |call: Call| async move {
-                    let sink = call.sink.expect("a scan");
-                    tokio::spawn(async move {
-                        for _ in 0..3 {
-                            sink.send(row(MIB)).await.expect("the call is open");
-                        }
-                        match code {
-                            Code::Internal => panic_quietly(),
-                            Code::OutOfRange => _ = sink.send(row(5 * MIB)).await,
-                            _ => sink.fail(Status::new(code, "a bad block")),
-                        }
-                        std::future::pending::<()>().await;
-                    });
+                let service = sending_service(move |call, sink| {
+                    Box::pin(async move {
+                        let sink = sink.detach();
+                        tokio::spawn(async move {
+                            for _ in 0..3 {
+                                sink.send(row(MIB)).await.expect("the call is open");
+                            }
+                            match code {
+                                Code::Internal => panic_quietly(),
+                                Code::OutOfRange => _ = sink.send(row(5 * MIB)).await,
+                                _ => sink.fail(Status::new(code, "a bad block")),
+                            }
+                            std::future::pending::<()>().await;
+                        });
 
-                    if handler_waits {
-                        call.ctx.cancelled().await;
-                    }
-                    Ok(0)
+                        if handler_waits {
+                            call.ctx.cancelled().await;
+                        }
+                        Ok(0)
+                    })
                 });
                 let link = Link::new().with_delay(20 * MS).with_rate(400_000_000);
                 let host = Host::start(Server::new(service), link);
@@ -55,13 +57,14 @@ async fn producer_failure_follows_its_replies_even_while_the_handler_waits() {
 #[tokio::test(start_paused = true)]
 async fn first_failure_ends_the_call_and_is_never_a_success() {
     for (code, expected) in [(Code::DataLoss, Code::DataLoss), (Code::Ok, Code::Unknown)] {
-        let host = Host::of(service(move |call: Call| async move {
-            let sink = call.sink.expect("a scan");
-            sink.send(row(1)).await?;
-            sink.fail(Status::new(code, "the first"));
-            sink.fail(Status::aborted("the second"));
-            sink.send(row(1)).await?;
-            Ok(0)
+        let host = Host::of(sending_service(move |_, sink| {
+            Box::pin(async move {
+                sink.send(row(1)).await?;
+                sink.fail(Status::new(code, "the first"));
+                sink.fail(Status::aborted("the second"));
+                sink.send(row(1)).await?;
+                Ok(0)
+            })
         }));
 
         for kind in ClientKind::ALL {
@@ -73,13 +76,14 @@ async fn first_failure_ends_the_call_and_is_never_a_success() {
 
 #[tokio::test(start_paused = true)]
 async fn complete_stream_may_reach_a_tonic_client_after_its_deadline() {
-    let service = service(async |call: Call| {
-        let sink = call.sink.expect("a scan");
-        for _ in 0..4 {
-            assert!(!call.ctx.is_cancelled());
-            sink.send(row(MIB / 8)).await?;
-        }
-        Ok(0)
+    let service = sending_service(|call, sink| {
+        Box::pin(async move {
+            for _ in 0..4 {
+                assert!(!call.ctx.is_cancelled());
+                sink.send(row(MIB / 8)).await?;
+            }
+            Ok(0)
+        })
     });
     let host = Host::start(Server::new(service), Link::new().with_rate(8_000_000));
 
@@ -91,16 +95,15 @@ async fn complete_stream_may_reach_a_tonic_client_after_its_deadline() {
 async fn stored_sink_keeps_no_unsent_replies_of_a_lost_connection() {
     for kind in ClientKind::ALL {
         let stored = Arc::new(Mutex::new(Vec::new()));
-        let service = service(move |call: Call| {
+        let service = sending_service(move |_, sink| {
             let stored = Arc::clone(&stored);
-            async move {
-                let sink = call.sink.expect("a scan");
+            Box::pin(async move {
                 for _ in 0..8 {
                     sink.send(row(MIB / 8)).await?;
                 }
-                stored.lock().unwrap().push(sink);
+                stored.lock().unwrap().push(sink.detach());
                 Ok(0)
-            }
+            })
         });
         let host = Host::start(Server::new(service), Link::new().with_rate(1_000_000));
         let client = host.client(kind).await;
@@ -125,10 +128,9 @@ async fn feed_that_never_pauses_stops_at_the_stall_timeout() {
 
     for kind in ClientKind::ALL {
         let (report, mut sent) = Events::channel();
-        let service = service(move |call: Call| {
+        let service = sending_service(move |call, sink| {
             let report = report.clone();
-            async move {
-                let sink = call.sink.expect("a scan");
+            Box::pin(async move {
                 let mut rows = 0;
                 while rows < MAX_ROWS && !call.ctx.is_cancelled() {
                     let _ = sink.send(row(MIB / 16)).await;
@@ -136,7 +138,7 @@ async fn feed_that_never_pauses_stops_at_the_stall_timeout() {
                 }
                 report.send(rows).expect("the test waits");
                 Ok(0)
-            }
+            })
         });
         let limits = StreamLimits::new().stall_timeout(SECOND);
         let link = Link::new().with_rate(8_000_000);
@@ -159,10 +161,9 @@ async fn feed_that_is_slower_than_its_client_sees_the_cancellation() {
 
     for kind in ClientKind::ALL {
         let (report, mut sent) = Events::channel();
-        let host = Host::of(service(move |call: Call| {
+        let host = Host::of(sending_service(move |_, sink| {
             let report = report.clone();
-            async move {
-                let sink = call.sink.expect("a scan");
+            Box::pin(async move {
                 let mut rows = 0;
                 report.send(rows).expect("the test waits");
                 while rows < MAX_ROWS && sink.send(row(1024)).await.is_ok() {
@@ -171,7 +172,7 @@ async fn feed_that_is_slower_than_its_client_sees_the_cancellation() {
                 }
                 report.send(rows).expect("the test waits");
                 Ok(0)
-            }
+            })
         }));
 
         let client = host.client(kind).await;
@@ -185,17 +186,16 @@ async fn feed_that_is_slower_than_its_client_sees_the_cancellation() {
 
 #[tokio::test(start_paused = true)]
 async fn logging_the_context_does_not_fail_a_tonic_clients_late_stream() {
-    let host = Host::of(service(async |call: Call| {
-        let sink = call.sink.expect("a scan");
-        for _ in 0..4 {
-            sleep(SECOND).await;
-            assert_eq!(call.ctx.remaining(), Some(Duration::ZERO));
-            sink.send(row(1)).await?;
-        }
+    let host = Host::of(sending_service(|call, sink| {
+        Box::pin(async move {
+            for _ in 0..4 {
+                sleep(SECOND).await;
+                assert_eq!(call.ctx.remaining(), Some(Duration::ZERO));
+                sink.send(row(1)).await?;
+            }
 
-        drop(sink);
-        assert!(call.ctx.is_cancelled());
-        Ok(0)
+            Ok(0)
+        })
     }));
 
     let client = host.client(ClientKind::Tonic).await;
@@ -210,10 +210,10 @@ async fn handler_that_supervises_its_producer_keeps_its_error_and_its_nested_cal
     let panics = ClientKind::ALL.map(|kind| (kind, true));
     for (kind, panics) in panics.into_iter().chain([(ClientKind::NodeStream, false)]) {
         let backend = backend.clone();
-        let host = Host::of(service(move |call: Call| {
+        let host = Host::of(sending_service(move |_, sink| {
             let backend = backend.clone();
-            async move {
-                let sink = call.sink.expect("a scan");
+            let sink = sink.detach();
+            Box::pin(async move {
                 let producer = tokio::spawn(async move {
                     if panics {
                         panic_quietly();
@@ -224,7 +224,7 @@ async fn handler_that_supervises_its_producer_keeps_its_error_and_its_nested_cal
                 assert!(!matches!(producer.await, Ok(Ok(()))));
                 assert!(backend.is_served().await);
                 Err(Status::aborted("the producer has failed"))
-            }
+            })
         }));
 
         let outcome = host.client(kind).await.scan(None).await;
@@ -236,15 +236,14 @@ async fn handler_that_supervises_its_producer_keeps_its_error_and_its_nested_cal
 async fn failure_of_a_stored_sink_ends_a_waiting_send() {
     for kind in ClientKind::ALL {
         let (store, mut stored) = Events::channel();
-        let host = Host::of(service(move |call| {
-            let _ = store.send(call);
-            async { Ok(0) }
+        let host = Host::of(sending_service(move |call, sink| {
+            let _ = store.send((call, sink.detach()));
+            Box::pin(async { Ok(0) })
         }));
         let client = host.client(kind).await;
 
         let evict = async {
-            let call = stored.next().await;
-            let sink = call.sink.expect("a scan");
+            let (call, sink) = stored.next().await;
             host.link.reversed().set_paused(true);
 
             let mut accepted = 0;
@@ -272,14 +271,16 @@ async fn failure_of_a_stored_sink_ends_a_waiting_send() {
 
 #[tokio::test(start_paused = true)]
 async fn producer_that_passes_on_the_error_of_send_reports_the_timeout() {
-    let host = Host::of(service(async |call: Call| {
-        let sink = call.sink.expect("a scan");
-        tokio::spawn(async move {
-            call.ctx.cancelled().await;
-            sink.fail(sink.send(row(1)).await.expect_err("too late"));
-        });
-        sleep(2 * SECOND).await;
-        Ok(0)
+    let host = Host::of(sending_service(|call, sink| {
+        Box::pin(async move {
+            let sink = sink.detach();
+            tokio::spawn(async move {
+                call.ctx.cancelled().await;
+                sink.fail(sink.send(row(1)).await.expect_err("too late"));
+            });
+            sleep(2 * SECOND).await;
+            Ok(0)
+        })
     }));
 
     for kind in ClientKind::ALL {

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::Code;
 
-use super::fixture::{Client, ClientKind, Host, NODE, Outcome, row, service};
+use super::fixture::{Client, ClientKind, Host, NODE, Outcome, row, service_with_sinks};
 use super::handlers::{Handler, Idiom, PACE, ROWS, Seen};
 
 /// The time at which a call is interrupted.
@@ -133,7 +133,8 @@ impl Cell {
     }
 
     fn host(self, handler: Arc<Handler>) -> Host {
-        let mut service = service(move |call| Arc::clone(&handler).handle(call));
+        let mut service =
+            service_with_sinks(move |call, sink| Box::pin(Arc::clone(&handler).handle(call, sink)));
         if self.end == End::ReplicaTimeout {
             service = service.timeout(INTERRUPTION);
         }

@@ -279,7 +279,7 @@ impl TransferReplica for Streamer {
         &self,
         _: &Context,
         request: Receipt,
-        replies: ReplySink<Chunk>,
+        replies: &ReplySink<Chunk>,
     ) -> Result<(), Status> {
         for _ in 0..request.length {
             replies.send(Chunk::default()).await?;
@@ -299,7 +299,7 @@ impl TransferReplica for Streamer {
         &self,
         _: &Context,
         _: Streaming<Chunk>,
-        _: ReplySink<Chunk>,
+        _: &ReplySink<Chunk>,
     ) -> Result<(), Status> {
         Err(Status::unimplemented("not called"))
     }

@@ -38,7 +38,7 @@ impl CorrectablesReplica for Streaming {
         &self,
         ctx: &Context,
         _: Value,
-        replies: ReplySink<Value>,
+        replies: &ReplySink<Value>,
     ) -> Result<(), Status> {
         ctx.release();
         match self {
@@ -63,7 +63,7 @@ impl CorrectablesReplica for Streaming {
         &self,
         ctx: &Context,
         request: Value,
-        replies: ReplySink<Value>,
+        replies: &ReplySink<Value>,
     ) -> Result<(), Status> {
         self.read_prelim(ctx, request, replies).await
     }

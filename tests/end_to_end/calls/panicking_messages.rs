@@ -100,9 +100,13 @@ async fn handle_stream(
     _: &(),
     _: &Context,
     _: Fuse,
-    replies: ReplySink<Fuse>,
+    replies: &ReplySink<Fuse>,
 ) -> Result<(), Status> {
-    tokio::spawn(async move { replies.send(Fuse("encode".to_string())).await });
+    let replies = replies.detach();
+    tokio::spawn(async move {
+        let _ = replies.send(Fuse("encode".to_string())).await;
+        replies.finish();
+    });
     Ok(())
 }
 

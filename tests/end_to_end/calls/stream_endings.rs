@@ -43,7 +43,7 @@ impl FeedReplica for Script {
         self.read(ctx, query).await
     }
 
-    async fn watch(&self, _: &Context, _: Query, sink: ReplySink<Item>) -> Result<(), Status> {
+    async fn watch(&self, _: &Context, _: Query, sink: &ReplySink<Item>) -> Result<(), Status> {
         let Self(items, pause, end) = *self;
         for number in 0..items {
             sleep(pause).await;

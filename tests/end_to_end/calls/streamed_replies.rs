@@ -35,7 +35,7 @@ impl TransferReplica for Streamer {
         &self,
         ctx: &Context,
         _: Receipt,
-        replies: ReplySink<Chunk>,
+        replies: &ReplySink<Chunk>,
     ) -> Result<(), Status> {
         for _ in 0..self.chunks {
             let content = vec![0; self.bytes];
@@ -57,7 +57,7 @@ impl TransferReplica for Streamer {
         &self,
         _: &Context,
         _: Streaming<Chunk>,
-        _: ReplySink<Chunk>,
+        _: &ReplySink<Chunk>,
     ) -> Result<(), Status> {
         Err(Status::unimplemented("not called"))
     }
@@ -244,9 +244,10 @@ async fn detach_sink(
     report: &UnboundedSender<Status>,
     _: &Context,
     _: Receipt,
-    replies: ReplySink<Chunk>,
+    replies: &ReplySink<Chunk>,
 ) -> Result<(), Status> {
     let report = report.clone();
+    let replies = replies.detach();
     tokio::spawn(async move {
         let refused = loop {
             match replies.send(Chunk::default()).await {

@@ -71,7 +71,7 @@ impl Rows {
         &self,
         context: &Context,
         rows: Streaming<Row>,
-        _replies: ReplySink<()>,
+        _replies: &ReplySink<()>,
     ) -> Result<(), Status> {
         self.upload(context, rows).await
     }

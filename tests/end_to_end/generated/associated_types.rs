@@ -93,7 +93,7 @@ impl PaxosQuorumSpec for Everyone {
 struct Acceptor(Promise);
 
 impl Acceptor {
-    async fn stream(&self, replies: ReplySink<Promise>) -> Result<(), Status> {
+    async fn stream(&self, replies: &ReplySink<Promise>) -> Result<(), Status> {
         replies.send(self.0).await.expect("the caller waits");
         Ok(())
     }
@@ -124,7 +124,7 @@ impl PaxosReplica for Acceptor {
         &self,
         _: &Context,
         _: Ballot,
-        replies: ReplySink<Promise>,
+        replies: &ReplySink<Promise>,
     ) -> Result<(), Status> {
         self.stream(replies).await
     }
@@ -137,7 +137,7 @@ impl PaxosReplica for Acceptor {
         &self,
         _: &Context,
         _: Ballot,
-        replies: ReplySink<Promise>,
+        replies: &ReplySink<Promise>,
     ) -> Result<(), Status> {
         self.stream(replies).await
     }

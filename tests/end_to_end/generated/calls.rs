@@ -29,7 +29,7 @@ struct Echo(u8);
 
 type Handled<T> = Result<T, Status>;
 
-async fn twice<T: prost::Message + Clone>(request: T, replies: ReplySink<T>) -> Handled<()> {
+async fn twice<T: prost::Message + Clone>(request: T, replies: &ReplySink<T>) -> Handled<()> {
     replies.send(request.clone()).await?;
     replies.send(request).await
 }
@@ -180,7 +180,7 @@ impl AggregatesReplica for Echo {
         &self,
         _: &Context,
         request: aggregates::Value,
-        replies: ReplySink<aggregates::Value>,
+        replies: &ReplySink<aggregates::Value>,
     ) -> Handled<()> {
         twice(request, replies).await
     }
@@ -267,7 +267,7 @@ impl CorrectablesReplica for Echo {
         &self,
         _: &Context,
         request: correctables::Value,
-        replies: ReplySink<correctables::Value>,
+        replies: &ReplySink<correctables::Value>,
     ) -> Handled<()> {
         twice(request, replies).await
     }
@@ -276,7 +276,7 @@ impl CorrectablesReplica for Echo {
         &self,
         _: &Context,
         request: correctables::Value,
-        replies: ReplySink<correctables::Value>,
+        replies: &ReplySink<correctables::Value>,
     ) -> Handled<()> {
         twice(request, replies).await
     }

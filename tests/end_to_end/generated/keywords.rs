@@ -49,7 +49,7 @@ impl TypeServiceReplica for Replica {
         &self,
         _: &Context,
         request: Type,
-        replies: ReplySink<Self_>,
+        replies: &ReplySink<Self_>,
     ) -> Handled<()> {
         for number in 0..request.r#fn {
             let reply = Self_ {

@@ -41,7 +41,7 @@ impl TransferReplica for Replica {
         &self,
         _: &Context,
         request: Receipt,
-        replies: ReplySink<Chunk>,
+        replies: &ReplySink<Chunk>,
     ) -> Result<(), Status> {
         for _ in 0..request.length {
             replies.send(chunk(&[self.0])).await?;
@@ -54,7 +54,7 @@ impl TransferReplica for Replica {
         &self,
         _: &Context,
         mut chunks: Streaming<Chunk>,
-        replies: ReplySink<Chunk>,
+        replies: &ReplySink<Chunk>,
     ) -> Result<(), Status> {
         while let Some(mut chunk) = chunks.message().await? {
             chunk.content.reverse();

@@ -89,7 +89,7 @@ impl BlobsReplica for Blobs {
         Ok(blob(0))
     }
 
-    async fn scan(&self, _: &Context, _: Blob, _: ReplySink<Blob>) -> Result<(), Status> {
+    async fn scan(&self, _: &Context, _: Blob, _: &ReplySink<Blob>) -> Result<(), Status> {
         Ok(())
     }
 

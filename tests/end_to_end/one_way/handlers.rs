@@ -142,7 +142,7 @@ impl NumberedReplica for Relay {
         self.handle(Kind::MessageStream, ctx, message).await;
     }
 
-    async fn watch(&self, _: &Context, _: Request, _: ReplySink<Reply>) -> Result<(), Status> {
+    async fn watch(&self, _: &Context, _: Request, _: &ReplySink<Reply>) -> Result<(), Status> {
         Err(Status::unimplemented("unused"))
     }
 }

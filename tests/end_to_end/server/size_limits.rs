@@ -43,7 +43,7 @@ impl LimitedReplica for Echo {
         &self,
         _: &Context,
         request: Blob,
-        replies: ReplySink<Blob>,
+        replies: &ReplySink<Blob>,
     ) -> Result<(), Status> {
         replies.send(reply(&request)).await
     }

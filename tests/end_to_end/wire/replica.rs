@@ -128,7 +128,7 @@ impl StorageReplica for Replica {
         &self,
         ctx: &Context,
         request: ReadRequest,
-        replies: ReplySink<ReadResponse>,
+        replies: &ReplySink<ReadResponse>,
     ) -> Result<(), Status> {
         replies.send(crate::wire::value("first")).await?;
         let last = self.read(ctx, &request.key).await?;

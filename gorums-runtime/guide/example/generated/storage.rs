@@ -817,12 +817,12 @@ pub mod storage_gorums {
 
         /// Handles `storage.Storage/History`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn history(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Key,
-            replies: gorums_runtime::ReplySink<super::Entry>,
+            replies: &gorums_runtime::ReplySink<super::Entry>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
@@ -1649,12 +1649,12 @@ pub mod watch_gorums {
 
         /// Handles `storage.Watch/Follow`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn follow(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::Subscription,
-            replies: gorums_runtime::ReplySink<super::Entry>,
+            replies: &gorums_runtime::ReplySink<super::Entry>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
@@ -1966,12 +1966,12 @@ pub mod keys_gorums {
     pub trait KeysReplica: Send + Sync + 'static {
         /// Handles `storage.Keys/Scan`.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn scan(
             &self,
             ctx: &gorums_runtime::Context,
             request: (),
-            replies: gorums_runtime::ReplySink<super::Key>,
+            replies: &gorums_runtime::ReplySink<super::Key>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;

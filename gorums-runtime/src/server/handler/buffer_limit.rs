@@ -9,6 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 const MIN_BYTES: usize = 2 * 1024;
 
 /// A semaphore with a permit for each byte. A reply holds its permits until HTTP/2 takes it.
+#[derive(Clone)]
 pub(super) struct BufferLimit {
     max_bytes: u32,
     free_bytes: Arc<Semaphore>,

@@ -8,7 +8,7 @@
 //! | [`AnyHandler`] | a method's decoder and function, with their types erased | the service |
 //! | [`Context`] | the caller's identity and metadata, the deadline, and the flags for cancellation and `release` | its last clone; a session reuses one that has no clones |
 //! | [`HandlerFuture`] | the request, and the run of the interceptors and the handler | that run |
-//! | [`ReplySink`] | a [`StreamSink`] into a node stream's queue, or a [`ResponseSink`] into a gRPC response | the handler, or any task that it gives the sink to |
+//! | [`ReplySink`] | a [`StreamSink`] into a node stream's queue, or a [`ResponseSink`] into a gRPC response | the handler, and each [`DetachedSink`] |
 //! | [`ReplyStreamEnd`] | the reason why a reply stream has closed | the sink and the call, which have one handle each |
 //!
 //! # The path of a call
@@ -22,7 +22,8 @@
 //!    [`Context::serve`] gives that function its span, its metric and the scope of nested calls.
 //!    At a durable member, the function first passes the member's gate.
 //! 4. The transport polls the future, turns a panic into a status, and sends the result. For a
-//!    reply stream, [`ReplyStreamEnd::outcome`] also waits for the sink, and chooses the status.
+//!    reply stream, [`ReplyStreamEnd::outcome`] also waits for detached sinks, and chooses the
+//!    status.
 //!
 //! | Call | Polled by | In | Encoded by |
 //! |---|---|---|---|
@@ -60,10 +61,10 @@ pub(crate) use erased::{AnyHandler, run_streaming};
 pub(crate) use future::{HandlerFuture, erase, failed};
 pub(crate) use interceptor::{Interceptors, RequestRejection, UNKNOWN};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
-pub use reply::ReplySink;
 pub(crate) use reply::{
     AnySink, ReplyEncoder, ReplyStream, ReplyStreamEnd, ResponseSink, StreamSink, failure,
 };
+pub use reply::{DetachedSink, ReplySink};
 pub(crate) use run::{RunToCompletion, guarded, panicked};
 pub use semaphore::{Semaphore, SemaphorePermit};
 pub(crate) use shared::ServerShared;

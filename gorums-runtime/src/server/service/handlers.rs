@@ -45,7 +45,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     pub fn unary<M, F>(&mut self, _: M, function: F) -> &mut Self
     where
         M: Method,
-        F: for<'a> Function<'a, T, (M::Request,), Output = Result<M::Reply, Status>>,
+        F: for<'a> Function<'a, T, M::Request, (), Output = Result<M::Reply, Status>>,
     {
         let handler = self.unary_handler(function, log_failure);
         self.table.unary(&M::DESCRIPTOR, handler);
@@ -56,7 +56,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     pub fn one_way<M, F>(&mut self, _: M, function: F) -> &mut Self
     where
         M: Method,
-        F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
+        F: for<'a> Function<'a, T, M::Request, (), Output = ()>,
     {
         let handler = self.unary_handler(function, Ok);
         self.table
@@ -69,7 +69,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     pub fn one_way_stream<M, F>(&mut self, _: M, function: F) -> &mut Self
     where
         M: Method,
-        F: for<'a> Function<'a, T, (M::Request,), Output = ()>,
+        F: for<'a> Function<'a, T, M::Request, (), Output = ()>,
     {
         let handler = self.unary_handler(function, Ok);
         self.table
@@ -81,7 +81,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     pub fn server_streaming<M, F>(&mut self, _: M, function: F) -> &mut Self
     where
         M: Method,
-        F: for<'a> Function<'a, T, (M::Request, ReplySink<M::Reply>), Output = Result<(), Status>>,
+        F: for<'a> Function<'a, T, M::Request, ReplySink<M::Reply>, Output = Result<(), Status>>,
     {
         let replicas = self.replicas.clone();
         let handler = AnyHandler::new(move |context, request, sink: AnySink| {
@@ -97,13 +97,13 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     pub fn client_streaming<M, F>(&mut self, _: M, function: F) -> &mut Self
     where
         M: Method,
-        F: for<'a> Function<'a, T, (Streaming<M::Request>,), Output = Result<M::Reply, Status>>,
+        F: for<'a> Function<'a, T, Streaming<M::Request>, (), Output = Result<M::Reply, Status>>,
     {
         let replicas = self.replicas.clone();
         let handler = PlainHandler::ClientStreaming(Arc::new(move |context, input, chain| {
             let requests = input.decode::<M>();
             let replicas = replicas.clone();
-            let arguments = (requests,);
+            let arguments = (requests, ());
             let start = Box::new(move |context| {
                 erase(handle(replicas, context, function, arguments, log_failure))
             });
@@ -121,7 +121,8 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         F: for<'a> Function<
                 'a,
                 T,
-                (Streaming<M::Request>, ReplySink<M::Reply>),
+                Streaming<M::Request>,
+                ReplySink<M::Reply>,
                 Output = Result<(), Status>,
             >,
     {
@@ -142,28 +143,29 @@ impl<T: Send + Sync + 'static> Handlers<T> {
 
     fn unary_handler<Request: Message + Default + 'static, O: 'static, R: Message + 'static>(
         &self,
-        function: impl for<'a> Function<'a, T, (Request,), Output = O>,
+        function: impl for<'a> Function<'a, T, Request, (), Output = O>,
         outcome: impl FnOnce(O) -> Result<R, Status> + Copy + Send + Sync + 'static,
     ) -> UnaryHandler {
         let replicas = self.replicas.clone();
         UnaryHandler::new(move |context, request, ()| {
-            handle(replicas.clone(), context, function, (request,), outcome)
+            handle(replicas.clone(), context, function, (request, ()), outcome)
         })
     }
 }
 
 /// Calls `function` on the call's replica. `outcome` converts its output to the call's result.
 #[inline]
-fn handle<T, A, O, R>(
+fn handle<T, I, S, O, R>(
     replicas: Replicas<T>,
     context: Context,
-    function: impl for<'a> Function<'a, T, A, Output = O>,
-    arguments: A,
+    function: impl for<'a> Function<'a, T, I, S, Output = O>,
+    (input, sink): (I, S),
     outcome: impl FnOnce(O) -> Result<R, Status> + Send + 'static,
 ) -> impl Future<Output = Result<R, Status>> + Send + 'static
 where
     T: Send + Sync + 'static,
-    A: Send + 'static,
+    I: Send + 'static,
+    S: Send + Sync + 'static,
     O: 'static,
     R: 'static,
 {
@@ -174,8 +176,10 @@ where
 
         let replica = replicas.of(&context)?;
         context.settle(Receipt::STARTED);
-        let output = function.call(&*replica, &context, arguments).await;
+        let output = function.call(&*replica, &context, input, &sink).await;
         context.record_return();
+        // Unless a detached sink remains, this completes the stream.
+        drop(sink);
         outcome(output)
     })
 }
@@ -196,21 +200,27 @@ fn log_failure<R>(outcome: Result<R, Status>) -> Result<R, Status> {
 
 debug_fields!([T] Handlers<T>, |handlers| (handlers.table.plain.keys()));
 
-/// An async method of a replica trait. It takes the context and `Arguments`, which is `(request,)`
-/// or `(request, sink)`.
+/// An async method of a replica trait. It takes the context and `Input`, and borrows `Sink` unless
+/// that is `()`.
 ///
 /// The blanket impls let generated code pass a method as `T::read`.
-pub trait Function<'a, T: 'a, Arguments>: Copy + Send + Sync + 'static {
+pub trait Function<'a, T: 'a, Input, Sink: 'a>: Copy + Send + Sync + 'static {
     /// The method's result.
     type Output;
     /// The future that the method returns.
     type Future: Future<Output = Self::Output> + Send;
 
     /// Calls the method on `replica`.
-    fn call(self, replica: &'a T, context: &'a Context, arguments: Arguments) -> Self::Future;
+    fn call(
+        self,
+        replica: &'a T,
+        context: &'a Context,
+        input: Input,
+        sink: &'a Sink,
+    ) -> Self::Future;
 }
 
-impl<'a, T: 'a, Input, F, Fut> Function<'a, T, (Input,)> for F
+impl<'a, T: 'a, Input, F, Fut> Function<'a, T, Input, ()> for F
 where
     F: Fn(&'a T, &'a Context, Input) -> Fut + Copy + Send + Sync + 'static,
     Fut: Future + Send,
@@ -219,21 +229,27 @@ where
     type Future = Fut;
 
     #[inline]
-    fn call(self, replica: &'a T, context: &'a Context, (input,): (Input,)) -> Fut {
+    fn call(self, replica: &'a T, context: &'a Context, input: Input, (): &'a ()) -> Fut {
         self(replica, context, input)
     }
 }
 
-impl<'a, T: 'a, Input, Sink, F, Fut> Function<'a, T, (Input, Sink)> for F
+impl<'a, T: 'a, Input, Reply: 'a, F, Fut> Function<'a, T, Input, ReplySink<Reply>> for F
 where
-    F: Fn(&'a T, &'a Context, Input, Sink) -> Fut + Copy + Send + Sync + 'static,
+    F: Fn(&'a T, &'a Context, Input, &'a ReplySink<Reply>) -> Fut + Copy + Send + Sync + 'static,
     Fut: Future + Send,
 {
     type Output = Fut::Output;
     type Future = Fut;
 
     #[inline]
-    fn call(self, replica: &'a T, context: &'a Context, (input, sink): (Input, Sink)) -> Fut {
+    fn call(
+        self,
+        replica: &'a T,
+        context: &'a Context,
+        input: Input,
+        sink: &'a ReplySink<Reply>,
+    ) -> Fut {
         self(replica, context, input, sink)
     }
 }

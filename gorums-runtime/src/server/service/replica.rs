@@ -130,7 +130,7 @@ impl<S> ReplicaServer<S> {
     /// still runs to completion, and on a node stream the client's next request still waits for it.
     ///
     /// A handler that the cancellation wakes can still answer at once, as a long poll does. But a
-    /// call with an open reply sink, or with an unfinished request stream, can no longer succeed.
+    /// call with an open reply stream, or with an unfinished request stream, can no longer succeed.
     ///
     /// Each message of a streaming `multicast` has its own timeout. Over plain gRPC, a message that
     /// exceeds it counts as [lost](crate::Node::lost_messages), and a standard gRPC client gets the

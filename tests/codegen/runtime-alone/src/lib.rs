@@ -125,7 +125,7 @@ mod tests {
             &self,
             _: &Context,
             _: Receipt,
-            _: ReplySink<Chunk>,
+            _: &ReplySink<Chunk>,
         ) -> Result<(), Status> {
             Err(Status::unimplemented("download"))
         }
@@ -134,7 +134,7 @@ mod tests {
             &self,
             _: &Context,
             _: Streaming<Chunk>,
-            _: ReplySink<Chunk>,
+            _: &ReplySink<Chunk>,
         ) -> Result<(), Status> {
             Err(Status::unimplemented("exchange"))
         }

@@ -101,7 +101,7 @@ impl NumberedReplica for Replica {
         &self,
         ctx: &Context,
         request: Request,
-        replies: ReplySink<Reply>,
+        replies: &ReplySink<Reply>,
     ) -> Result<(), Status> {
         self.wait(ctx).await;
         for _ in 0..=request.number % 8 {

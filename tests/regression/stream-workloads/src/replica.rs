@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Context, ReplySink};
+use gorums_runtime::{Context, DetachedSink, ReplySink};
 
 use crate::table::table_gorums::TableReplica;
 use crate::table::{Query, Row};
@@ -11,12 +11,18 @@ use crate::table::{Query, Row};
 /// The replica. Clones share its watches.
 #[derive(Clone, Default)]
 pub(crate) struct Replica {
-    watches: Arc<Mutex<Vec<Arc<ReplySink<Row>>>>>,
+    watches: Arc<Mutex<Vec<DetachedSink<Row>>>>,
 }
 
 impl Replica {
     pub(crate) fn end_watches(&self) {
-        self.watches.lock().unwrap().clear();
+        let mut watches = self.watches.lock().unwrap();
+        watches.drain(..).for_each(DetachedSink::finish);
+    }
+
+    fn detach_watches(&self) -> Vec<DetachedSink<Row>> {
+        let watches = self.watches.lock().unwrap();
+        watches.iter().map(|watch| watch.detach()).collect()
     }
 }
 
@@ -33,23 +39,23 @@ impl TableReplica for Replica {
     }
 
     async fn write(&self, _: &Context, query: Query) -> Result<Row, Status> {
-        let watches = self.watches.lock().unwrap().clone();
-        for watch in watches {
+        for watch in self.detach_watches() {
             // The watcher counts the events that it misses.
             let _ = watch.send(row(query)).await;
+            watch.finish();
         }
         Ok(Row::default())
     }
 
-    async fn scan(&self, _: &Context, query: Query, sink: ReplySink<Row>) -> Result<(), Status> {
+    async fn scan(&self, _: &Context, query: Query, sink: &ReplySink<Row>) -> Result<(), Status> {
         for _ in 0..query.rows {
             sink.send(row(query)).await?;
         }
         Ok(())
     }
 
-    async fn watch(&self, _: &Context, _: Query, sink: ReplySink<Row>) -> Result<(), Status> {
-        self.watches.lock().unwrap().push(Arc::new(sink));
+    async fn watch(&self, _: &Context, _: Query, sink: &ReplySink<Row>) -> Result<(), Status> {
+        self.watches.lock().unwrap().push(sink.detach());
         Ok(())
     }
 }

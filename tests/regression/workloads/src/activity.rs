@@ -162,7 +162,7 @@ impl Run {
                 };
                 self.paced(pace, |all, number| first(all).publish(request(number)))
                     .await;
-                self.shared.watchers.lock().unwrap().clear();
+                self.shared.end_watches();
             }
             Kind::Watches { watches, writes } => {
                 concurrently(watches, |_| async {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use gorums_runtime::server::Semaphore;
 use gorums_runtime::tonic::{Status, Streaming};
-use gorums_runtime::{Context, ReplySink};
+use gorums_runtime::{Context, DetachedSink, ReplySink};
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep};
 
@@ -17,9 +17,21 @@ use crate::store::{Reply, Request};
 #[derive(Default)]
 pub(crate) struct Shared {
     pub(crate) activities: Vec<Handled>,
-    pub(crate) watchers: Mutex<Vec<Arc<ReplySink<Reply>>>>,
+    pub(crate) watchers: Mutex<Vec<DetachedSink<Reply>>>,
     /// The first replica's handle for nested calls.
     pub(crate) peers: OnceLock<StoreConfiguration>,
+}
+
+impl Shared {
+    fn detach_watchers(&self) -> Vec<DetachedSink<Reply>> {
+        let watchers = self.watchers.lock().unwrap();
+        watchers.iter().map(|watcher| watcher.detach()).collect()
+    }
+
+    pub(crate) fn end_watches(&self) {
+        let mut watchers = self.watchers.lock().unwrap();
+        watchers.drain(..).for_each(DetachedSink::finish);
+    }
 }
 
 /// The effects of one activity's requests.
@@ -81,10 +93,10 @@ impl StoreReplica for Replica {
     }
 
     async fn publish(&self, _: &Context, request: Request) -> Result<Reply, Status> {
-        let watchers = self.shared.watchers.lock().unwrap().clone();
-        for watcher in watchers {
+        for watcher in self.shared.detach_watchers() {
             // The watcher counts the events that it misses.
             let _ = watcher.send(reply(&request).await).await;
+            watcher.finish();
         }
         Ok(Reply::default())
     }
@@ -125,7 +137,7 @@ impl StoreReplica for Replica {
         &self,
         _: &Context,
         request: Request,
-        sink: ReplySink<Reply>,
+        sink: &ReplySink<Reply>,
     ) -> Result<(), Status> {
         for _ in 0..request.chunks {
             sink.send(reply(&request).await).await?;
@@ -133,8 +145,8 @@ impl StoreReplica for Replica {
         Ok(())
     }
 
-    async fn watch(&self, _: &Context, _: Request, sink: ReplySink<Reply>) -> Result<(), Status> {
-        self.shared.watchers.lock().unwrap().push(Arc::new(sink));
+    async fn watch(&self, _: &Context, _: Request, sink: &ReplySink<Reply>) -> Result<(), Status> {
+        self.shared.watchers.lock().unwrap().push(sink.detach());
         Ok(())
     }
 

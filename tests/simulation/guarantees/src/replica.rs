@@ -125,11 +125,11 @@ impl Replica {
         kind: Kind,
         ctx: &Context,
         request: Request,
-        mut sink: ReplySink<Reply>,
+        sink: &ReplySink<Reply>,
     ) -> Result<(), Status> {
         let handler = self.start(kind, ctx, &request)?;
         if handler.sometimes(Feature::BufferLimits, 2) {
-            sink = sink.with_buffer_limit(1 << self.world.rng().u8(8..20));
+            sink.set_buffer_limit(1 << self.world.rng().u8(8..20));
         }
 
         for index in 0..handler.plan.replies {
@@ -354,7 +354,7 @@ impl SimReplica for Replica {
         &self,
         ctx: &Context,
         request: Request,
-        sink: ReplySink<Reply>,
+        sink: &ReplySink<Reply>,
     ) -> Result<(), Status> {
         self.reply_many(Kind::ReplyStream, ctx, request, sink).await
     }
@@ -363,7 +363,7 @@ impl SimReplica for Replica {
         &self,
         ctx: &Context,
         request: Request,
-        sink: ReplySink<Reply>,
+        sink: &ReplySink<Reply>,
     ) -> Result<(), Status> {
         self.reply_many(Kind::CorrectableStream, ctx, request, sink)
             .await

@@ -14,7 +14,10 @@ use crate::server::handler::context::Context;
 use crate::server::handler::run::panicked;
 use crate::util::{Flag, Panicked};
 
-/// One of the two handles to the end of a reply stream: the sink's, or the call's. Dropping either
+const UNFINISHED: &str =
+    "the reply stream is incomplete: the replica dropped its detached sink without calling finish";
+
+/// One of the two handles to the end of a reply stream: the sinks', or the call's. Dropping either
 /// closes the stream to further replies.
 pub(crate) struct ReplyStreamEnd(Arc<Shared>);
 
@@ -27,14 +30,15 @@ struct Shared {
 
 /// The first reason for which a stream was closed.
 pub(super) enum Cause {
-    /// The sink was dropped while the call was still open.
+    /// The handler has returned and its detached sinks have finished, while the call was open.
     Complete,
-    /// The sink was dropped after the call was interrupted.
+    /// The last sink was dropped after the call was interrupted.
     Interrupted,
-    /// The sink was dropped by a panic.
+    /// A sink was dropped by a panic.
     Panicked,
-    /// A reply could not be encoded. The handler can still return an error of its own.
-    Unsendable(Status),
+    /// A reply could not be encoded, or a detached sink was dropped without `finish`. The handler
+    /// can still return an error of its own.
+    Incomplete(Status),
     /// The call fails at once, whatever the handler does.
     Failed(Status),
 }
@@ -72,6 +76,25 @@ impl ReplyStreamEnd {
         }
     }
 
+    /// Closes the stream for a detached sink that is dropped without `finish`.
+    pub(super) fn close_unfinished(&self) {
+        let context = self.context();
+        if std::thread::panicking() {
+            return self.close(Cause::Panicked);
+        }
+        // The call fails anyway, and an ordered one still waits for its other sinks.
+        if context.is_interrupted() {
+            return;
+        }
+
+        let status = if context.has_aborted_requests() {
+            context.interruption()
+        } else {
+            Status::internal(UNFINISHED)
+        };
+        self.close(Cause::Incomplete(status));
+    }
+
     /// Polls `handler` until the call's outcome is known. After [`Cause::Failed`], the caller must
     /// run the rest of the handler.
     pub(crate) async fn outcome(
@@ -104,7 +127,7 @@ impl ReplyStreamEnd {
             }
             (Some(Cause::Failed(status)), _) => Err(status.clone()),
             (_, Err(status)) if status.code() != Code::Cancelled => Err(status),
-            (Some(Cause::Unsendable(status)), _) => Err(status.clone()),
+            (Some(Cause::Incomplete(status)), _) => Err(status.clone()),
             (Some(Cause::Panicked), _) => {
                 let panic = Panicked("its reply sink was dropped by a panicking task".to_owned());
                 Err(panicked(context.method(), &panic))
@@ -114,7 +137,7 @@ impl ReplyStreamEnd {
         }
     }
 
-    /// Waits until a sink that has outlived its handler is closed, or its call is interrupted.
+    /// Waits until the detached sinks close the stream, or the call is interrupted.
     async fn wait_for_sink(&self) {
         let closed = poll_fn(|cx| self.0.closed.poll_set(cx));
         let interrupted = pin!(async {

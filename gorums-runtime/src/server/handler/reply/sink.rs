@@ -1,33 +1,24 @@
 //! The sink that a streaming handler sees, on either transport.
 
+use std::sync::{Arc, OnceLock};
+
 use prost::Message;
 use tonic::{Code, Status};
 
-use super::end::Cause;
+use super::detached_sink::DetachedSink;
+use super::end::{Cause, ReplyStreamEnd};
 use super::response_sink::{ResponseSink, SLOTS};
 use super::stream_sink::StreamSink;
 use crate::rpc::AnyMessage;
 use crate::server::handler::buffer_limit::BufferLimit;
-use crate::util::debug_fields;
+use crate::util::{Mutex, debug_fields};
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
 /// # The end of the stream
 ///
-/// The stream succeeds once the handler has returned `Ok` and the sink is dropped, so the handler
-/// may store the sink or move it to a task. The stream fails if the handler returns an error, or if
-/// the sink's owner calls [`fail`](Self::fail) or panics. A task that is aborted or outlives its
-/// runtime looks like a normal end, unless it has a
-/// [guard](crate::guide::streams#sending-from-another-task). So does a panic that drops only one
-/// of several `Arc`s of the sink.
-///
-/// **Call [`release`](crate::Context::release) before you store a sink**, or make the method
-/// `concurrent`. Otherwise, the client's next request on a node stream waits until the sink is
-/// dropped or fails, even if the call is cancelled or the client reconnects.
-///
-/// **Stop a spawned task when its `send` fails**, or await the task in the handler. Once the call
-/// is cancelled, the limits on handlers do not cover the task, and a shutdown does not wait for it.
-/// On a node stream, this applies only after `release`, or to a `concurrent` method.
+/// A handler borrows its sink, and its result ends the stream. To store the sink or move it to a
+/// task, [`detach`](Self::detach) it.
 ///
 /// An interrupted call fails even if its handler returns `Ok`, and so does the next `send`:
 ///
@@ -40,7 +31,7 @@ use crate::util::debug_fields;
 ///
 /// A tonic client applies its timeout only until the response begins, and reports it as `Cancelled`
 /// on tonic's own channel. Its reply stream outlives the deadline, unless `is_cancelled` or
-/// `cancelled` reports the expiry before the sink is dropped. So a handler that stops for another
+/// `cancelled` reports the expiry before the stream ends. So a handler that stops for another
 /// reason, such as `remaining` or a failed nested call, must return an error. If the deadline cuts
 /// the requests of a bidirectional call short, `send` still works, but the call ends with
 /// `DeadlineExceeded`.
@@ -61,7 +52,7 @@ use crate::util::debug_fields;
 ///   a 32nd of the peer's limit.
 ///
 /// This suits a watch, whose writer must not wait. A handler that sends as fast as its sink accepts
-/// should [lower the buffer](Self::with_buffer_limit).
+/// should [lower the buffer](Self::set_buffer_limit).
 ///
 /// # Order
 ///
@@ -76,15 +67,22 @@ use crate::util::debug_fields;
 ///   on that client's lane total 1 MiB. If the client needs the events first, put a revision in the
 ///   events and in the write's reply, and wait until the watch has reached it.
 /// * **A watch with large events, such as 2 MiB, gets no more bandwidth than each download on its
-///   lane.** Give the downloads a lane of their own. A [feed](Self::with_buffer_limit) gets even
+///   lane.** Give the downloads a lane of their own. A [feed](Self::set_buffer_limit) gets even
 ///   less.
 /// * **If a link is too slow for the timeouts of its reply streams, many of them can fail
 ///   together.** That happens over plain gRPC, and on a node stream if a burst exceeds its
 ///   [buffers](Self#backpressure). Start fewer calls at once, or raise their timeout.
 pub struct ReplySink<T> {
-    sink: AnySink,
+    shared: Arc<SharedSink>,
     erase: fn(T) -> AnyMessage,
-    limit: Option<BufferLimit>,
+}
+
+/// The state of a handler's sink and its detached sinks. The stream is complete when the last of
+/// them drops this.
+struct SharedSink {
+    sink: AnySink,
+    /// A sink without a limit takes no lock.
+    limit: OnceLock<Mutex<BufferLimit>>,
 }
 
 /// A [`ReplySink`] of any type.
@@ -95,10 +93,10 @@ pub(crate) enum AnySink {
 
 impl<T: Message + 'static> From<AnySink> for ReplySink<T> {
     fn from(sink: AnySink) -> Self {
+        let limit = OnceLock::new();
         Self {
-            sink,
+            shared: Arc::new(SharedSink { sink, limit }),
             erase: AnyMessage::new,
-            limit: None,
         }
     }
 }
@@ -115,37 +113,49 @@ impl<T> ReplySink<T> {
     /// clients need. Do not set a limit if `send` must not wait, as when the handler of a write
     /// feeds a watch.
     ///
-    /// The limit covers the encoded size of the replies that are sent from now on. It is at least
-    /// 2 KiB, and never raises the [default](Self#backpressure). HTTP/2 holds about 100 KiB more,
-    /// and the network and the client have buffers of their own.
+    /// The limit covers the encoded size of the replies that are sent from now on, also by detached
+    /// sinks. It is at least 2 KiB, and never raises the [default](Self#backpressure). HTTP/2 holds
+    /// about 100 KiB more, and the network and the client have buffers of their own.
     ///
     /// Busy sinks share a node stream in proportion to their limits, up to about 1 MiB. Beside a
     /// download without a limit, a feed sends about `bytes` for each MiB, unless it has its own
     /// lane. Streams that exceed their limits also [end together](Self#order) if they start
     /// together.
-    #[must_use]
-    pub fn with_buffer_limit(mut self, bytes: usize) -> Self {
-        self.limit = Some(BufferLimit::new(bytes));
-        self
+    pub fn set_buffer_limit(&self, bytes: usize) {
+        let limit = BufferLimit::new(bytes);
+        let current = self.shared.limit.get_or_init(|| Mutex::new(limit.clone()));
+        *current.lock() = limit;
     }
 
-    /// Ends the call with the error `status`, after the replies that the sink has accepted. A task
-    /// that merely drops the sink would make its partial stream look complete.
+    /// Returns an owned sink for the same stream, which may outlive the handler. The stream then
+    /// succeeds only if that sink [finishes](DetachedSink::finish) too.
+    #[must_use = "dropping a detached sink fails the call"]
+    pub fn detach(&self) -> DetachedSink<T> {
+        DetachedSink::new(Self {
+            shared: Arc::clone(&self.shared),
+            erase: self.erase,
+        })
+    }
+
+    /// Ends the call with the error `status`, after the replies that the sink has accepted.
     ///
     /// Waiting and later sends fail, the context is cancelled, and the handler's result is ignored.
     /// Server interceptors and metrics see only that result, and not `status`.
     ///
-    /// Does nothing if the call has already failed. The code `Ok` becomes `Unknown`. The
-    /// [guide](crate::guide::streams#sending-from-another-task) has an example.
+    /// Does nothing if the call has already failed. The code `Ok` becomes `Unknown`.
     pub fn fail(&self, status: Status) {
         let status = match status.code() {
             Code::Ok => Status::unknown(status.message()),
             _ => status,
         };
 
-        match &self.sink {
-            AnySink::Response(sink) => sink.end.close(Cause::Failed(status)),
-            AnySink::Stream(sink) => sink.end.close(Cause::Failed(status)),
+        self.end().close(Cause::Failed(status));
+    }
+
+    pub(super) fn end(&self) -> &ReplyStreamEnd {
+        match &self.shared.sink {
+            AnySink::Response(sink) => &sink.end,
+            AnySink::Stream(sink) => &sink.end,
         }
     }
 }
@@ -165,8 +175,9 @@ impl<T: Message> ReplySink<T> {
     ///
     /// If the future is dropped before it completes, nothing is sent.
     pub async fn send(&self, reply: T) -> Result<(), Status> {
-        let limit = self.limit.as_ref();
-        match &self.sink {
+        let limit = self.shared.limit.get().map(|limit| limit.lock().clone());
+        let limit = limit.as_ref();
+        match &self.shared.sink {
             AnySink::Response(sink) => sink.send((self.erase)(reply), limit).await,
             AnySink::Stream(sink) => sink.send(&reply, limit).await,
         }

@@ -44,7 +44,7 @@ impl StreamSink {
 
         let mut frame = GrpcFrame::spare();
         if let Err(status) = self.encode(reply, &mut frame) {
-            self.end.close(Cause::Unsendable(status.clone()));
+            self.end.close(Cause::Incomplete(status.clone()));
             return Err(status);
         }
 

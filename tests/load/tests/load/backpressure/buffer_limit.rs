@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::{FutureExt, Stream, StreamExt};
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{Context, Manager, NodeId, ReplySink, Server, Transport};
+use gorums_runtime::{Context, DetachedSink, Manager, NodeId, ReplySink, Server, Transport};
 use tests::courier::{Host, MIB};
 use tests::feed::{Feed, query};
 use tests::generated::feed::feed_gorums::{FeedConfiguration, FeedReplica, FeedReplicaServer};
@@ -23,8 +23,8 @@ const KIB: usize = 1024;
 /// A replica that hands its sinks to the test. A `Watch` with a count is an ordinary download.
 #[derive(Clone)]
 struct Sinks {
-    sender: mpsc::UnboundedSender<ReplySink<Item>>,
-    receiver: Arc<Mutex<mpsc::UnboundedReceiver<ReplySink<Item>>>>,
+    sender: mpsc::UnboundedSender<DetachedSink<Item>>,
+    receiver: Arc<Mutex<mpsc::UnboundedReceiver<DetachedSink<Item>>>>,
 }
 
 impl Sinks {
@@ -39,7 +39,10 @@ impl Sinks {
     }
 
     /// Starts a call, and returns both of its ends.
-    async fn open(&self, manager: &Manager) -> (ReplySink<Item>, impl Stream<Item = Item> + use<>) {
+    async fn open(
+        &self,
+        manager: &Manager,
+    ) -> (DetachedSink<Item>, impl Stream<Item = Item> + use<>) {
         let replies = watch(manager, Query::default());
         let mut receiver = self.receiver.lock().await;
         let mut replies = Box::pin(replies);
@@ -64,12 +67,12 @@ impl FeedReplica for Sinks {
         &self,
         ctx: &Context,
         query: Query,
-        sink: ReplySink<Item>,
+        sink: &ReplySink<Item>,
     ) -> Result<(), Status> {
         if query.count > 0 {
             return Feed.watch(ctx, query, sink).await;
         }
-        self.sender.send(sink).expect("the test runs");
+        self.sender.send(sink.detach()).expect("the test runs");
         Ok(())
     }
 }
@@ -98,7 +101,7 @@ fn number(item: &Item) -> u32 {
 
 /// Sends the current time as fast as `sink` accepts it, and returns the age of the last reply.
 async fn run_feed(
-    sink: ReplySink<Item>,
+    sink: DetachedSink<Item>,
     replies: impl Stream<Item = Item>,
     bytes: usize,
     duration: Duration,
@@ -109,6 +112,7 @@ async fn run_feed(
             let state = item(start.elapsed().as_millis() as u32, bytes);
             sink.send(state).await.expect("the call is open");
         }
+        sink.finish();
     });
 
     let ages = replies.map(|reply| start.elapsed() - number(&reply) * MS);
@@ -141,7 +145,8 @@ async fn feed_stays_fresh_and_ends_within_the_grace_period() {
             let manager = client.connect().await.expect("it is up");
             let (sink, replies) = sinks.open(&manager).await;
 
-            let feed = run_feed(sink.with_buffer_limit(limit), replies, bytes, 10 * SECOND);
+            sink.set_buffer_limit(limit);
+            let feed = run_feed(sink, replies, bytes, 10 * SECOND);
             let shutdown = sleep(9 * SECOND).then(|()| servers.shutdown(NodeId::new(1)));
             let (age, stopped) = tokio::join!(feed, shutdown);
 
@@ -166,7 +171,8 @@ async fn feed_becomes_fresh_after_a_snapshot_and_beside_downloads() {
 
         let downloads = (0..3).map(|_| watch(&manager, query(u32::MAX, 64 * KIB, 0)).count());
         let _downloading = JoinSet::from_iter(downloads);
-        let age = run_feed(sink.with_buffer_limit(0), replies, 256 * KIB, 10 * SECOND).await;
+        sink.set_buffer_limit(0);
+        let age = run_feed(sink, replies, 256 * KIB, 10 * SECOND).await;
         assert!(age < SECOND, "{age:?}");
     })
     .await;
@@ -185,7 +191,8 @@ async fn feed_keeps_its_share_beside_a_download_on_another_lane() {
 
     let mut states = 0;
     let replies = replies.inspect(|_| states += 1);
-    let age = run_feed(sink.with_buffer_limit(4 * KIB), replies, KIB, 5 * SECOND).await;
+    sink.set_buffer_limit(4 * KIB);
+    let age = run_feed(sink, replies, KIB, 5 * SECOND).await;
     assert!(states > 2500 && age < 400 * MS, "{states} states, {age:?}");
 }
 
@@ -201,7 +208,9 @@ async fn frozen_downloads_leave_the_memory_to_a_watch() {
             let (sink, replies) = sinks.open(&manager).await;
             link.reversed().set_paused(true);
 
-            let sink = sink.with_buffer_limit(limit);
+            // The later limit replaces this one.
+            sink.set_buffer_limit(0);
+            sink.set_buffer_limit(limit);
             let buffered = fill(&sink, 64 * KIB).await;
             frozen.push((manager, sink, replies));
             buffered
@@ -228,7 +237,7 @@ async fn waiting_send_fails_when_the_call_is_cancelled() {
         let link = link(100);
         let manager = connect(&Host::behind(link.clone(), sinks.server()), transport).await;
         let (sink, replies) = sinks.open(&manager).await;
-        let sink = sink.with_buffer_limit(16 * KIB);
+        sink.set_buffer_limit(16 * KIB);
         // A client sends cancellations only after the response headers of its stream.
         sleep(SECOND).await;
         link.reversed().set_paused(true);
@@ -250,7 +259,7 @@ async fn exactly_the_accepted_replies_arrive_whatever_the_limits() {
         for seed in 0..30 {
             let mut rng = fastrand::Rng::with_seed(seed);
             let (sink, replies) = sinks.open(&manager).await;
-            let sink = sink.with_buffer_limit(1 << rng.u8(..24));
+            sink.set_buffer_limit(1 << rng.u8(..24));
 
             let sending = async move {
                 let mut accepted = Vec::new();
@@ -262,6 +271,7 @@ async fn exactly_the_accepted_replies_arrive_whatever_the_limits() {
                         accepted.push(number);
                     }
                 }
+                sink.finish();
                 accepted
             };
             calls.spawn(async move {

@@ -1,4 +1,4 @@
-// The test of `export` in the chapter on replicas, which includes this file.
+// The test of `export` in the chapter on streams, which includes this file.
 
 /// A replica that exports one entry. The key's name selects how the export ends.
 #[derive(Default)]
@@ -16,7 +16,7 @@ impl StorageReplica for Exporter {
         &self,
         ctx: &Context,
         key: Key,
-        replies: ReplySink<Entry>,
+        replies: &ReplySink<Entry>,
     ) -> Result<(), Status> {
         let mut entries = vec![Ok(entry("one", 1))];
         if key.name == "unreadable" {
@@ -57,7 +57,7 @@ async fn test() -> crate::Result {
     for (name, expected) in [
         ("complete", Ok(1)),
         ("unreadable", Err(Code::NotFound)),
-        ("dropped", Err(Code::Unavailable)),
+        ("dropped", Err(Code::Internal)),
     ] {
         let outcome = download(&node, name).await;
         assert_eq!(outcome.map_err(|status| status.code()), expected, "{name}");

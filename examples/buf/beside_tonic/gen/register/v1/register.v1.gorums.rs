@@ -221,12 +221,12 @@ pub mod register_service_gorums {
 
         /// Streams the values of one replica, through tonic's client.
         ///
-        /// The reply stream ends once the handler has returned and `replies` is dropped.
+        /// The result ends the reply stream, unless the handler detaches `replies`.
         fn watch(
             &self,
             ctx: &gorums_runtime::Context,
             request: super::WatchRequest,
-            replies: gorums_runtime::ReplySink<super::WatchResponse>,
+            replies: &gorums_runtime::ReplySink<super::WatchResponse>,
         ) -> impl std::future::Future<
             Output = Result<(), gorums_runtime::tonic::Status>,
         > + Send;
