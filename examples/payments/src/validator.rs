@@ -134,7 +134,7 @@ impl Validator {
         };
         let _permit = threads.acquire(ctx).await?;
         let checked = tokio::task::spawn_blocking(check).await;
-        checked.map_err(|error| Status::internal(error.to_string()))?
+        checked.map_err(|_| Status::internal("the check was interrupted"))?
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

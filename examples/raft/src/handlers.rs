@@ -78,7 +78,7 @@ impl RaftReplica for Replica {
         let (restored, snapshot) = if is_large(&snapshot) {
             let restore = move || (StateMachine::restore(&snapshot.data).ok(), snapshot);
             let restored = tokio::task::spawn_blocking(restore).await;
-            restored.map_err(|error| Status::unavailable(error.to_string()))?
+            restored.map_err(|_| Status::unavailable("restoring the snapshot was interrupted"))?
         } else {
             (None, snapshot)
         };

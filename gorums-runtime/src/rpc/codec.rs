@@ -196,9 +196,8 @@ pub(crate) fn decode_reply<R>(
     decode: impl FnOnce() -> Result<R, DecodeError>,
 ) -> Result<R, Status> {
     // `Message::decode` may be user code.
-    let decoded = catch_panic(decode).map_err(|Panicked(message)| {
-        Status::internal(format!("the reply decoder panicked: {message}"))
-    })?;
+    let decoded = catch_panic(decode)
+        .map_err(|Panicked(_)| Status::internal("the reply decoder panicked"))?;
 
     decoded.map_err(|error| {
         let error = decode_error(&error);
@@ -292,6 +291,6 @@ mod tests {
     fn decoder_panic_becomes_error() {
         let status = decode_reply(|| Panicking::decode(&[8, 1][..])).expect_err("it panics");
         assert_eq!(status.code(), Code::Internal);
-        assert_eq!(status.message(), "the reply decoder panicked: as asked");
+        assert_eq!(status.message(), "the reply decoder panicked");
     }
 }

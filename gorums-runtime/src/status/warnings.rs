@@ -69,7 +69,7 @@ impl MemberWarnings {
     fn check(&mut self, check: impl Fn(&mut Member, &NodeStatus)) {
         // Rebuilding the map drops the members that have been removed.
         let mut known = std::mem::take(&mut self.members);
-        for node in self.manager.status().nodes {
+        for node in self.manager.unredacted_status() {
             let mut member = known.remove(&node.node_id).unwrap_or_default();
             check(&mut member, &node);
             self.members.insert(node.node_id, member);

@@ -1,16 +1,16 @@
 //! Catches panics in user code.
 
 use std::any::Any;
-use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use futures::FutureExt;
 
-use super::fmt::{escape, truncate};
+use super::fmt::truncate;
 
 const MAX_PANIC_MESSAGE_BYTES: usize = 4 * 1024;
 
-/// The message of a panic in user code.
+/// The message of a panic in user code. It can contain secrets, so it belongs in the log, and never
+/// in a status or an error's text, which a handler may pass on to its caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Panicked(pub(crate) String);
 
@@ -52,11 +52,5 @@ impl Panicked {
     /// Returns the placeholder for a payload that is not a string.
     pub(crate) fn without_message() -> Self {
         Self("no message".to_string())
-    }
-}
-
-impl fmt::Display for Panicked {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a user-supplied function panicked: {}", escape(&self.0))
     }
 }

@@ -51,17 +51,6 @@ async fn node_text_is_escaped_but_its_status_is_not() {
     .await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn panic_message_is_escaped() {
-    let cluster = Cluster::start(1);
-    let service = cluster.numbered(1).await;
-    let call = service.aggregate(request(1));
-    let call = call.quorum(|_| -> Option<()> { panic!("{FORGED}") });
-    let error = call.await.expect_err("it panics");
-    assert_eq!(error.panic_message(), Some(FORGED));
-    assert!(error.to_string().contains(ESCAPED), "{error}");
-}
-
 #[test]
 fn certificate_names_are_escaped() {
     let error = TlsError::WrongName {

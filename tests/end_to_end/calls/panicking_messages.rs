@@ -133,7 +133,7 @@ async fn request_decoding_panic_fails_only_its_call() {
         let (code, text) = echo(&caller, "decode").await.expect_err("it panics");
         assert_eq!(code, Code::Internal, "{text}");
         assert!(
-            text.contains("fuse.Fuse/Echo") && text.contains("as wished"),
+            text.contains("fuse.Fuse/Echo") && !text.contains("as wished"),
             "{text}"
         );
         let sent = Unicast::start::<Tell>(&caller, Fuse("decode".to_string())).await;
@@ -155,7 +155,7 @@ async fn reply_encoding_panic_fails_only_its_call() {
         if transport == Transport::NodeStream {
             assert_eq!(code, Code::Internal, "{text}");
             assert!(
-                text.contains("fuse.Fuse/Echo") && text.contains("as wished"),
+                text.contains("fuse.Fuse/Echo") && !text.contains("as wished"),
                 "{text}"
             );
         }
@@ -179,7 +179,7 @@ async fn reply_encoding_panic_in_a_spawned_task_fails_its_call() {
     assert_eq!(error.code(), Code::Internal);
     let text = error.status().message();
     assert!(
-        text.contains("fuse.Fuse/Stream") && text.contains("as wished"),
+        text.contains("fuse.Fuse/Stream") && !text.contains("as wished"),
         "{text}"
     );
 }

@@ -250,7 +250,7 @@ async fn connector_panic_fails_one_attempt_and_is_retried() {
             let text = error.to_string();
             assert!(text.contains("(10.0.0.1:4000)"), "{text}");
             assert!(text.contains("panicked"), "{text}");
-            assert!(text.contains("as asked"), "{text}");
+            assert!(!text.contains("as asked"), "{text}");
 
             let again = node
                 .read_no_qc(ReadRequest {})

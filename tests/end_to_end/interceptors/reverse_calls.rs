@@ -119,7 +119,11 @@ async fn panicking_check_refuses_the_client() {
     let manager = host.connect(2, |builder| builder).await;
 
     let error = server(&manager).call(request(1)).await.unwrap_err();
-    assert!(error.to_string().contains("as planned"), "{error}");
+    let text = error.to_string();
+    assert!(
+        text.contains("panicked") && !text.contains("as planned"),
+        "{text}"
+    );
     assert!(host.clients.configuration().is_empty());
 }
 

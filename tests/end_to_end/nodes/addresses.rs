@@ -216,7 +216,7 @@ async fn resolver_timeout_or_panic_fails_the_attempt() {
         assert!(text.contains("not connected within 1s"), "{text}");
         let text = with(2, options().resolver(|_| async { panic!("as wished") })).await;
         assert!(
-            text.contains("the resolver panicked for replica:4000: as wished"),
+            text.contains("the resolver panicked for replica:4000") && !text.contains("as wished"),
             "{text}"
         );
         let text = with(3, options().resolver(|_| async { Ok(Vec::new()) })).await;

@@ -216,7 +216,9 @@ async fn a_panicking_per_node_function_fails_its_multicast_and_sends_nothing() {
             Some(state.clone())
         });
         let error = call.start().await.expect_err("a panic");
-        assert!(error.to_string().contains("no request for it"), "{error}");
+        assert!(error.to_string().ends_with("function panicked"), "{error}");
+        let message = error.panic_message().expect("a panic");
+        assert!(message.contains("no request for it"), "{message}");
         assert!(error.errors().is_empty());
         settle().await;
         assert_eq!(cluster.past_events(), []);

@@ -224,10 +224,7 @@ async fn a_panic_in_a_one_way_handler_is_reported() {
         for method in ["Unicast", "MulticastStream"] {
             let error = timeout(SECOND, errors.next()).await.expect(method);
             let error = format!("{error:?}");
-            assert!(
-                error.contains(&format!("{method} panicked: as wished")),
-                "{error}"
-            );
+            assert!(error.contains(&format!("{method} panicked")), "{error}");
         }
         sleep(DELAY).await;
         assert_eq!(cluster.began_at(1), [1, 2, 3]);

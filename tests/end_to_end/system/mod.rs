@@ -11,6 +11,7 @@ mod membership;
 mod misdirected;
 mod multicast;
 mod nested;
+mod private_text;
 mod refusals;
 mod settings;
 mod simulated_client;

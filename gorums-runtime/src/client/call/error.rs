@@ -95,15 +95,6 @@ impl From<Panicked> for Undecided {
     }
 }
 
-impl fmt::Display for Undecided {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.panicked {
-            Some(panicked) => panicked.fmt(f),
-            None => self.kind.fmt(f),
-        }
-    }
-}
-
 impl QuorumCallError {
     pub(crate) fn new(
         method: &'static str,
@@ -194,7 +185,8 @@ impl QuorumCallError {
         self.0.cause.kind
     }
 
-    /// Returns the panic message if a panic ended the call.
+    /// Returns the panic message if a panic ended the call. The error's text omits the message,
+    /// because a handler may pass that text on to its caller.
     pub fn panic_message(&self) -> Option<&str> {
         let Panicked(message) = self.0.cause.panicked.as_ref()?;
         Some(message)
@@ -335,7 +327,8 @@ impl fmt::Display for QuorumCallError {
         let failed = errors.len();
         write!(
             f,
-            "{method}: {cause} (replies: {replies}, errors: {failed})"
+            "{method}: {} (replies: {replies}, errors: {failed})",
+            cause.kind
         )?;
 
         let mut separator = ':';
@@ -537,8 +530,8 @@ impl fmt::Display for MulticastError {
             failed,
             panicked,
         } = self;
-        if let Some(panicked) = panicked {
-            return write!(f, "{method}: {panicked}");
+        if panicked.is_some() {
+            return write!(f, "{method}: {}", QuorumCallErrorKind::Panicked);
         }
 
         let failures = failed.len();

@@ -20,7 +20,7 @@ use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
 use crate::rpc::{AnyMessage, CallOutcome, DynMessage, Method, MethodDescriptor};
-use crate::util::{Mutex, Panicked, debug_fields, poll_eagerly};
+use crate::util::{Mutex, debug_fields, poll_eagerly};
 
 /// A call to one node that has not started. Configure it, then await it.
 ///
@@ -375,9 +375,7 @@ impl<M: Method> Future for NodeCallHandle<M> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let status = match ready!(self.task.poll(cx)) {
             Ok(outcome) => return Poll::Ready(outcome),
-            Err(TaskError::Panicked(Panicked(message))) => {
-                Status::internal(format!("the call panicked: {message}"))
-            }
+            Err(TaskError::Panicked(_)) => Status::internal("the call panicked"),
             Err(TaskError::RuntimeShutDown) => self.node.info().ended(),
         };
         Poll::Ready(Err(self.node.info().error(status)))

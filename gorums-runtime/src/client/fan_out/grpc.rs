@@ -151,10 +151,7 @@ impl Future for Rpc {
         let polled = catch_panic(|| poll_unconstrained(cx, |cx| replies.poll_next_unpin(cx)));
         let next = match polled {
             Ok(next) => ready!(next),
-            Err(Panicked(message)) => {
-                let text = format!("the call panicked: {message}");
-                Some(Err(Status::internal(text).into()))
-            }
+            Err(Panicked(_)) => Some(Err(Status::internal("the call panicked").into())),
         };
 
         let rest = Self {
@@ -180,6 +177,6 @@ mod tests {
         let (outcome, _) = rpc.await.expect("not cancelled");
         let status = outcome.expect("an item").expect_err("it panicked").status;
         assert_eq!(status.code(), Code::Internal);
-        assert_eq!(status.message(), "the call panicked: as asked");
+        assert_eq!(status.message(), "the call panicked");
     }
 }

@@ -10,7 +10,7 @@ use crate::client::node_state::NodeError;
 use crate::client::options::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
 use crate::observe::metrics::CallMeter;
 use crate::rpc::{CallOutcome, NodeId};
-use crate::util::{Panicked, catch_panic, debug_fields};
+use crate::util::{catch_panic, debug_fields};
 
 /// The interceptors and metrics of one call. It does not allocate if there are no interceptors.
 pub(crate) struct CallObserver {
@@ -44,8 +44,8 @@ impl CallObserver {
         started: Instant,
     ) -> Result<(), Status> {
         for interceptor in interceptors {
-            let verdict = catch_panic(|| interceptor.start(&mut call))
-                .map_err(|panicked| panic_status(&panicked))?;
+            let verdict =
+                catch_panic(|| interceptor.start(&mut call)).map_err(|_| panic_status())?;
             if let Some(watch) = verdict? {
                 let all = self.watches.get_or_insert_with(|| {
                     Box::new(Watches {
@@ -134,8 +134,8 @@ impl Watches {
         };
 
         for watch in self.watches.iter_mut().rev() {
-            if let Err(panicked) = catch_panic(|| watch.node(&mut outcome)) {
-                outcome.reject(panic_status(&panicked));
+            if catch_panic(|| watch.node(&mut outcome)).is_err() {
+                outcome.reject(panic_status());
             }
         }
 
@@ -156,8 +156,8 @@ impl Watches {
 }
 
 /// Returns the status for a call whose interceptor panicked.
-fn panic_status(panicked: &Panicked) -> Status {
-    Status::internal(format!("an interceptor panicked: {}", panicked.0))
+fn panic_status() -> Status {
+    Status::internal("an interceptor panicked")
 }
 
 impl Drop for CallObserver {

@@ -112,7 +112,7 @@ impl UserFutures {
             // `catch_panic_async` would nest another state machine for each reply.
             let guarded = poll_fn(|cx| match catch_panic(|| future.as_mut().poll(cx)) {
                 Ok(poll) => poll,
-                Err(panicked) => Poll::Ready(Err(Status::internal(panicked.to_string()))),
+                Err(_) => Poll::Ready(Err(Status::internal("a user-supplied function panicked"))),
             });
 
             tokio::select! {

@@ -78,8 +78,8 @@ impl http_body::Body for RequestBody {
         // This runs in a task of hyper, whose panic would reach neither end of the call.
         let frame = match catch_panic(|| Pin::new(&mut self.source).poll_frame(cx)) {
             Ok(polled) => ready!(polled),
-            Err(Panicked(message)) => {
-                let status = Status::internal(format!("the request stream panicked: {message}"));
+            Err(Panicked(_)) => {
+                let status = Status::internal("the request stream panicked");
                 self.failure.get_or_init(|| status);
                 return reset();
             }

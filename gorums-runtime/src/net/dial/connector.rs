@@ -68,8 +68,8 @@ impl Connector {
             let dial = Arc::clone(&dial);
             let connecting = catch_panic_async(async move { dial(address).await });
             async move {
-                let connection = connecting.await.unwrap_or_else(|Panicked(message)| {
-                    let error = format!("the connector panicked for {address}: {message}");
+                let connection = connecting.await.unwrap_or_else(|Panicked(_)| {
+                    let error = format!("the connector panicked for {address}");
                     Err(io::Error::other(error))
                 })?;
                 Ok(Box::pin(Wrapped(CatchPanicIo(Some(connection)))) as _)
@@ -105,10 +105,9 @@ impl<C: Connection> Wrapper for CatchPanicIo<C> {
 
         match catch_panic(|| operation(Pin::new(connection), cx)) {
             Ok(outcome) => outcome,
-            Err(Panicked(message)) => {
+            Err(Panicked(_)) => {
                 self.0 = None;
-                let error = format!("the connection panicked: {message}");
-                Poll::Ready(Err(io::Error::other(error)))
+                Poll::Ready(Err(io::Error::other("the connection panicked")))
             }
         }
     }

@@ -68,8 +68,8 @@ impl LookupFn {
                 async move { resolve(name).await }
             });
             async move {
-                resolving.await.unwrap_or_else(|Panicked(message)| {
-                    let error = format!("the resolver panicked for {name}: {message}");
+                resolving.await.unwrap_or_else(|Panicked(_)| {
+                    let error = format!("the resolver panicked for {name}");
                     Err(io::Error::other(error))
                 })
             }

@@ -63,10 +63,10 @@ pub(crate) async fn guarded<T>(
 #[cold]
 pub(crate) fn panicked(method: &MethodDescriptor, panicked: &Panicked) -> Status {
     let Panicked(message) = panicked;
-    telemetry::handler_panicked(method, message);
+    telemetry::handler_panicked(method.full_name(), message);
 
     let method = method.full_name();
-    Status::internal(format!("the handler of {method} panicked: {message}"))
+    Status::internal(format!("the handler of {method} panicked"))
 }
 
 impl Future for RunToCompletion {

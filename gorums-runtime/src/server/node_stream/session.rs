@@ -21,6 +21,7 @@ use super::run_budget::RunBudget;
 use super::scheduler::Scheduler;
 use super::slot::Call;
 use super::state::{Event, SessionState};
+use crate::observe::telemetry;
 use crate::rpc::Deadline;
 use crate::server::handler::{Context, ReplyEncoder, ServerShared, failure};
 use crate::server::peer::{ConnectedClient, Peer, Registration};
@@ -102,7 +103,8 @@ impl Session {
         let serving = AssertUnwindSafe(self.serve(&mut requests, &mut scheduler)).catch_unwind();
         let outcome = serving.await.unwrap_or_else(|payload| {
             let Panicked(message) = Panicked::from_payload(&*payload);
-            Err(Status::internal(format!("the stream panicked: {message}")))
+            telemetry::handler_panicked("stream.Gorums/NodeStream", &message);
+            Err(Status::internal("the stream panicked"))
         });
 
         self.shared
