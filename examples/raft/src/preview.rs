@@ -1,4 +1,4 @@
-//! Describes a change of members before it is made.
+//! Describes and checks a change of members before it is made.
 //!
 //! A server uses a configuration before it is committed. So a wrong address or a dead member can
 //! leave the servers without a majority, and no later command can then correct it.
@@ -8,52 +8,120 @@ use std::error::Error;
 use std::time::Duration;
 
 use futures::future::join_all;
+use gorums_runtime::errors::NodeError;
 use gorums_runtime::{Manager, NodeId};
+use raft::proto::Inspection;
 use raft::proto::clients_gorums::ClientsNode;
 use raft::{Client, ClientError, Members};
 
 type Addresses = BTreeMap<NodeId, String>;
+type Ids = BTreeSet<NodeId>;
 
 /// The state of a server that is added, and is not waiting to join. `--join` affects only an empty
 /// directory.
 const HAS_MEMBERS: &str = "it answers there, and already has members; unless it was a member of this \
                            cluster before, delete its file and start it with --join";
 
-/// The settings for trying an address.
+/// The effects of a change of members.
 pub(crate) struct Preview {
+    /// A line for each member that is new, has a new address, or does not answer. If there is such
+    /// a line or a risk, there is also one for each member that leaves.
+    pub(crate) lines: Vec<String>,
+    pub(crate) risk: Option<Risk>,
+}
+
+/// A reason to refuse a change that is not forced.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Risk {
+    #[error("only {ready} of the {total} new members can take part")]
+    NoNewMajority { ready: usize, total: usize },
+    #[error("no current member answers with its list of members")]
+    UnknownMembers,
+    #[error("it removes {removed} of the {total} current members")]
+    RemovesMajority { removed: usize, total: usize },
+    #[error("only {ready} of the {total} current members could take part, with these addresses")]
+    NoCurrentMajority { ready: usize, total: usize },
+}
+
+impl Risk {
+    /// Checks a change from `current` to `next`, in which the `absent` servers cannot take part.
+    fn of(current: &Ids, next: &Ids, absent: &Ids) -> Option<Self> {
+        let is_majority = |count: usize, total: usize| count > total / 2;
+
+        let total = next.len();
+        let ready = next.difference(absent).count();
+        if !is_majority(ready, total) {
+            return Some(Self::NoNewMajority { ready, total });
+        }
+        if current.is_empty() {
+            return Some(Self::UnknownMembers);
+        }
+
+        // Such a list is more likely an attempt to add a server.
+        let total = current.len();
+        let removed = current.difference(next).count();
+        if is_majority(removed, total) {
+            return Some(Self::RemovesMajority { removed, total });
+        }
+
+        // The joint configuration also needs a majority of the current members.
+        let ready = current.difference(absent).count();
+        (!is_majority(ready, total)).then_some(Self::NoCurrentMajority { ready, total })
+    }
+}
+
+/// The settings for trying an address.
+pub(crate) struct Prober {
     pub(crate) cluster: String,
     pub(crate) timeout: Duration,
 }
 
-impl Preview {
-    /// Returns a line for each member of `next` that is new, has a new address, or does not answer.
-    /// If there is such a line, also returns one for each member that leaves.
-    pub(crate) async fn describe(
+impl Prober {
+    /// Tries each address of `next`, and compares that list with the current members.
+    pub(crate) async fn preview(
         &self,
         client: &Client,
         next: &Members,
-    ) -> Result<Vec<String>, ClientError> {
+    ) -> Result<Preview, ClientError> {
         Manager::check_nodes(next.addresses())?;
-        let lists = current_lists(client).await;
+        let next = next.addresses();
 
-        let probes = next.addresses().into_iter().map(async |(id, address)| {
-            let change = Change::of(&lists, id, &address);
-            let state = match (self.probe(id, &address).await, &change) {
-                (Err(error), _) => format!("it does NOT answer there: {error}"),
-                (Ok(_), Change::Keep) => return None,
-                (Ok(members), Change::Add) if !members.is_empty() => HAS_MEMBERS.to_owned(),
-                (Ok(_), _) => "it answers there".to_owned(),
+        let inspections = client.inspect().await;
+        let lists = current_lists(&inspections);
+        let current: Ids = lists.iter().flat_map(Addresses::keys).copied().collect();
+
+        // For a server that stays, only the address in `next` matters.
+        let silent = inspections
+            .iter()
+            .filter(|(_, inspected)| inspected.is_err());
+        let mut absent: Ids = silent.map(|(id, _)| *id).collect();
+        absent.retain(|id| !next.contains_key(id));
+
+        let probes = next.iter().map(|(id, address)| self.probe(*id, address));
+        let mut lines = Vec::new();
+        for ((id, address), answer) in next.iter().zip(join_all(probes).await) {
+            let change = Change::of(&lists, *id, address);
+            let obstacle = match (answer, &change) {
+                (Err(error), _) => Some(format!("it does NOT answer there: {error}")),
+                (Ok(_), Change::Keep) => continue,
+                (Ok(members), Change::Add) if !members.is_empty() => Some(HAS_MEMBERS.to_owned()),
+                (Ok(_), _) => None,
             };
-            Some(format!("{}: {state}", change.describe(id, &address)))
-        });
-        let mut lines: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
+            if obstacle.is_some() {
+                absent.insert(*id);
+            }
 
-        if !lines.is_empty() {
-            let current: BTreeSet<&NodeId> = lists.iter().flat_map(Addresses::keys).collect();
-            let leaving = current.into_iter().filter(|id| !next.contains(**id));
+            let state = obstacle.as_deref().unwrap_or("it answers there");
+            lines.push(format!("{}: {state}", change.describe(*id, address)));
+        }
+
+        let next: Ids = next.into_keys().collect();
+        let risk = Risk::of(&current, &next, &absent);
+        if !lines.is_empty() || risk.is_some() {
+            let leaving = current.difference(&next);
             lines.extend(leaving.map(|id| format!("remove server {id}")));
         }
-        Ok(lines)
+        Ok(Preview { lines, risk })
     }
 
     /// Checks that server `id`, and no other, answers at `address`. Returns its members.
@@ -68,12 +136,12 @@ impl Preview {
 
 /// Returns the addresses that each reachable member uses. Until the first change, each has those of
 /// its own `--peers` list.
-async fn current_lists(client: &Client) -> Vec<Addresses> {
+fn current_lists(inspections: &[(NodeId, Result<Inspection, NodeError>)]) -> Vec<Addresses> {
     let mut servers = Vec::new();
-    for (id, inspected) in client.inspect().await {
+    for (id, inspected) in inspections {
         if let Ok(server) = inspected {
-            let members = Members::from(server.configuration.unwrap_or_default());
-            servers.push((id, server.commit_index, members));
+            let members = Members::from(server.configuration.clone().unwrap_or_default());
+            servers.push((*id, server.commit_index, members));
         }
     }
 

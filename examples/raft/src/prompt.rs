@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::{Manager, NodeId};
-use harness::prompt::{self, Answering, Called, CommandError, PromptError, Terminal};
+use harness::prompt::{self, Answering, Called, CommandError, Output, PromptError, Terminal};
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Client, ClientError, Members};
 use tokio::runtime::Runtime;
 
-use crate::preview::Preview;
+use crate::preview::{Preview, Prober, Risk};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -28,8 +28,8 @@ const COMMANDS: [(&str, &str); 7] = [
     ),
     ("remove KEY", "remove a key"),
     (
-        "members ID=HOST:PORT ...",
-        "set the cluster's members; an ID alone takes its address from this client's --peers",
+        "members [--force] ID=HOST:PORT ...",
+        "replace the whole list of members; an ID alone takes its address from this client's --peers",
     ),
     (
         "status",
@@ -47,6 +47,13 @@ enum Failure {
     Client(#[from] ClientError),
     #[error("{0:?} is neither ID=HOST:PORT nor the id of a known server")]
     Member(String),
+    #[error(
+        "the change was refused, because {risk}:\n  {}\nList all members, also those that stay, and start \
+         the new ones first. To make this change anyway, use `members --force`; if a majority is \
+         unreachable, the cluster then stops for good.",
+        lines.join("\n  ")
+    )]
+    Risky { risk: Risk, lines: Vec<String> },
     #[error("not every server can serve")]
     Unhealthy,
     #[error(transparent)]
@@ -71,22 +78,48 @@ pub(crate) fn run(
     let client = Client::new(servers, timeout);
     let welcome = format!("{} servers", manager.configuration().size());
     let called = Called::new(manager, "server");
-    let preview = Preview { cluster, timeout };
+    let prober = Prober { cluster, timeout };
 
     prompt::run(runtime, &called, &welcome, &COMMANDS, async |words, out| {
-        if let ["members", listed @ ..] = words
-            && !listed.is_empty()
-            && let Some(terminal) = out.terminal()
-        {
-            let lines = preview
-                .describe(&client, &members(manager, listed)?)
-                .await?;
-            if !confirm_addresses(&lines, &terminal, out)? {
-                return Ok(writeln!(out, "nothing changed")?);
-            }
+        let ["members", arguments @ ..] = words else {
+            return answer(&client, manager, words, out).await;
+        };
+
+        let (flags, listed): (Vec<&str>, Vec<&str>) =
+            arguments.iter().partition(|word| **word == "--force");
+        if listed.is_empty() {
+            return Err(CommandError::of(words, &COMMANDS).into());
         }
-        answer(&client, manager, words, out).await
+
+        let next = members(manager, &listed)?;
+        let is_forced = !flags.is_empty();
+        change_members(&client, &prober, &next, is_forced, out).await
     })
+}
+
+/// Replaces the members, unless the change is risky and not forced, or the user declines it.
+async fn change_members(
+    client: &Client,
+    prober: &Prober,
+    next: &Members,
+    is_forced: bool,
+    out: &mut Output,
+) -> Result<(), Failure> {
+    let Preview { lines, risk } = prober.preview(client, next).await?;
+    if let Some(risk) = risk
+        && !is_forced
+    {
+        return Err(Failure::Risky { risk, lines });
+    }
+
+    if let Some(terminal) = out.terminal()
+        && !confirm_addresses(&lines, &terminal, out)?
+    {
+        return Ok(writeln!(out, "nothing changed")?);
+    }
+
+    client.change_members(next).await?;
+    Ok(writeln!(out, "done")?)
 }
 
 /// Prints the `lines` of a preview, if there are any, and asks whether to go on.
@@ -133,10 +166,6 @@ async fn answer(
             writeln!(out, "{}", done(changed))?;
         }
         ["remove", key] => writeln!(out, "{}", done(client.remove(key).await?))?,
-        ["members", words @ ..] if !words.is_empty() => {
-            client.change_members(&members(manager, words)?).await?;
-            writeln!(out, "{}", done(true))?;
-        }
         ["status"] => {
             let (printed, problems) = tokio::join!(status(client, out), problems(manager));
             let all_answered = printed?;

@@ -233,7 +233,7 @@ fn founder_and_replacement_restart_while_the_third_server_is_down() -> Result<()
 fn only_voter_restarts_alone() -> Result<(), Box<dyn Error>> {
     let site = Site::new()?;
     let servers = site.start([1, 2, 3], OLD, FOUNDER);
-    site.client(OLD, "put k old\nmembers 1\n");
+    site.client(OLD, "put k old\nmembers --force 1\n");
     site.client(&[1], "put k saved\n");
     drop(servers);
 
@@ -252,7 +252,7 @@ fn server_that_missed_a_change_is_accepted_by_the_new_members() -> Result<(), Bo
     let [first, second, third] = site.start([1, 2, 3], OLD, FOUNDER);
     drop(third);
     let [fourth, _fifth] = site.start([4, 5], ALL, JOINER);
-    site.client(ALL, "put k old\nmembers 3 4 5\n");
+    site.client(ALL, "put k old\nmembers --force 3 4 5\n");
     site.client(NEW, "put k saved\n");
     drop((first, second));
 

@@ -7,6 +7,8 @@ mod command_line;
 mod durability;
 mod large_state;
 mod large_values;
+#[cfg(unix)]
+mod members_script;
 mod membership;
 mod model;
 #[cfg(unix)]

@@ -40,7 +40,7 @@ fn wrong_address_is_shown_and_not_stored_without_a_yes() {
 
     // Nothing listens at the first address, and another server at the second.
     for address in ["127.0.0.1:1", &servers.peers()[1].address] {
-        let keys = format!("put k v\nmembers 1 4={address}\n\nput k w\n");
+        let keys = format!("put k v\nmembers --force 1 4={address}\n\nput k w\n");
         let screen = type_at_client(&peers, &keys);
 
         assert_shows(
@@ -52,6 +52,18 @@ fn wrong_address_is_shown_and_not_stored_without_a_yes() {
         assert_shows(&screen, "nothing changed", 1);
         assert_shows(&screen, "done", 2);
     }
+}
+
+#[test]
+fn risky_change_is_refused_without_a_question() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let servers = Processes::start(RAFT, dir.path(), 3).expect("they serve");
+    let peers = peer::argument(servers.peers());
+
+    let screen = type_at_client(&peers, "put k v\nmembers 1\nput k w\n");
+    assert_shows(&screen, "removes 2 of the 3 current members", 1);
+    assert_shows(&screen, QUESTION, 0);
+    assert_shows(&screen, "done", 2);
 }
 
 #[test]
@@ -100,7 +112,7 @@ fn dead_member_is_shown_although_its_address_stays() {
     let address = &servers.peers()[2].address;
     let peers = peer::argument(servers.peers());
 
-    let screen = type_at_client(&peers, "put k v\nmembers 1 3\nn\nput k w\n");
+    let screen = type_at_client(&peers, "put k v\nmembers 1 2 3\nn\nput k w\n");
     let line = format!("keep server 3 at {address}: it does NOT answer");
     assert_shows(&screen, &line, 1);
     assert_shows(&screen, "done", 2);
@@ -114,7 +126,10 @@ fn new_server_that_has_founded_its_own_cluster_is_shown() {
     let new = servers.add(&["--found-alone"]).expect("it serves");
     let address = &servers.peers()[new].address;
 
-    let screen = type_at_client(&founders, &format!("put k v\nmembers 1 4={address}\nn\n"));
+    let screen = type_at_client(
+        &founders,
+        &format!("put k v\nmembers --force 1 4={address}\nn\n"),
+    );
     assert_shows(&screen, "delete its file and start it with --join", 1);
     assert_shows(&screen, "remove server 2", 1);
     assert_shows(&screen, "remove server 3", 1);
