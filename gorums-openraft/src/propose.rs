@@ -26,31 +26,34 @@ impl<C: TypeConfig, M: RaftStateMachine<C>> Member<C, M> {
         Ok(written.map_err(leader_error)?.data)
     }
 
-    /// Checks that a message can carry `data`.
+    /// Checks that a message can carry `data` unchanged.
     pub(crate) fn admit(&self, data: C::D) -> Result<Admitted<C::D>, Status> {
         let encoding = self.network.encoding;
         let body = encoding.encode(&data)?;
         self.check_size(body.data.len())?;
 
-        match encoding.decode_write(&body.data) {
-            // The followers will apply the decoded value, so the leader must too.
-            Ok(decoded) if encoding == Encoding::MessagePack => Ok(Admitted {
-                proposal: decoded,
-                spare: Some(data),
-            }),
-            Ok(decoded) => Ok(Admitted {
-                proposal: data,
-                spare: Some(decoded),
-            }),
-            Err(_) if self.is_alone() => Ok(Admitted {
-                proposal: data,
-                spare: None,
-            }),
-            Err(status) => Err(Status::invalid_argument(format!(
-                "the write was refused: {}",
-                status.message()
-            ))),
-        }
+        let decoded = match encoding.decode_write(&body.data) {
+            Ok(decoded) => decoded,
+            Err(_) if self.is_alone() => {
+                return Ok(Admitted {
+                    proposal: data,
+                    spare: None,
+                });
+            }
+            Err(status) => return Err(refused(status)),
+        };
+        encoding.check_unchanged(&data, &decoded).map_err(refused)?;
+
+        // The check misses a change that serde cannot see. The followers will apply the decoded
+        // value, so the leader must too.
+        let (proposal, spare) = match encoding {
+            Encoding::MessagePack => (decoded, data),
+            Encoding::Postcard => (data, decoded),
+        };
+        Ok(Admitted {
+            proposal,
+            spare: Some(spare),
+        })
     }
 
     fn check_size(&self, len: usize) -> Result<(), Status> {
@@ -70,4 +73,8 @@ impl<C: TypeConfig, M: RaftStateMachine<C>> Member<C, M> {
         let mut ids = metrics.membership_config.membership().node_ids();
         ids.all(|id| id == metrics.id)
     }
+}
+
+fn refused(reason: Status) -> Status {
+    Status::invalid_argument(format!("the write was refused: {}", reason.message()))
 }

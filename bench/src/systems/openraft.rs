@@ -26,7 +26,7 @@ pub(super) async fn serve(
     system: &System,
     encoding: Encoding,
 ) -> Result<Server, Box<dyn Error + Send + Sync>> {
-    let member = openraft_kv::found_with_encoding(system, GROUP, encoding).await?;
+    let member = openraft_kv::found(system, GROUP, encoding).await?;
     let groups = Groups::new();
     groups.insert(GROUP, member);
     Ok(Server::new(openraft_kv::services(&groups)))

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Parser;
+use gorums_openraft::Encoding;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::server::Groups;
 use gorums_runtime::{CallOptions, Manager};
@@ -78,7 +79,10 @@ async fn start(members: u32) -> Result<(Cluster, Manager), Box<dyn Error + Send 
     });
     let cluster = cluster.await?;
     for (system, groups) in processes.into_inner() {
-        groups.insert(GROUP, openraft_kv::found(&system, GROUP).await?);
+        groups.insert(
+            GROUP,
+            openraft_kv::found(&system, GROUP, Encoding::MessagePack).await?,
+        );
     }
     let manager = attentive(peer::manager(cluster.peers(), Cluster::NAME)).keep_connected();
     let manager = manager.connect_lazy().await?;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use gorums_openraft::Encoding;
 use gorums_runtime::server::Groups;
 use gorums_runtime::testing::{self, Systems};
 use gorums_runtime::{CallOptions, NodeId};
@@ -74,7 +75,8 @@ impl Cluster {
         let process = self.process(id);
         let (log, machine) = process.stored(group);
         let system = self.systems.system(NodeId::new(id as u32));
-        let member = Member::start(&system, group, config(), log, machine).await;
+        let builder = Member::builder(&system, group, config(), Encoding::MessagePack);
+        let member = builder.start(log, machine).await;
         let member = Arc::new(member.expect("it starts"));
         process.groups.insert(group, Arc::clone(&member));
         member

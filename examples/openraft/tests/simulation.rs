@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use gorums_faults::{Client, Simulation};
+use gorums_openraft::Encoding;
 use gorums_runtime::server::Groups;
 use gorums_runtime::{CallOptions, Manager, System};
 use harness::workload::{self, Operation, Outcome, Workload};
@@ -91,7 +92,8 @@ async fn start(system: System, groups: Groups<Member>, (mut log, machine): (Log,
         max_in_snapshot_log_to_keep: 5,
         ..config()
     };
-    let member = Member::start(&system, GROUP, config, log, machine).await;
+    let builder = Member::builder(&system, GROUP, config, Encoding::MessagePack);
+    let member = builder.start(log, machine).await;
     groups.insert(GROUP, member.expect("start"));
 }
 

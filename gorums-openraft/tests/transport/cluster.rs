@@ -264,8 +264,7 @@ impl<S: SnapshotCodec<Vec<u8>> + Clone> Cluster<S> {
     ) -> Result<Member<C, Storage>> {
         let key = (system.id().get().into(), group);
         let disk = self.disks.borrow_mut().entry(key).or_default().clone();
-        let mut builder = Member::builder(system, group, self.config.clone())
-            .encoding(setup.encoding)
+        let mut builder = Member::builder(system, group, self.config.clone(), setup.encoding)
             .snapshot_codec(self.codec.clone());
         if let Some(limit) = setup.append_timeout {
             builder = builder.append_timeout(limit);

@@ -5,8 +5,8 @@ use gorums_runtime::tonic::Code;
 use serde_json::json;
 use tokio::time::timeout;
 
-use crate::cluster::{Cluster, ENCODINGS, Setup, TIMEOUT, sites};
-use crate::types::{Command, Flat, Tagged, Untagged};
+use crate::cluster::{Cluster, Setup, TIMEOUT, sites};
+use crate::types::{Account, Command, Flat, FlatPatch, Tagged, Untagged, UserId};
 use crate::{Result, SECOND};
 
 fn commands_that_need_names() -> [Command; 5] {
@@ -162,21 +162,91 @@ async fn group_of_one_takes_undecodable_types_even_before_its_election() -> Resu
 }
 
 #[tokio::test(start_paused = true)]
-async fn replicas_agree_on_a_nested_option() -> Result {
-    for (encoding, applied) in ENCODINGS.into_iter().zip([Some(None), None]) {
-        let cluster = Cluster::new().one_voter(Setup::encoding(encoding)).await?;
-        cluster.write(1, Command::Patch(Some(None))).await?;
+async fn postcard_keeps_a_nested_option() -> Result {
+    let setup = Setup::encoding(Encoding::Postcard);
+    let cluster = Cluster::new().three_voters(setup).await?;
 
-        cluster.start(2, &Setup::default()).await?;
-        cluster.grow().await?;
-        for id in 1..=3 {
-            cluster.write(id, Command::Patch(Some(None))).await?;
-        }
+    let patch = Command::Patch(Some(None));
+    for id in 1..=3 {
+        cluster.write(id, patch.clone()).await?;
+        assert_eq!(cluster.get(3).await?, patch.to_string());
+    }
+    cluster.write(2, Command::QueryPatch).await?;
+    Ok(())
+}
 
-        let expected = vec![Command::Patch(applied).to_string(); 4];
-        for id in 1..=3 {
-            assert_eq!(cluster.records(id).await?[1..], expected);
+#[tokio::test(start_paused = true)]
+async fn message_pack_refuses_a_write_that_it_would_change() -> Result {
+    let setup = Setup::encoding(Encoding::MessagePack);
+    let cluster = Cluster::new().three_voters(setup).await?;
+
+    let flat_patch = FlatPatch {
+        account: Account::default(),
+        limits: vec![None, Some(json!(null))],
+    };
+    for command in [
+        Command::Patch(Some(None)),
+        Command::FlatPatch(flat_patch),
+        Command::Untagged(Untagged::Large(7)),
+        Command::Untagged(Untagged::User(UserId(7))),
+        Command::Untagged(Untagged::Tall { x: 1, y: 2, z: 3 }),
+    ] {
+        for id in [1, 2] {
+            let written = cluster.write(id, command.clone()).await;
+            let error = written.expect_err("the value would change");
+            assert_eq!(error.code(), Code::InvalidArgument);
+            assert!(error.message().contains("another value"), "{error}");
         }
+    }
+
+    cluster.put(1, "second").await?;
+    assert_eq!(cluster.records(3).await?, ["first", "second"]);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn message_pack_leader_refuses_a_changed_value_from_a_postcard_follower() -> Result {
+    let setup = Setup::encoding(Encoding::MessagePack);
+    let cluster = Cluster::new().three_voters(setup).await?;
+    cluster
+        .start(2, &Setup::encoding(Encoding::Postcard))
+        .await?;
+
+    let written = cluster.write(2, Command::Patch(Some(None))).await;
+    let error = written.expect_err("the value would change");
+    assert_eq!(error.code(), Code::InvalidArgument);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn message_pack_reports_a_response_that_it_would_change() -> Result {
+    let setup = Setup::encoding(Encoding::MessagePack);
+    let cluster = Cluster::new().three_voters(setup).await?;
+    cluster.write(1, Command::QueryPatch).await?;
+
+    let forwarded = cluster.write(2, Command::QueryPatch).await;
+    let error = forwarded.expect_err("the response would change");
+    assert_eq!(error.code(), Code::Internal);
+    assert!(error.message().contains("took effect"), "{error}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn message_pack_accepts_values_that_are_unordered_or_unequal_to_themselves() -> Result {
+    let setup = Setup::encoding(Encoding::MessagePack);
+    let cluster = Cluster::new().three_voters(setup).await?;
+
+    let names = |count| (0..count).map(|number: u8| number.to_string()).collect();
+    let sets = (0..50).map(|count| (count, names(count)));
+    for command in [
+        Command::Unordered(sets.collect()),
+        Command::Numbers(f64::NAN, i128::MIN),
+        Command::Patch(None),
+        Command::Patch(Some(Some(0))),
+        Command::Untagged(Untagged::Large(256)),
+        Command::Untagged(Untagged::Wide { x: 1, y: 2 }),
+    ] {
+        cluster.write(2, command).await?;
     }
     Ok(())
 }

@@ -19,8 +19,7 @@ async fn start<C: TypeConfig, M: RaftStateMachine<C, SnapshotData = Vec<u8>>>(
         enable_pre_vote: Some(true),
         ..Default::default()
     };
-    let builder = Member::builder(&system, GROUP, config)
-        .encoding(Encoding::MessagePack)
+    let builder = Member::builder(&system, GROUP, config, Encoding::MessagePack)
         .append_timeout(Duration::from_secs(60));
     let member = Arc::new(builder.start(log, machine).await?);
 

@@ -131,6 +131,7 @@ impl State {
                 match command {
                     Command::Query(len) => Response::Json("x".repeat(len).into()),
                     Command::QueryFlat => Response::Flat(Flat::default()),
+                    Command::QueryPatch => Response::Patch(Some(None)),
                     _ => Response::Done,
                 }
             }

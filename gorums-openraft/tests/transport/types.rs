@@ -1,6 +1,6 @@
 //! Two versions of an application's types.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -45,6 +45,11 @@ pub(crate) enum Command {
     Query(usize),
     /// Responds with a [`Flat`].
     QueryFlat,
+    /// Responds with `Some(None)`.
+    QueryPatch,
+    FlatPatch(FlatPatch),
+    Unordered(HashMap<u8, HashSet<String>>),
+    Numbers(f64, i128),
 }
 
 impl Command {
@@ -71,6 +76,29 @@ pub(crate) enum Tagged {
 pub(crate) enum Untagged {
     Name(String),
     Number(u8),
+    /// A small value decodes as a `Number`.
+    Large(u64),
+    User(UserId),
+    Wide {
+        x: u8,
+        y: u8,
+    },
+    Tall {
+        x: u8,
+        y: u8,
+        z: u8,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct UserId(pub(crate) u8);
+
+/// A type that postcard cannot encode.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct FlatPatch {
+    #[serde(flatten)]
+    pub(crate) account: Account,
+    pub(crate) limits: Vec<Option<serde_json::Value>>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -84,6 +112,7 @@ pub(crate) enum Response {
     Done,
     Json(serde_json::Value),
     Flat(Flat),
+    Patch(Option<Option<u8>>),
 }
 
 /// The first version of [`Command`], whose account has no note.

@@ -64,7 +64,7 @@ impl Members {
         let groups = Groups::new();
         for group in self.sharding.ids() {
             let config = self.sharding.config(self.leads(group));
-            let builder = Member::builder(system, group, config).encoding(encoding);
+            let builder = Member::builder(system, group, config, encoding);
             let machine = StateMachine::with_scaled_snapshots();
             let member = builder.start(Log::default(), machine).await?;
 

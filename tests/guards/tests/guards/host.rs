@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gorums_openraft::Encoding;
 use gorums_runtime::interceptors::AllowedPeers;
 use gorums_runtime::server::{Groups, Health};
 use gorums_runtime::testing::{Link, Socket};
@@ -163,7 +164,12 @@ impl Host {
         let directory = TempDir::new().unwrap();
         let member = open_store(&directory).serve(&system, server).unwrap();
         member.ready().await.unwrap();
-        groups.insert(GROUP, openraft_kv::found(&system, GROUP).await.unwrap());
+        groups.insert(
+            GROUP,
+            openraft_kv::found(&system, GROUP, Encoding::MessagePack)
+                .await
+                .unwrap(),
+        );
         system.add_member(CALLER, "240.0.0.2:1").unwrap();
 
         Self {
