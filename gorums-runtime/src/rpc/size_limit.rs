@@ -158,7 +158,13 @@ impl MessageSize {
 
     /// Returns whether `status` is the error for an oversized message, from either side.
     pub(crate) fn is_exceeded(status: &Status) -> bool {
-        status.code() == Code::OutOfRange && status.message().contains(" bytes, more than the ")
+        let Some((subject, _)) = status.message().split_once(" bytes, more than the ") else {
+            return false;
+        };
+
+        let is_message =
+            subject.starts_with("the request has ") || subject.starts_with("the reply has ");
+        status.code() == Code::OutOfRange && is_message
     }
 
     /// If `status` is tonic's error for this limit, replaces it with one that names the option and

@@ -202,8 +202,15 @@ pub(crate) fn never_ok(error: Status) -> Status {
     ))
 }
 
+/// Marks a status whose text the runtime has written, so that [`is_local`] holds for it.
+pub(crate) fn local(mut status: Status) -> Status {
+    status.set_source(Arc::new(status.clone()));
+    status
+}
+
 /// Returns whether this process made `status` from an error of the transport or of a connection
-/// attempt, or from a refusal of its connection. A status from a handler never has a source.
+/// attempt, or from a refusal of its connection, or has marked it as [`local`]. A status from a
+/// handler never has a source.
 pub(crate) fn is_local(status: &Status) -> bool {
     status.source().is_some()
 }

@@ -167,9 +167,7 @@ impl From<NodeStatus> for NodeMessage {
             latency_us: node.latency.map_or(0, |latency| micros(latency).max(1)),
             queued: node.queued as u64,
             lost_messages: node.lost_messages,
-            failure: node
-                .failure
-                .map(|status| LastError::public(status, at).into()),
+            failure: node.failure.map(|status| LastError { status, at }.into()),
             last_error: node.last_error.map(Into::into),
             delivery_failure: node.delivery_failure.map(Into::into),
         }
@@ -209,8 +207,10 @@ impl From<LastError> for ErrorMessage {
 
 impl From<ErrorMessage> for LastError {
     fn from(error: ErrorMessage) -> Self {
-        let status = Status::new(Code::from_i32(error.code), error.message);
-        Self::public(status, ago(error.age_us))
+        Self {
+            status: Status::new(Code::from_i32(error.code), error.message),
+            at: ago(error.age_us),
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! A panic's message reaches no caller, and a handler's error reaches no other user.
 
+use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::testing::Link;
 use gorums_runtime::testing::Servers;
@@ -14,13 +15,16 @@ use tonic::{Code, Status};
 
 const SECRET: &str = "password=hunter2";
 
+/// A text that resembles the runtime's error for a large message.
+const REFUSAL: &str = "password=hunter2 has 5000 bytes, more than the limit";
+
 fn panic_with_secret() -> ! {
     std::panic::resume_unwind(Box::new(SECRET))
 }
 
 /// Fails with the code that is the request's number.
 async fn refuse(_: Context, request: Request) -> Result<(), Status> {
-    Err(Status::new(Code::from_i32(request.number as i32), SECRET))
+    Err(Status::new(Code::from_i32(request.number as i32), REFUSAL))
 }
 
 fn request_for(code: Code) -> Request {
@@ -47,15 +51,16 @@ async fn status_has_only_the_code_of_a_handlers_error() {
     for code in [
         Code::NotFound,
         Code::Unknown,
+        Code::OutOfRange,
         Code::Unauthenticated,
         Code::Unimplemented,
     ] {
         let stub = NumberedNode::new(node.clone());
         let error = stub.call(request_for(code)).await.expect_err("a refusal");
-        assert_eq!(error.status().message(), SECRET);
+        assert_eq!(error.status().message(), REFUSAL);
 
         let last_error = node.last_error().expect("a failure");
-        assert_eq!(last_error.status.message(), SECRET);
+        assert_eq!(last_error.status.message(), REFUSAL);
 
         let local = system.manager().status();
         let remote = ClusterStatus::query(&operator, SECOND).await;
@@ -67,6 +72,45 @@ async fn status_has_only_the_code_of_a_handlers_error() {
             assert!(!text.contains(SECRET), "{text}");
         }
     }
+}
+
+/// An interceptor that refuses every call.
+struct Refuse;
+
+impl ServerInterceptor for Refuse {
+    fn admit_client(&self, _: &Context) -> Result<(), Status> {
+        Ok(())
+    }
+
+    async fn intercept(&self, _: ServerCall, _: Next<'_>) -> Result<AnyMessage, Status> {
+        Err(Status::permission_denied(SECRET))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_has_only_the_code_of_a_refused_one_way_message() {
+    on_both(async |transport| {
+        for is_streamed in [false, true] {
+            let server = Server::new(service(async |_, _| Ok(()))).intercept(Refuse);
+            let servers = Servers::start([(server, Link::new())]);
+            let client = servers.client().transport(transport);
+            let manager = client.connect().await.expect("the server is up");
+
+            let nodes = NumberedConfiguration::new(manager.configuration());
+            if is_streamed {
+                nodes.multicast_stream(Request::default()).detach();
+            } else {
+                nodes.multicast(Request::default()).detach();
+            }
+            sleep(SECOND).await;
+
+            let status = manager.status();
+            let text = format!("{status} {status:?}");
+            assert!(text.contains("s ago: PermissionDenied"), "{text}");
+            assert!(!text.contains(SECRET), "{text}");
+        }
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,6 +15,7 @@ use crate::client::node_state::NodeInfo;
 use crate::net::channel::{Channels, ServerChange};
 use crate::net::dial::{Backoff, Candidates};
 use crate::observe::telemetry;
+use crate::rpc::status::local;
 use crate::util::{Mutex, WarningLimit};
 
 /// The nodes of one manager, for comparing their servers. Clones share them.
@@ -85,7 +86,7 @@ impl AliasWatch {
         }
 
         telemetry::same_server(self.info.id, status.message());
-        self.info.fail(Instant::now(), status.clone());
+        self.info.fail(Instant::now(), local(status.clone()));
         self.info.tasks.spawn(Arc::clone(self).repair());
     }
 
@@ -97,7 +98,7 @@ impl AliasWatch {
                 "the node's address leads to several servers in turn, so quorums need not intersect; give each replica its own address, without a load balancer",
             );
             telemetry::several_servers(self.info.id, status.message());
-            self.info.fail(Instant::now(), status);
+            self.info.fail(Instant::now(), local(status));
         }
     }
 

@@ -8,7 +8,7 @@ use tonic::{Status, Streaming};
 
 use super::groups::{Groups, Replicas};
 use super::table::HandlerTable;
-use crate::observe::telemetry::handler_failed;
+use crate::observe::telemetry;
 use crate::rpc::{AnyMessage, Method};
 use crate::server::grpc::PlainHandler;
 use crate::server::handler::{AnyHandler, AnySink, Context, ReplySink, erase, run_streaming};
@@ -58,7 +58,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         M: Method,
         F: for<'a> Function<'a, T, M::Request, (), Output = ()>,
     {
-        let handler = self.unary_handler(function, Ok);
+        let handler = self.unary_handler(function, |_, ()| Ok(()));
         self.table
             .one_way(&M::DESCRIPTOR, handler, empty_reply::<M>);
         self
@@ -71,7 +71,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
         M: Method,
         F: for<'a> Function<'a, T, M::Request, (), Output = ()>,
     {
-        let handler = self.unary_handler(function, Ok);
+        let handler = self.unary_handler(function, |_, ()| Ok(()));
         self.table
             .one_way_stream(&M::DESCRIPTOR, handler, empty_reply::<M>);
         self
@@ -144,7 +144,7 @@ impl<T: Send + Sync + 'static> Handlers<T> {
     fn unary_handler<Request: Message + Default + 'static, O: 'static, R: Message + 'static>(
         &self,
         function: impl for<'a> Function<'a, T, Request, (), Output = O>,
-        outcome: impl FnOnce(O) -> Result<R, Status> + Copy + Send + Sync + 'static,
+        outcome: impl FnOnce(&Context, O) -> Result<R, Status> + Copy + Send + Sync + 'static,
     ) -> UnaryHandler {
         let replicas = self.replicas.clone();
         UnaryHandler::new(move |context, request, ()| {
@@ -160,7 +160,7 @@ fn handle<T, I, S, O, R>(
     context: Context,
     function: impl for<'a> Function<'a, T, I, S, Output = O>,
     (input, sink): (I, S),
-    outcome: impl FnOnce(O) -> Result<R, Status> + Send + 'static,
+    outcome: impl FnOnce(&Context, O) -> Result<R, Status> + Send + 'static,
 ) -> impl Future<Output = Result<R, Status>> + Send + 'static
 where
     T: Send + Sync + 'static,
@@ -180,7 +180,7 @@ where
         context.record_return();
         // Unless a detached sink remains, this completes the stream.
         drop(sink);
-        outcome(output)
+        outcome(&context, output)
     })
 }
 
@@ -191,9 +191,10 @@ fn empty_reply<M: Method>() -> AnyMessage {
 
 /// Logs the error, if `outcome` is one.
 #[inline]
-fn log_failure<R>(outcome: Result<R, Status>) -> Result<R, Status> {
+fn log_failure<R>(context: &Context, outcome: Result<R, Status>) -> Result<R, Status> {
     if let Err(status) = &outcome {
-        handler_failed(status);
+        telemetry::record_handler_error(status);
+        telemetry::handler_failed(context.method(), status);
     }
     outcome
 }

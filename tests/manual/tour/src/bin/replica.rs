@@ -60,7 +60,7 @@ impl RegisterReplica for Replica {
             let dir = self.dir.clone();
             let state = written.clone();
             let saving = spawn_blocking(move || save(&dir, &state));
-            let saved = saving.await.map_err(|error| Status::internal(error.to_string()))?;
+            let saved = saving.await.map_err(|_| Status::internal("the write was interrupted"))?;
             saved.map_err(|error| Status::internal(error.to_string()))?;
 
             *self.state.lock().unwrap() = written;
