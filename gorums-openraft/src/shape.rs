@@ -2,7 +2,7 @@
 //!
 //! MessagePack keeps numbers and texts, but not their Rust types. So `Some(None)` decodes as
 //! `None`, and an `untagged` enum as its first variant that fits. The user's types need not
-//! implement `PartialEq`, so the check compares the types and names that they report to serde.
+//! implement `PartialEq`, so the check compares the values as they report themselves to serde.
 
 use std::fmt;
 
@@ -12,13 +12,13 @@ use serde::ser::{
 };
 use serde::{Serialize, Serializer};
 
-/// Returns whether both values consist of the same types, fields and variants.
+/// Returns whether both values consist of the same types, names, numbers and lengths.
 pub(crate) fn has_same_shape<T: Serialize>(original: &T, decoded: &T) -> bool {
     Shape::of(original) == Shape::of(decoded)
 }
 
-/// The sum of the hashes of a value's types and names. A sum ignores their order, which a hash map
-/// or set does not keep.
+/// The sum of a value's numbers, the lengths of its texts, and the hashes of its types and names. A
+/// sum ignores their order, which a hash map or set does not keep.
 #[derive(Default, PartialEq)]
 struct Shape(u64);
 
@@ -42,12 +42,13 @@ impl Shape {
     }
 }
 
-/// Implements the methods for values without parts.
+/// Implements the methods for values without parts. Each converts its value to a number.
 macro_rules! scalars {
-    ($($method:ident($type:ty)),*) => {$(
+    ($($method:ident($value:ident: $type:ty) => $number:expr,)*) => {$(
         #[inline]
-        fn $method(self, _: $type) -> fmt::Result {
+        fn $method(self, $value: $type) -> fmt::Result {
             self.add(stringify!($type));
+            self.0 = self.0.wrapping_add($number);
             Ok(())
         }
     )*};
@@ -65,10 +66,22 @@ impl Serializer for &mut Shape {
     type SerializeStructVariant = Self;
 
     scalars! {
-        serialize_i8(i8), serialize_i16(i16), serialize_i32(i32), serialize_i64(i64),
-        serialize_u8(u8), serialize_u16(u16), serialize_u32(u32), serialize_u64(u64),
-        serialize_i128(i128), serialize_u128(u128), serialize_f32(f32), serialize_f64(f64),
-        serialize_bool(bool), serialize_char(char), serialize_str(&str), serialize_bytes(&[u8])
+        serialize_i8(value: i8) => value as u64,
+        serialize_i16(value: i16) => value as u64,
+        serialize_i32(value: i32) => value as u64,
+        serialize_i64(value: i64) => value as u64,
+        serialize_i128(value: i128) => value as u64,
+        serialize_u8(value: u8) => value.into(),
+        serialize_u16(value: u16) => value.into(),
+        serialize_u32(value: u32) => value.into(),
+        serialize_u64(value: u64) => value,
+        serialize_u128(value: u128) => value as u64,
+        serialize_f32(value: f32) => value.to_bits().into(),
+        serialize_f64(value: f64) => value.to_bits(),
+        serialize_bool(value: bool) => value.into(),
+        serialize_char(value: char) => value.into(),
+        serialize_str(value: &str) => value.len() as u64,
+        serialize_bytes(value: &[u8]) => value.len() as u64,
     }
 
     fn serialize_none(self) -> fmt::Result {

@@ -187,6 +187,14 @@ async fn message_pack_refuses_a_write_that_it_would_change() -> Result {
     for command in [
         Command::Patch(Some(None)),
         Command::FlatPatch(flat_patch),
+        Command::Owned {
+            id: 7,
+            name: String::new(),
+        },
+        Command::Owned {
+            id: 0,
+            name: "owner".to_owned(),
+        },
         Command::Untagged(Untagged::Large(7)),
         Command::Untagged(Untagged::User(UserId(7))),
         Command::Untagged(Untagged::Tall { x: 1, y: 2, z: 3 }),

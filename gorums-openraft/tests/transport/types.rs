@@ -50,6 +50,12 @@ pub(crate) enum Command {
     FlatPatch(FlatPatch),
     Unordered(HashMap<u8, HashSet<String>>),
     Numbers(f64, i128),
+    Owned {
+        #[serde(skip_deserializing)]
+        id: u64,
+        #[serde(skip_deserializing)]
+        name: String,
+    },
 }
 
 impl Command {
