@@ -16,6 +16,7 @@ use raft::{Client, ClientError, Members};
 
 type Addresses = BTreeMap<NodeId, String>;
 type Ids = BTreeSet<NodeId>;
+type Inspections = BTreeMap<NodeId, Result<Inspection, NodeError>>;
 
 /// The state of a server that is added, and is not waiting to join. `--join` affects only an empty
 /// directory.
@@ -86,17 +87,11 @@ impl Prober {
         Manager::check_nodes(next.addresses())?;
         let next = next.addresses();
 
-        let inspections = client.inspect().await;
+        let inspections = Inspections::from_iter(client.inspect().await);
         let lists = current_lists(&inspections);
         let current: Ids = lists.iter().flat_map(Addresses::keys).copied().collect();
 
-        // For a server that stays, only the address in `next` matters.
-        let silent = inspections
-            .iter()
-            .filter(|(_, inspected)| inspected.is_err());
-        let mut absent: Ids = silent.map(|(id, _)| *id).collect();
-        absent.retain(|id| !next.contains_key(id));
-
+        let mut absent = self.silent_leavers(&inspections, &lists, &next).await;
         let probes = next.iter().map(|(id, address)| self.probe(*id, address));
         let mut lines = Vec::new();
         for ((id, address), answer) in next.iter().zip(join_all(probes).await) {
@@ -124,6 +119,29 @@ impl Prober {
         Ok(Preview { lines, risk })
     }
 
+    /// Returns the members that `next` removes, and that do not answer.
+    async fn silent_leavers(
+        &self,
+        inspections: &Inspections,
+        lists: &[Addresses],
+        next: &Addresses,
+    ) -> Ids {
+        let leavers = lists
+            .iter()
+            .flatten()
+            .filter(|(id, _)| !next.contains_key(id));
+        let leavers: BTreeMap<&NodeId, &String> = leavers.collect();
+
+        let checks = leavers.into_iter().map(async |(id, address)| {
+            let answers = match inspections.get(id) {
+                Some(inspected) => inspected.is_ok(),
+                None => self.probe(*id, address).await.is_ok(),
+            };
+            (!answers).then_some(*id)
+        });
+        join_all(checks).await.into_iter().flatten().collect()
+    }
+
     /// Checks that server `id`, and no other, answers at `address`. Returns its members.
     async fn probe(&self, id: NodeId, address: &str) -> Result<Members, Box<dyn Error>> {
         let builder = Manager::builder().node(id, address).cluster(&self.cluster);
@@ -136,7 +154,7 @@ impl Prober {
 
 /// Returns the addresses that each reachable member uses. Until the first change, each has those of
 /// its own `--peers` list.
-fn current_lists(inspections: &[(NodeId, Result<Inspection, NodeError>)]) -> Vec<Addresses> {
+fn current_lists(inspections: &Inspections) -> Vec<Addresses> {
     let mut servers = Vec::new();
     for (id, inspected) in inspections {
         if let Ok(server) = inspected {

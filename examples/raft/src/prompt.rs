@@ -112,10 +112,15 @@ async fn change_members(
         return Err(Failure::Risky { risk, lines });
     }
 
-    if let Some(terminal) = out.terminal()
-        && !confirm_addresses(&lines, &terminal, out)?
-    {
-        return Ok(writeln!(out, "nothing changed")?);
+    if let Some(terminal) = out.terminal() {
+        if !confirm_addresses(&lines, &terminal, out)? {
+            return Ok(writeln!(out, "nothing changed")?);
+        }
+    } else {
+        // A script's output has only the results.
+        for line in lines {
+            writeln!(io::stderr(), "{line}")?;
+        }
     }
 
     client.change_members(next).await?;

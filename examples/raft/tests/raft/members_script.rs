@@ -40,8 +40,9 @@ fn assert_refused(servers: &Processes, list: &str, reasons: &[&str]) {
     }
 }
 
+/// Checks that `members` with the `list` succeeds, and returns its preview.
 #[track_caller]
-fn assert_changed(servers: &Processes, list: &str) {
+fn assert_changed(servers: &Processes, list: &str) -> String {
     let output = run_script(servers, &format!("put k v\nmembers {list}\nget k\n"));
     let error = String::from_utf8_lossy(&output.stderr);
     assert_eq!(
@@ -49,6 +50,7 @@ fn assert_changed(servers: &Processes, list: &str) {
         "done\ndone\nv\n",
         "{list}: {error}"
     );
+    error.into_owned()
 }
 
 #[test]
@@ -98,11 +100,13 @@ fn move_that_loses_the_current_majority_is_refused() {
     servers.kill(2).expect("it runs");
 
     // The new list has a majority, but the joint configuration also needs one of 1, 2 and 3.
-    assert_refused(
-        &servers,
-        &format!("1={NOWHERE} 2 4 5"),
-        &["1 of the 3 current members"],
-    );
+    let [.., fourth, fifth] = servers.peers() else {
+        panic!("five servers")
+    };
+    let list = format!("1={NOWHERE} 2 4={} 5={}", fourth.address, fifth.address);
+    for client_list in [&servers, &servers.first(2)] {
+        assert_refused(client_list, &list, &["1 of the 3 current members"]);
+    }
 }
 
 #[test]
@@ -125,7 +129,9 @@ fn change_with_a_silent_minority_needs_no_force() {
     let mut servers = Processes::start(RAFT, dir.path(), 3).expect("they serve");
     servers.kill(2).expect("it runs");
 
-    assert_changed(&servers, &format!("1 2 4={NOWHERE}"));
+    let preview = assert_changed(&servers, &format!("1 2 4={NOWHERE}"));
+    assert!(preview.contains("it does NOT answer there"), "{preview}");
+
     assert_changed(&servers, "1 2");
     assert_changed(&servers, "1");
 }
