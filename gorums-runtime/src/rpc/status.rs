@@ -173,7 +173,11 @@ pub(crate) fn maybe_sent(status: Status) -> Status {
     if may_be_handled(&status) {
         return status;
     }
+    without_source(&status)
+}
 
+/// Returns a copy of `status` that is neither [`local`] nor [`never_sent`].
+pub(crate) fn without_source(status: &Status) -> Status {
     let details = Bytes::copy_from_slice(status.details());
     let metadata = status.metadata().clone();
     Status::with_details_and_metadata(status.code(), status.message(), details, metadata)

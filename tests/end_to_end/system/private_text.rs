@@ -1,6 +1,8 @@
 //! A panic's message reaches no caller, and a handler's error reaches no other user.
 
-use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
+use gorums_runtime::interceptors::{
+    AnyMessage, CallWatch, ClientCall, ClientInterceptor, Next, ServerCall, ServerInterceptor,
+};
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::testing::Link;
 use gorums_runtime::testing::Servers;
@@ -74,7 +76,7 @@ async fn status_has_only_the_code_of_a_handlers_error() {
     }
 }
 
-/// An interceptor that refuses every call.
+/// An interceptor that refuses every call, at a server or a client.
 struct Refuse;
 
 impl ServerInterceptor for Refuse {
@@ -111,6 +113,37 @@ async fn status_has_only_the_code_of_a_refused_one_way_message() {
         }
     })
     .await;
+}
+
+impl ClientInterceptor for Refuse {
+    fn start(&self, _: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
+        Err(Status::permission_denied(SECRET))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_has_only_the_code_of_a_rejection_at_the_client() {
+    let servers = Servers::start([(Server::new(service(async |_, _| Ok(()))), Link::new())]);
+
+    let refusing = servers.client().intercept(Refuse);
+    let refusing = refusing.connect().await.expect("the server is up");
+    let nodes = NumberedConfiguration::new(refusing.configuration());
+    nodes.multicast(Request::default()).detach();
+
+    let verifying = servers.client().connect().await.expect("the server is up");
+    let call = NumberedConfiguration::new(verifying.configuration()).aggregate(Request::default());
+    let call = call.verify(async |_, _| Err(Status::from_error(SECRET.into())));
+    call.all().await.expect_err("a rejection");
+
+    for (manager, code) in [
+        (refusing, Code::PermissionDenied),
+        (verifying, Code::Unknown),
+    ] {
+        let status = manager.status();
+        let text = format!("{status} {status:?}");
+        assert!(text.contains(&format!("s ago: {code:?}")), "{text}");
+        assert!(!text.contains(SECRET), "{text}");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -204,7 +204,7 @@ impl Multicast {
         // The program has chosen not to send these, so they must not fail its shutdown.
         for (node, error) in self.rejected.iter().zip(self.failed.drain(..)) {
             node.info()
-                .report(self.scope.started_at, error.into_status());
+                .report_rejection(self.scope.started_at, error.into_status());
         }
         self.scope.end(CallOutcome::Detached);
     }

@@ -9,6 +9,7 @@ use futures::future::select;
 use tokio::task::coop::consume_budget;
 use tonic::{Code, Status};
 
+use crate::observe::telemetry;
 use crate::rpc::AnyMessage;
 use crate::server::handler::context::Context;
 use crate::server::handler::run::panicked;
@@ -73,6 +74,9 @@ impl ReplyStreamEnd {
         self.0.closed.set();
         if is_broken {
             self.context().report_broken_sink();
+        }
+        if let Some(Cause::Incomplete(status) | Cause::Failed(status)) = self.0.cause.get() {
+            telemetry::handler_failed(self.context().method(), status);
         }
     }
 
