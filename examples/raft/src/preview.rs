@@ -133,10 +133,9 @@ impl Prober {
         let leavers: BTreeMap<&NodeId, &String> = leavers.collect();
 
         let checks = leavers.into_iter().map(async |(id, address)| {
-            let answers = match inspections.get(id) {
-                Some(inspected) => inspected.is_ok(),
-                None => self.probe(*id, address).await.is_ok(),
-            };
+            // This client's own address for the member may be missing or outdated.
+            let answers = inspections.get(id).is_some_and(Result::is_ok)
+                || self.probe(*id, address).await.is_ok();
             (!answers).then_some(*id)
         });
         join_all(checks).await.into_iter().flatten().collect()

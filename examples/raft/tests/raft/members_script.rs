@@ -135,3 +135,19 @@ fn change_with_a_silent_minority_needs_no_force() {
     assert_changed(&servers, "1 2");
     assert_changed(&servers, "1");
 }
+
+#[test]
+fn leaving_member_counts_although_the_client_has_an_old_address_for_it() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut servers = Processes::start(RAFT, dir.path(), 1).expect("it serves");
+    servers.add(&["--join"]).expect("it serves");
+    assert_changed(&servers, "1 2");
+
+    let peers = format!("--peers=1={},2={NOWHERE}", servers.peers()[0].address);
+    let arguments = ["client", "--cluster=test", "--timeout=10000", &peers];
+    let output = run(RAFT, &arguments, "members 1\n").expect("it runs");
+
+    // The change itself can time out, if server 2 has become the leader.
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(!error.contains("was refused"), "{error}");
+}
