@@ -193,10 +193,16 @@ fn empty_reply<M: Method>() -> AnyMessage {
 #[inline]
 fn log_failure<R>(context: &Context, outcome: Result<R, Status>) -> Result<R, Status> {
     if let Err(status) = &outcome {
-        telemetry::record_handler_error(status);
-        telemetry::handler_failed(context.method(), status);
+        log_error(context, status);
     }
     outcome
+}
+
+#[cold]
+#[inline(never)]
+fn log_error(context: &Context, status: &Status) {
+    telemetry::record_handler_error(status);
+    telemetry::handler_failed(context.method(), status);
 }
 
 debug_fields!([T] Handlers<T>, |handlers| (handlers.table.plain.keys()));

@@ -11,7 +11,7 @@ use super::response_sink::{ResponseSink, SLOTS};
 use super::stream_sink::StreamSink;
 use crate::rpc::AnyMessage;
 use crate::server::handler::buffer_limit::BufferLimit;
-use crate::util::{Mutex, debug_fields};
+use crate::util::debug_fields;
 
 /// The sender for the replies of a method that `returns (stream ...)`.
 ///
@@ -81,8 +81,7 @@ pub struct ReplySink<T> {
 /// them drops this.
 struct SharedSink {
     sink: AnySink,
-    /// A sink without a limit takes no lock.
-    limit: OnceLock<Mutex<BufferLimit>>,
+    limit: OnceLock<BufferLimit>,
 }
 
 /// A [`ReplySink`] of any type.
@@ -122,9 +121,8 @@ impl<T> ReplySink<T> {
     /// lane. Streams that exceed their limits also [end together](Self#order) if they start
     /// together.
     pub fn set_buffer_limit(&self, bytes: usize) {
-        let limit = BufferLimit::new(bytes);
-        let current = self.shared.limit.get_or_init(|| Mutex::new(limit.clone()));
-        *current.lock() = limit;
+        let limit = self.shared.limit.get_or_init(|| BufferLimit::new(bytes));
+        limit.set(bytes);
     }
 
     /// Returns an owned sink for the same stream, which may outlive the handler. The stream then
@@ -175,8 +173,7 @@ impl<T: Message> ReplySink<T> {
     ///
     /// If the future is dropped before it completes, nothing is sent.
     pub async fn send(&self, reply: T) -> Result<(), Status> {
-        let limit = self.shared.limit.get().map(|limit| limit.lock().clone());
-        let limit = limit.as_ref();
+        let limit = self.shared.limit.get();
         match &self.shared.sink {
             AnySink::Response(sink) => sink.send((self.erase)(reply), limit).await,
             AnySink::Stream(sink) => sink.send(&reply, limit).await,
