@@ -8,10 +8,13 @@ use crate::server::service::{ReplicaServer, ServiceName};
 use crate::status::StatusService;
 use crate::{Server, System};
 
+/// The service of `gorums-members`. A member that waits for its check may first need a newer view.
+pub const VIEWS_SERVICE: &str = "members.Views";
+
 /// Creates a pending gate that holds calls during the next `hold_time`. It never stops the service
-/// `S`, the status service or health checks.
+/// `S`, the status service, health checks or the service of `gorums-members`.
 pub fn gate<S: ServiceName>(hold_time: Duration) -> Gate {
-    let exempt_services = vec![S::NAME, StatusService::NAME, HEALTH_SERVICE];
+    let exempt_services = vec![S::NAME, StatusService::NAME, HEALTH_SERVICE, VIEWS_SERVICE];
     Gate::new(hold_time, exempt_services)
 }
 

@@ -1,6 +1,7 @@
 //! The interface between a replica and its storage.
 
 mod memory;
+mod views;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -11,6 +12,7 @@ use std::task::{Context, Poll};
 use tokio::sync::oneshot;
 
 use crate::BoxError;
+pub use views::{StoredViews, ViewRecord};
 
 /// A key and its value.
 pub type Pair = (Vec<u8>, Vec<u8>);
@@ -64,6 +66,20 @@ impl Disk {
         self.backend.commit(batch, completion);
         durable
     }
+
+    /// Calls [`Backend::open_views`]. Only `gorums-members` may use this.
+    #[doc(hidden)]
+    pub fn open_views(&self) -> Result<StoredViews, DiskError> {
+        self.backend.open_views()
+    }
+
+    /// Calls [`Backend::commit_views`]. Only `gorums-members` may use this.
+    #[doc(hidden)]
+    pub fn commit_views(&self, record: ViewRecord) -> Durable {
+        let (completion, durable) = Completion::new();
+        self.backend.commit_views(record, completion);
+        durable
+    }
 }
 
 /// The storage behind a [`Disk`]. Test an implementation with [`conformance`](crate::conformance).
@@ -88,6 +104,24 @@ pub trait Backend: Debug + Send + Sync {
     fn ready(&self, completion: Completion) {
         self.commit(Batch::new(), completion);
     }
+
+    /// Returns the disk's id and its latest durable [`ViewRecord`]. `gorums-members` calls this
+    /// once, at startup. The id must be durable before the replica serves.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the storage cannot be read. The default always fails.
+    fn open_views(&self) -> Result<StoredViews, DiskError> {
+        let cause = "its backend stores no views; implement Backend::open_views and commit_views";
+        Err(DiskError::Read(cause.into()))
+    }
+
+    /// Queues `record` without blocking, and calls [`Completion::succeed`] once it has durably
+    /// replaced the previous one.
+    ///
+    /// Records must be written in order, and fail together with batches. Unlike a batch, a record
+    /// must complete even while the replica may not serve the loaded state. The default fails.
+    fn commit_views(&self, _record: ViewRecord, _completion: Completion) {}
 }
 
 /// A list of changes that become durable together.
