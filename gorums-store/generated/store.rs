@@ -17,6 +17,16 @@ pub struct Greeting {
     /// The durable counters of the last runs; see `Label.counters`.
     #[prost(uint64, repeated, tag = "5")]
     pub counters: ::gorums_runtime::prost::alloc::vec::Vec<u64>,
+    #[prost(fixed64, tag = "6")]
+    pub disk_id: u64,
+    /// Takes the place of `sender` if `disk_id` is not 0.
+    #[prost(uint32, tag = "7")]
+    pub disk_sender: u32,
+    #[prost(message, repeated, tag = "8")]
+    pub disk_met: ::gorums_runtime::prost::alloc::vec::Vec<Met>,
+    /// Whether the sender has a disk id that no view has listed. Its greeting is then no acceptance.
+    #[prost(bool, tag = "9")]
+    pub awaits_view: bool,
 }
 
 /// The latest known run of another member.
@@ -33,6 +43,9 @@ pub struct Met {
     pub incarnation: u64,
     #[prost(uint64, tag = "4")]
     pub counter: u64,
+    /// It is 0 in `met`, and not 0 in `disk_met`.
+    #[prost(fixed64, tag = "5")]
+    pub disk_id: u64,
 }
 
 /// The metadata of a file.
@@ -66,13 +79,25 @@ pub struct Label {
     /// The member that rejected this file while it was new, before any commit had completed, or 0.
     #[prost(uint32, tag = "9")]
     pub rejected_by: u32,
-    /// Whether the file is new, and has not served yet. Version 0.1.2 set it only on request.
+    /// Whether the file is new, and has not served yet. Version 0.1.2 set it only on request. With a disk id, it stays set until
+    /// a view lists the file, so that a program without views still takes the file as new.
     #[prost(bool, tag = "10")]
     pub awaits_witnesses: bool,
     /// The last value of each run's counter. The list ends with the latest run. It can be shorter than `runs`, because version 0.1.2
     /// erases it.
     #[prost(uint64, repeated, tag = "11")]
     pub counters: ::gorums_runtime::prost::alloc::vec::Vec<u64>,
+    /// The random id that a new file draws in a program with views, or 0. In format 2, a program without views erases it.
+    #[prost(fixed64, tag = "12")]
+    pub disk_id: u64,
+    /// The records of nonzero disk ids. Version 0.1.2 erases them. In `met`, it would take them for records of the disk id 0.
+    #[prost(message, repeated, tag = "13")]
+    pub disk_met: ::gorums_runtime::prost::alloc::vec::Vec<Met>,
+    /// The latest `ViewRecord`. Only format 3 has these two fields.
+    #[prost(bytes = "vec", tag = "14")]
+    pub view_record: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+    #[prost(bool, tag = "15")]
+    pub has_been_listed: bool,
 }
 
 #[allow(missing_docs)]
@@ -94,6 +119,9 @@ pub struct Member {
 ///
 /// Each run also has a counter, which the member raises after it has changed its data. A file with a lower counter than the recorded
 /// one was copied during that run.
+///
+/// With views, a member can have several disks over time, and only runs of one disk id are compared. Version 0.1.2 knows no disk
+/// ids, so the announcements and records of nonzero ids have fields of their own, which it ignores.
 pub mod members_gorums {
     #![allow(dead_code)]
     const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
@@ -279,6 +307,9 @@ pub mod members_client {
     ///
     /// Each run also has a counter, which the member raises after it has changed its data. A file with a lower counter than the recorded
     /// one was copied during that run.
+    ///
+    /// With views, a member can have several disks over time, and only runs of one disk id are compared. Version 0.1.2 knows no disk
+    /// ids, so the announcements and records of nonzero ids have fields of their own, which it ignores.
     #[derive(Debug, Clone)]
     pub struct MembersClient<T> {
         inner: tonic::client::Grpc<T>,

@@ -8,6 +8,7 @@ use tokio::time::{Instant, timeout};
 
 use super::event::{WARNING_INTERVAL, emit};
 use super::greetings::{GREETING_TIMEOUT, MAX_RETRY_DELAY};
+use super::label::NO_DISK_ID;
 use super::run::{Phase, Run};
 use super::witnesses::{Answer, Requirement, Witnesses};
 use crate::DiskFailed;
@@ -24,7 +25,13 @@ impl Run {
             .report_problem("it is still checking its state with the other members");
 
         let store = &self.store.0;
-        let is_new = self.store.label().awaits_witnesses;
+        if store.views.has_drawn_disk_id() {
+            return self.start_serving().await;
+        }
+
+        // A file with an earlier disk id is not new. Even if it has stored no view, it can be an
+        // outdated copy of a file that has.
+        let is_new = self.store.label().is_new();
         let needs_witnesses = is_new && !store.founds_alone.load(Ordering::Relaxed);
         let needs_acceptance = !is_new && !store.starts_alone.load(Ordering::Relaxed);
 
@@ -38,13 +45,38 @@ impl Run {
             self.require(Requirement::AnyAcceptance).await;
         }
 
-        self.announced.send_replace(Some(0));
+        if self.store.label().awaits_view() {
+            return self.start_serving().await;
+        }
+
+        self.announce().await?;
         if needs_witnesses {
             self.require(Requirement::Majority(Answer::Recorded)).await;
         }
         self.wait_briefly(Witnesses::is_settled).await;
 
         self.start_serving().await
+    }
+
+    /// Announces the run once a view has listed the file, unless the check has announced it.
+    pub(super) async fn announce_once_listed(&self) -> Result<(), DiskFailed> {
+        if self.announced.borrow().is_some() {
+            return Ok(());
+        }
+
+        self.store.0.views.listed().await;
+        self.announce().await
+    }
+
+    /// Lets the other members record the run.
+    async fn announce(&self) -> Result<(), DiskFailed> {
+        // The record that lists the disk may still be queued.
+        if self.store.label().disk_id != NO_DISK_ID {
+            self.writer().sync_label().await?;
+        }
+
+        self.announced.send_replace(Some(0));
+        Ok(())
     }
 
     /// Waits until `is_done` holds for all other members, or a greeting would have timed out.
@@ -65,9 +97,12 @@ impl Run {
         loop {
             let others = self.others();
             let missing = witnesses.borrow_and_update().missing(requirement, &others);
-            let Some(missing) = missing else {
+            let Some(mut missing) = missing else {
                 return;
             };
+            if self.store.label().awaits_view() {
+                missing = format!("is in no view yet, and {missing}");
+            }
 
             let _problem = self.system.report_problem(&format!("its file {missing}"));
             if Instant::now() >= warn_at {
@@ -82,6 +117,7 @@ impl Run {
 
     fn warn_of_wait(&self, requirement: Requirement, missing: &str) {
         let path = self.store.0.path.display();
+        let awaits_view = self.store.label().awaits_view();
 
         // The messages have the events' names too, because most subscribers do not print those.
         match requirement {
@@ -90,6 +126,12 @@ impl Run {
                 name: "new_file_waits",
                 "new_file_waits: {path} {missing}. Start those members, or correct their refusals. If this member has served \
                  before, check its directory and volume"
+            ),
+            Requirement::AnyAcceptance if awaits_view => emit!(
+                warn,
+                name: "start_waits",
+                "start_waits: {path} {missing}. Only a member in a view can accept it. If the cluster is new, run its \
+                 `init`. Otherwise start one of those members, or correct its refusal"
             ),
             Requirement::AnyAcceptance => emit!(
                 warn,
@@ -107,7 +149,7 @@ impl Run {
                 return Err(DiskFailed);
             }
 
-            let durable = if label.awaits_witnesses {
+            let durable = if label.is_new() {
                 label.awaits_witnesses = false;
                 self.save(&label)
             } else {

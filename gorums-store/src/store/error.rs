@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use gorums_runtime::NodeId;
 use gorums_runtime::errors::SystemError;
 
-use super::label::FORMAT;
+use super::label::MAX_FORMAT;
 use super::{Owner, deletion};
 use crate::{BoxError, DiskFailed};
 
@@ -44,7 +44,7 @@ pub enum StoreError {
     },
     /// The file has a later format than this version supports.
     #[error(
-        "{} has format {format}, but this program supports formats up to {FORMAT}; use a newer program",
+        "{} has format {format}, but this program supports formats up to {MAX_FORMAT}; use a newer program",
         path.display()
     )]
     Newer {

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::event::{WARNING_INTERVAL, emit};
-use super::label::MAX_MEMBERS;
+use super::label::{MAX_MEMBERS, NO_DISK_ID};
 use super::proto::{Greeting, Label};
 use super::witnesses::Witnesses;
 use super::writer::{Failure, Writer};
@@ -97,16 +97,17 @@ impl Run {
             return Err(witness);
         }
 
-        // A member that has lost its own state knows nothing of this one.
-        if !label.rejects_greeting(member.get(), greeting) {
+        // A member that has lost its own state knows nothing of this one. Neither does a disk that
+        // no view has listed.
+        if !greeting.awaits_view && !label.rejects_greeting(member.get(), greeting) {
             self.witnesses.send_modify(Witnesses::count_acceptance);
         }
 
         if label.record(member.get(), greeting) {
             drop(self.save(&label));
-        } else if label.is_too_full_for(member.get()) {
+        } else if label.is_too_full_for(member.get(), greeting.disk_id) {
             drop(label);
-            self.warn_of_unrecorded(member);
+            self.warn_of_unrecorded(member, greeting.disk_id);
         }
         Ok(())
     }
@@ -119,7 +120,7 @@ impl Run {
         // The mark keeps a member without its volume out even if the witness loses its own volume
         // next. No other file is marked, because a witness on a leftover directory rejects healthy
         // members too, and they must serve again once it has gone.
-        if label.awaits_witnesses {
+        if label.is_new() {
             label.rejected_by = witness.0.get();
             drop(self.save(label));
         }
@@ -182,7 +183,7 @@ impl Run {
     }
 
     /// Warns that the file has no room for a record of `member`, unless it has warned recently.
-    fn warn_of_unrecorded(&self, member: NodeId) {
+    fn warn_of_unrecorded(&self, member: NodeId, disk_id: u64) {
         let mut warned_at = self
             .warned_at
             .lock()
@@ -193,10 +194,14 @@ impl Run {
         *warned_at = Some(Instant::now());
 
         let path = self.store.0.path.display();
+        let ids = match disk_id {
+            NO_DISK_ID => "member ids",
+            _ => "disk ids",
+        };
         emit!(
             warn,
             name: "member_ids_exhausted",
-            "{path} has recorded {MAX_MEMBERS} member ids, which is its limit, so this member cannot detect lost state \
+            "{path} has recorded {MAX_MEMBERS} {ids}, which is its limit, so this member cannot detect lost state \
              at node {member}; replace this member with one that has a new id and a new file"
         );
     }

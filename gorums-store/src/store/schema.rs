@@ -1,4 +1,4 @@
-//! The redb tables of formats 1 and 2.
+//! The redb tables of all formats. Format 3 differs from format 2 only in its label.
 
 use redb::{Database, ReadableTable, TableDefinition, TableError, TypeName, Value};
 

@@ -42,7 +42,8 @@ impl Store {
     /// # Errors
     ///
     /// * [`StoreError::Open`] if the system has no cluster name, or another name or id than the
-    ///   file. Also if the file cannot be written, or the store has been served before.
+    ///   file. Also if the file cannot be written, or the store has been served before, or the file
+    ///   stores a view of `gorums-members` and the program uses none.
     /// * [`StoreError::Lost`] if the file was rejected while it was new.
     /// * [`StoreError::System`] if the system already serves.
     ///
@@ -65,9 +66,13 @@ impl Store {
         system: &System,
         server: Server,
     ) -> Result<(Server, Monitor), StoreError> {
+        let path = &self.0.path;
+        self.0
+            .settle_views()
+            .map_err(|reason| StoreError::open(path, reason))?;
         self.check_mark()?;
         self.record_run(system)
-            .map_err(|reason| StoreError::open(&self.0.path, reason))?;
+            .map_err(|reason| StoreError::open(path, reason))?;
 
         let founders = self.label().founders_name();
         if let Some(founders) = founders {
@@ -284,7 +289,7 @@ impl Drop for Monitor {
 async fn monitor(run: Arc<Run>) -> Infallible {
     let inner = &run.store.0;
     let serving = async {
-        if run.check().await.is_ok() {
+        if run.check().await.is_ok() && run.announce_once_listed().await.is_ok() {
             run.count_changes().await;
         }
         // The other branches report the cause.

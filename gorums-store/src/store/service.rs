@@ -3,10 +3,10 @@
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, NodeId};
 
-use super::label::{NO_SENDER, Runs};
+use super::label::Runs;
 use super::proto::Greeting;
 use super::proto::members_gorums::MembersReplica;
-use super::refusals::refuse_unlisted;
+use super::refusals::{refuse_unlisted, refuse_without_view};
 use super::run::Run;
 
 /// The header with the id that a caller claims.
@@ -15,13 +15,16 @@ const NODE_ID_HEADER: &str = "gorums-node-id";
 impl MembersReplica for Run {
     async fn meet(&self, ctx: &Context, greeting: Greeting) -> Result<Greeting, Status> {
         ctx.release();
-        let member = self.authorize(ctx)?;
+        let member = self.authorize(ctx, greeting.disk_id)?;
         self.receive(member, &greeting)
             .map_err(|_| Status::unavailable("the member has lost its state"))?;
+        if self.store.label().awaits_view() {
+            return Err(refuse_without_view());
+        }
 
         // The reply is made first, so that a record in it cannot be later than the sync.
         let reply = self.reply_to(&greeting);
-        if greeting.sender == NO_SENDER {
+        if greeting.announcer().is_none() {
             return Ok(reply);
         }
 
@@ -50,20 +53,26 @@ impl Run {
 
     /// Returns the id of a caller that may greet this member. The system need not list the caller,
     /// because a new member starts before it is added. But with node keys, clients have ids too.
-    fn authorize(&self, ctx: &Context) -> Result<NodeId, Status> {
+    fn authorize(&self, ctx: &Context, disk_id: u64) -> Result<NodeId, Status> {
         let id = if self.system.has_node_keys() {
             ctx.peer()
         } else {
             ctx.claimed_id()
         };
-        id.ok_or_else(|| refuse_unlisted(self.has_record_of_caller(ctx)))
+
+        match id {
+            Some(id) => Ok(id),
+            // The caller may count the other refusal as an acceptance.
+            None if self.store.label().awaits_view() => Err(refuse_without_view()),
+            None => Err(refuse_unlisted(self.has_record_of_caller(ctx, disk_id))),
+        }
     }
 
-    /// Returns whether the file has a record of the id that the caller claims. The claim needs no
+    /// Returns whether the file has a record of the ids that the caller claims. The claim needs no
     /// proof, because a host name cannot prove the id of a non-member.
-    fn has_record_of_caller(&self, ctx: &Context) -> bool {
+    fn has_record_of_caller(&self, ctx: &Context, disk_id: u64) -> bool {
         let header = ctx.http_headers().get(NODE_ID_HEADER);
         let claimed_id = header.and_then(|value| value.to_str().ok()?.parse().ok());
-        claimed_id.is_some_and(|id| self.store.label().has_record_of(id))
+        claimed_id.is_some_and(|id| self.store.label().has_record_of(id, disk_id))
     }
 }

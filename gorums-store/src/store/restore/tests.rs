@@ -175,7 +175,7 @@ fn files_that_are_not_one_backup_are_refused() {
         (changed(|label| label.system.push('s')), "belongs to maps"),
         (changed(|label| label.member = 1), "both belong to member 1"),
         (changed(|label| label.cluster.push('x')), "map:1,2,3 and x"),
-        (changed(|label| label.format = 3), "has format 3"),
+        (changed(|label| label.format = 4), "has format 4"),
         (unrelated, "their histories differ"),
     ] {
         fs::remove_file(&paths[2]).unwrap();

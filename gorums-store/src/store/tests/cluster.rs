@@ -22,7 +22,7 @@ use tokio::time::{sleep, timeout};
 use crate::store::serve::Monitor;
 use crate::store::test_disk::TestDisk;
 use crate::store::{File, Label, schema};
-use crate::{Batch, DiskFailed, Owner, Store, StoreError};
+use crate::{Batch, DiskFailed, Owner, Store, StoreError, ViewRecord};
 
 pub(super) const SECOND: Duration = Duration::from_secs(1);
 
@@ -47,6 +47,22 @@ pub(super) fn open(dir: impl AsRef<Path>, member: u32) -> Store {
     Store::open(dir.as_ref().join(format!("{member}.redb")), owner(member)).unwrap()
 }
 
+/// Returns a record that does not list the disk.
+pub(super) fn vote() -> ViewRecord {
+    ViewRecord {
+        bytes: b"vote".to_vec(),
+        has_been_listed: false,
+    }
+}
+
+/// Returns a record that lists the disk.
+pub(super) fn view() -> ViewRecord {
+    ViewRecord {
+        bytes: b"view".to_vec(),
+        has_been_listed: true,
+    }
+}
+
 /// The files of the members from 1, in memory.
 pub(super) struct Cluster {
     pub(super) disks: Vec<TestDisk>,
@@ -68,6 +84,13 @@ impl Cluster {
     pub(super) fn used() -> Self {
         let cluster = Self::new(3);
         assert_eq!(cluster.serving(&[1, 2, 3]), [1, 2, 3]);
+        cluster
+    }
+
+    /// Returns a cluster of three members that a view has listed.
+    pub(super) fn listed() -> Self {
+        let cluster = Self::new(3);
+        cluster.run_with_views(&[1, 2, 3], async |members| members.list(&[1, 2, 3]).await);
         cluster
     }
 
@@ -110,6 +133,32 @@ impl Cluster {
             store.start_alone();
         }
         store
+    }
+
+    /// Opens a store as a program with views does.
+    pub(super) fn open_with_views(&self, id: u32) -> Store {
+        let store = self.open(id);
+        store.disk().open_views().unwrap();
+        store
+    }
+
+    /// Like [`run`](Self::run), for programs with views.
+    pub(super) fn run_with_views<T>(
+        &self,
+        up: &[u32],
+        script: impl AsyncFnOnce(&Members) -> T,
+    ) -> T {
+        self.run(&[], async |members| {
+            for &id in up {
+                members.start(self.open_with_views(id)).await.unwrap();
+            }
+            script(members).await
+        })
+    }
+
+    /// Like [`serving`](Self::serving), for programs with views.
+    pub(super) fn serving_with_views(&self, up: &[u32]) -> Vec<u32> {
+        self.run_with_views(up, async |members| members.serving().await)
     }
 
     /// Runs `script` with the members in `up`.
@@ -313,6 +362,20 @@ impl Members {
     pub(super) async fn commit(&self, id: u32) -> Result<(), DiskFailed> {
         let disk = self.store(id).disk();
         disk.commit(Batch::new().put("key", "value")).await
+    }
+
+    pub(super) async fn commit_views(&self, id: u32, record: ViewRecord) -> Result<(), DiskFailed> {
+        let durable = self.store(id).disk().commit_views(record);
+        let outcome = timeout(PATIENCE, durable).await;
+        outcome.expect("a record does not wait")
+    }
+
+    /// Stores a view at the members in `ids`, and gives them the time to record each other.
+    pub(super) async fn list(&self, ids: &[u32]) {
+        for &id in ids {
+            self.commit_views(id, view()).await.unwrap();
+        }
+        sleep(3 * SECOND).await;
     }
 
     pub(super) fn client(&self) -> ManagerBuilder {

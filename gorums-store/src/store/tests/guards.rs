@@ -25,6 +25,7 @@ use tracing_subscriber::layer::SubscriberExt;
 
 use super::Log;
 use super::cluster::{Cluster, SECOND, Setup};
+use crate::store::label::NO_DISK_ID;
 
 const TRANSPORTS: [Transport; 2] = [Transport::NodeStream, Transport::Grpc];
 
@@ -40,7 +41,7 @@ fn over(transport: Transport) -> Setup {
         .configure(move |_, builder| builder.manager(|manager| manager.transport(transport)))
 }
 
-fn with_node_keys(count: u32) -> impl Fn(NodeId, SystemBuilder) -> SystemBuilder {
+pub(super) fn with_node_keys(count: u32) -> impl Fn(NodeId, SystemBuilder) -> SystemBuilder {
     let keys: Vec<KeyPair> = (0..count).map(|_| KeyPair::generate().unwrap()).collect();
 
     move |id, builder| {
@@ -59,7 +60,7 @@ fn with_node_keys(count: u32) -> impl Fn(NodeId, SystemBuilder) -> SystemBuilder
 }
 
 /// Makes a stranger of process 3: a client with an id, or a member that has yet to be added.
-fn without_three(system: &System, router: Router) -> Server {
+pub(super) fn without_three(system: &System, router: Router) -> Server {
     if system.id() != THREE {
         system.remove_member(THREE).unwrap();
     }
@@ -344,7 +345,7 @@ fn new_member_starts_without_a_warning_and_is_recorded_once_it_is_listed() {
             assert_eq!(members.serving().await, [1, 2, 3], "{guard}");
             sleep(20 * SECOND).await;
             assert_eq!(
-                cluster.label(1).has_record_of(3),
+                cluster.label(1).has_record_of(3, NO_DISK_ID),
                 guard == "none",
                 "{guard}"
             );
@@ -356,7 +357,7 @@ fn new_member_starts_without_a_warning_and_is_recorded_once_it_is_listed() {
             let address = &members.system(3).manager().status().nodes[2].address;
             members.system(1).add_member(THREE, address).unwrap();
             sleep(20 * SECOND).await;
-            assert!(cluster.label(1).has_record_of(3), "{guard}");
+            assert!(cluster.label(1).has_record_of(3, NO_DISK_ID), "{guard}");
         });
         assert_eq!(log.text(), "", "{guard}");
     }

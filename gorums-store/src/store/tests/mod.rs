@@ -2,6 +2,7 @@
 //! running ahead of the writer threads.
 
 mod cluster;
+mod disk_ids;
 mod guards;
 mod handlers;
 mod log;
@@ -11,5 +12,7 @@ mod rejected_files;
 mod restarts;
 mod snapshots;
 mod stored_files;
+mod unlisted_files;
+mod view_records;
 
 pub(super) use log::Log;

@@ -1,4 +1,4 @@
-//! Opens the files in `tests/data/0.1.2/`, which that release wrote.
+//! Opens the files in `tests/data/`. Each directory is named after the release that wrote them.
 
 use std::fs::File;
 use std::io;
@@ -12,7 +12,7 @@ use crate::StoreError;
 
 /// Returns a directory in which the stored file `name` is the file of member `id`.
 fn unpack(name: &str, id: u32) -> TempDir {
-    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/0.1.2");
+    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data");
     let packed = File::open(data.join(format!("{name}.redb.gz"))).unwrap();
 
     let dir = TempDir::new().unwrap();
@@ -23,7 +23,7 @@ fn unpack(name: &str, id: u32) -> TempDir {
 
 #[test]
 fn file_that_has_served_keeps_its_data_and_takes_the_given_name() {
-    let dir = unpack("served", 2);
+    let dir = unpack("0.1.2/served", 2);
 
     Setup::default().run(3, async |members| {
         let store = open(&dir, 2);
@@ -41,7 +41,7 @@ fn file_that_has_served_keeps_its_data_and_takes_the_given_name() {
 
 #[test]
 fn file_that_has_served_rejects_a_member_with_an_empty_disk() {
-    let dir = unpack("served", 2);
+    let dir = unpack("0.1.2/served", 2);
 
     Setup::default().run(3, async |members| {
         members.start(open(&dir, 2)).await.unwrap();
@@ -52,7 +52,7 @@ fn file_that_has_served_rejects_a_member_with_an_empty_disk() {
 
 #[test]
 fn rejected_file_stays_rejected_without_its_witness() {
-    let dir = unpack("rejected", 1);
+    let dir = unpack("0.1.2/rejected", 1);
 
     let served = Setup::default().run(3, async |members| members.serve(open(&dir, 1)).await);
 
@@ -62,7 +62,7 @@ fn rejected_file_stays_rejected_without_its_witness() {
 
 #[test]
 fn file_that_awaits_witnesses_serves_only_after_they_answer() {
-    let dir = unpack("awaiting", 1);
+    let dir = unpack("0.1.2/awaiting", 1);
 
     Setup::default().run(3, async |members| {
         for (id, serving) in [(1, &[][..]), (2, &[]), (3, &[1, 2, 3])] {
@@ -70,4 +70,32 @@ fn file_that_awaits_witnesses_serves_only_after_they_answer() {
             assert_eq!(members.serving().await, serving);
         }
     });
+}
+
+#[test]
+fn only_a_file_that_has_not_served_draws_a_disk_id() {
+    for (name, id, is_new) in [
+        ("served", 2, false),
+        ("awaiting", 1, true),
+        ("rejected", 1, true),
+    ] {
+        let dir = unpack(&format!("0.1.2/{name}"), id);
+        let stored = open(&dir, id).disk().open_views().unwrap();
+        assert_eq!(stored.disk_id != 0, is_new, "{name}");
+    }
+}
+
+#[test]
+fn listed_file_keeps_its_disk_id_and_its_records() {
+    let dir = unpack("0.2.0/listed", 1);
+    let store = open(&dir, 1);
+
+    let stored = store.disk().open_views().unwrap();
+    assert_eq!(stored.disk_id, 0x357b_1faf_641a_7373);
+    assert_eq!(stored.record, b"view");
+    assert!(!store.label().awaits_view());
+    assert!(store.label().has_record_of(2, 0x15c5_b2eb_659a_0f9e));
+
+    let pairs = store.disk().load().unwrap();
+    assert_eq!(pairs, [(b"key".to_vec(), b"value".to_vec())]);
 }
