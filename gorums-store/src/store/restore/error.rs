@@ -31,6 +31,16 @@ pub enum RestoreError {
         /// The kind of system that the file belongs to.
         system: String,
     },
+    /// A file stores a view of `gorums-members`, or a vote on one.
+    #[error(
+        "{} stores a view of gorums-members; use that crate's restore, which also renews the view",
+        path.display()
+    )]
+    #[non_exhaustive]
+    HasViews {
+        /// The file's path.
+        path: PathBuf,
+    },
     /// Two files cannot be part of one backup.
     #[error(
         "cannot restore {} with {}: {reason}; give one file for each member, all from one backup",

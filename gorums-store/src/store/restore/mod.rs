@@ -2,6 +2,7 @@
 
 mod error;
 mod outcome;
+mod views;
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
@@ -14,9 +15,10 @@ use super::StoreError;
 use super::file::{self, File, IfMissing};
 use super::guard::was_closed;
 use super::proto::Label;
-use crate::BoxError;
+use crate::{BoxError, ViewRecord};
 pub use error::RestoreError;
 pub use outcome::{Accepted, Restored};
+pub use views::{BackupFile, RestoredViews};
 
 const CHUNK_BYTES: u64 = 1 << 20;
 
@@ -39,6 +41,8 @@ const CHUNK_BYTES: u64 = 1 << 20;
 /// This function notices a missing file only if another file has met that member, or lists it in
 /// [`Owner::founders`](super::Owner::founders). Check the members in the result.
 ///
+/// This function refuses files that store a view of `gorums-members`. Use that crate's restore.
+///
 /// # Errors
 ///
 /// See [`RestoreError`]. All files are verified before the first is changed. Some outdated copies
@@ -48,6 +52,93 @@ pub fn restore(
     paths: impl IntoIterator<Item = impl AsRef<Path>>,
     options: &RestoreOptions,
 ) -> Result<Restored, RestoreError> {
+    restore_with_views(system, paths, options, |files| {
+        match files.iter().find(|file| !file.record.is_empty()) {
+            Some(file) => Err(RestoreError::HasViews {
+                path: file.path.clone(),
+            }),
+            None => Ok(None),
+        }
+    })
+}
+
+/// Like [`restore`], for files that may have views. Only `gorums-members` may use this.
+///
+/// `plan` gets the verified files, which have different members. It does not get files in format 1,
+/// or new files without a disk id. If it returns `None`, the restore goes on as without views.
+/// Otherwise `plan` has decided that the files are complete, and the chosen ones get its record.
+/// The checks for unclosed and outdated files follow in both cases.
+///
+/// # Errors
+///
+/// Fails as [`restore`] does, or with the error of `plan`.
+///
+/// # Panics
+///
+/// If an index in [`RestoredViews::files`] is out of range. No file has changed then.
+pub fn restore_with_views<E: From<RestoreError>>(
+    system: &str,
+    paths: impl IntoIterator<Item = impl AsRef<Path>>,
+    options: &RestoreOptions,
+    plan: impl FnOnce(&[BackupFile]) -> Result<Option<RestoredViews>, E>,
+) -> Result<Restored, E> {
+    let Verified {
+        mut copies,
+        format_1_files,
+        unclosed,
+    } = verify_all(paths)?;
+    validate(system, &copies)?;
+
+    let members: BTreeSet<u32> = copies.iter().map(|copy| copy.label.member).collect();
+    let without: BTreeSet<u32> = options
+        .without
+        .iter()
+        .copied()
+        .filter(|member| !members.contains(member))
+        .collect();
+    let covered = members.union(&without).copied().collect();
+
+    let files = views::describe(&copies);
+    match plan(&files)? {
+        Some(views) => views::assign(&views, &files, &mut copies),
+        None => require_all(&copies, &covered, format_1_files)?,
+    }
+
+    if !unclosed.is_empty() && !options.accept_unclosed {
+        return Err(RestoreError::Unclosed { paths: unclosed }.into());
+    }
+
+    let accepted: Vec<Accepted> = copies
+        .iter()
+        .filter_map(|copy| copy.accepted(&copies))
+        .collect();
+    if !accepted.is_empty() && !options.accept_outdated {
+        let members = accepted.iter().map(|copy| copy.member).collect();
+        return Err(RestoreError::Outdated { members }.into());
+    }
+
+    let labels: Vec<Label> = copies.iter().map(|copy| copy.label.clone()).collect();
+    for copy in copies {
+        copy.accept(&labels)?;
+    }
+
+    Ok(Restored {
+        members: members.into_iter().collect(),
+        format_1_files,
+        without: without.into_iter().collect(),
+        accepted,
+    })
+}
+
+/// The locked files of a backup.
+struct Verified {
+    copies: Vec<Backup>,
+    format_1_files: usize,
+    unclosed: Vec<PathBuf>,
+}
+
+/// Locks and verifies each file on its own.
+fn verify_all(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<Verified, RestoreError> {
     let mut copies = Vec::new();
     let mut format_1_files = 0;
     let mut unclosed = Vec::new();
@@ -74,45 +165,16 @@ pub fn restore(
                 path: path.to_owned(),
                 storage,
                 label,
+                new_record: None,
             }),
             None => format_1_files += 1,
         }
     }
 
-    validate(system, &copies)?;
-    let members: BTreeSet<u32> = copies.iter().map(|copy| copy.label.member).collect();
-    let without: BTreeSet<u32> = options
-        .without
-        .iter()
-        .copied()
-        .filter(|member| !members.contains(member))
-        .collect();
-    let covered = members.union(&without).copied().collect();
-    require_all(&copies, &covered, format_1_files)?;
-
-    if !unclosed.is_empty() && !options.accept_unclosed {
-        return Err(RestoreError::Unclosed { paths: unclosed });
-    }
-
-    let accepted: Vec<Accepted> = copies
-        .iter()
-        .filter_map(|copy| copy.accepted(&copies))
-        .collect();
-    if !accepted.is_empty() && !options.accept_outdated {
-        let members = accepted.iter().map(|copy| copy.member).collect();
-        return Err(RestoreError::Outdated { members });
-    }
-
-    let labels: Vec<Label> = copies.iter().map(|copy| copy.label.clone()).collect();
-    for copy in copies {
-        copy.accept(&labels)?;
-    }
-
-    Ok(Restored {
-        members: members.into_iter().collect(),
+    Ok(Verified {
+        copies,
         format_1_files,
-        without: without.into_iter().collect(),
-        accepted,
+        unclosed,
     })
 }
 
@@ -140,6 +202,8 @@ struct Backup {
     path: PathBuf,
     storage: FileBackend,
     label: Label,
+    /// The view record that the file is to get.
+    new_record: Option<Vec<u8>>,
 }
 
 impl Backup {
@@ -169,11 +233,18 @@ impl Backup {
         }
     }
 
-    /// Rewrites the records that reject any of `others`.
+    /// Rewrites the records that reject any of `others`, together with the view record.
     fn accept(self, others: &[Label]) -> Result<(), RestoreError> {
         let mut label = self.label.clone();
         for other in others.iter().filter(|other| self.label.rejects(other)) {
             label.rewind(other);
+        }
+
+        if let Some(bytes) = self.new_record {
+            label.set_view_record(ViewRecord {
+                bytes,
+                has_been_listed: true,
+            });
         }
 
         if label != self.label {
@@ -241,7 +312,7 @@ fn require_all(
 ) -> Result<(), RestoreError> {
     let mut missing: BTreeSet<u32> = copies
         .iter()
-        .flat_map(|copy| &copy.label.met)
+        .flat_map(|copy| copy.label.records())
         .map(|met| met.member)
         .filter(|id| !covered.contains(id))
         .collect();

@@ -21,8 +21,26 @@ struct Members(Vec<Label>);
 
 impl Members {
     fn start(n: u32) -> Self {
-        let mut members = Self((1..=n).map(|id| Label::new(&owner(id))).collect());
-        (0..n as usize).for_each(|at| members.restart(at));
+        Self::start_on((1..=n).map(|id| Label::new(&owner(id))).collect())
+    }
+
+    /// Starts members whose disk ids are ten times their ids, and whose records are `old`.
+    fn start_with_views(n: u32) -> Self {
+        let labels = (1..=n).map(|id| {
+            let mut label = Label::new(&owner(id));
+            label.disk_id = u64::from(10 * id);
+            label.set_view_record(ViewRecord {
+                bytes: b"old".to_vec(),
+                has_been_listed: true,
+            });
+            label
+        });
+        Self::start_on(labels.collect())
+    }
+
+    fn start_on(labels: Vec<Label>) -> Self {
+        let mut members = Self(labels);
+        (0..members.0.len()).for_each(|at| members.restart(at));
         members
     }
 
@@ -31,7 +49,8 @@ impl Members {
         for other in (0..self.0.len()).filter(|other| *other != at) {
             for (from, to) in [(at, other), (other, at)] {
                 let greeting = self.0[from].greeting(Some(0), Runs::All);
-                self.0[to].record(greeting.sender, &greeting);
+                let member = self.0[from].member;
+                self.0[to].record(member, &greeting);
             }
         }
     }
@@ -332,4 +351,85 @@ fn copy_of_an_open_file_is_accepted_only_on_request() {
         ..RestoreOptions::default()
     };
     restore("map", &paths, &options).unwrap();
+}
+
+/// Restores `paths`, and gives the record `new` to the files at `indexes`.
+fn renew(
+    paths: &[PathBuf],
+    options: &RestoreOptions,
+    indexes: &[usize],
+) -> Result<Restored, RestoreError> {
+    let views = RestoredViews {
+        record: b"new".to_vec(),
+        files: indexes.to_vec(),
+    };
+    restore_with_views("map", paths, options, |_| Ok(Some(views)))
+}
+
+fn label_of(path: &Path, member: u32) -> Label {
+    Store::open(path, owner(member)).unwrap().label().clone()
+}
+
+#[test]
+fn file_with_a_view_is_refused_with_a_remedy() {
+    let (_dir, paths) = files(&Members::start_with_views(2).0);
+    assert_refused(&paths, "1.redb stores a view of gorums-members; use that");
+}
+
+#[test]
+fn plan_sees_the_files_and_can_refuse_them() {
+    let (_dir, paths) = files(&Members::start_with_views(2).0);
+    let before = contents(&paths);
+
+    let restored = restore_with_views("map", &paths, &accepting(&[]), |files| {
+        let expected = BackupFile {
+            path: paths[1].clone(),
+            member: 2,
+            disk_id: 20,
+            record: b"old".to_vec(),
+        };
+        assert_eq!(files[1..], [expected]);
+        Err(BoxError::from("too few"))
+    });
+
+    assert_eq!(restored.unwrap_err().to_string(), "too few");
+    assert!(contents(&paths) == before);
+}
+
+#[test]
+fn plan_without_views_needs_all_files() {
+    let (_dir, paths) = files(&Members::start_with_views(2).0[..1]);
+    let restored = restore_with_views("map", &paths, &accepting(&[]), |_| Ok(None));
+    assert!(matches!(restored, Err(RestoreError::Incomplete { .. })));
+}
+
+#[test]
+fn chosen_files_of_an_incomplete_backup_get_the_record_and_accept_each_other() {
+    let copies = Members::start_with_views(5).back_up_one_at_a_time();
+    let (_dir, paths) = files(&copies[..3]);
+
+    let before = contents(&paths);
+    let refused = renew(&paths, &RestoreOptions::default(), &[0, 2]);
+    assert!(matches!(refused, Err(RestoreError::Outdated { .. })));
+    assert!(contents(&paths) == before);
+
+    renew(&paths, &accepting(&[]), &[0, 2]).unwrap();
+    for (at, record) in [b"new", b"old", b"new"].into_iter().enumerate() {
+        let label = label_of(&paths[at], copies[at].member);
+        assert_eq!(label.view_record, record);
+        assert!(!copies.iter().any(|other| label.rejects(other)));
+    }
+}
+
+#[test]
+fn unlisted_file_can_get_the_record_but_a_new_file_without_a_disk_id_cannot() {
+    let mut unlisted = Label::new(&owner(2));
+    unlisted.disk_id = 20;
+    unlisted.push_run(1);
+    let (_dir, paths) = files(&[Label::new(&owner(1)), unlisted]);
+
+    renew(&paths, &accepting(&[]), &[0]).unwrap();
+
+    let label = label_of(&paths[1], 2);
+    assert_eq!((label.format, label.awaits_view()), (3, false));
 }
