@@ -126,6 +126,13 @@ impl Cluster {
         disk(&self.disks, id).crash();
     }
 
+    /// [Kills](Self::kill) a replica if it is running, and [loses](SimulatedDisk::lose) its disk.
+    /// [`restart`](Self::restart) then starts it on an empty one.
+    pub fn lose_disk(&self, id: NodeId) {
+        self.kill(id);
+        disk(&self.disks, id).lose();
+    }
+
     /// Restarts a replica from its disk.
     ///
     /// # Errors
@@ -142,4 +149,41 @@ fn disk(disks: &[SimulatedDisk], id: NodeId) -> &SimulatedDisk {
 
 fn backoff() -> Backoff {
     Backoff::new(Duration::from_millis(10), Duration::from_millis(100))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use super::*;
+    use crate::simulate;
+    use crate::sync::lock;
+
+    #[test]
+    fn replica_restarts_empty_after_losing_its_disk() {
+        let opened = Arc::new(Mutex::new(Vec::new()));
+        let shared = Arc::clone(&opened);
+        let replica = move |_: &System, disk: Disk| {
+            lock(&shared).push(disk);
+            gorums_runtime::server::Router::new()
+        };
+
+        let result = simulate(async {
+            let cluster = Cluster::start(1, 1, replica).await?;
+            let old = lock(&opened)[0].clone();
+            let old_id = old.views().disk_id;
+            old.commit([("a", Some([1]))]).await?;
+
+            // The second loss hits a replica that is down.
+            cluster.lose_disk(NodeId::new(1));
+            cluster.lose_disk(NodeId::new(1));
+            cluster.restart(NodeId::new(1)).await?;
+
+            let new = lock(&opened)[1].clone();
+            assert!(new.load().is_empty());
+            assert_ne!(new.views().disk_id, old_id);
+            Ok(())
+        });
+        result.unwrap();
+    }
 }

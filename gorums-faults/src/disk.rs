@@ -9,6 +9,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use fastrand::Rng;
+use gorums_store::StoredViews;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::AbortHandle;
 
@@ -17,8 +18,19 @@ use crate::sync::lock;
 /// The max commit time of a fast disk.
 const FAST_COMMIT_TIME: Duration = Duration::from_millis(2);
 
+/// Separates the generator of a disk's ids from the generator of its timing.
+const DISK_ID_SALT: u64 = 0x6469_736b_2069_6473;
+
 /// A key and its new value, or `None` to remove the key.
 pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
+
+/// The data of a commit.
+#[derive(Clone, Debug)]
+pub(crate) enum Payload {
+    Batch(Arc<[Change]>),
+    /// The bytes of a [`gorums_store::ViewRecord`].
+    ViewRecord(Arc<[u8]>),
+}
 
 /// A step in the life of a commit.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -28,7 +40,7 @@ pub(crate) enum DiskEvent {
     Lost,
 }
 
-type DiskEvents = Vec<(DiskEvent, Arc<[Change]>)>;
+type DiskEvents = Vec<(DiskEvent, Payload)>;
 
 /// Draws the speed of a disk. Most are fast, so that most runs complete many operations.
 pub(crate) fn draw_max_commit_time(rng: &mut Rng) -> Duration {
@@ -39,11 +51,21 @@ pub(crate) fn draw_max_commit_time(rng: &mut Rng) -> Duration {
     }
 }
 
+fn draw_empty_views(disk_ids: &mut Rng) -> StoredViews {
+    StoredViews {
+        disk_id: disk_ids.u64(1..),
+        record: Vec::new(),
+    }
+}
+
 /// The disk of a simulated machine: a key-value table that outlives the replica. Clones refer to
 /// the same disk.
 ///
 /// Commits take a random time. A [`crash`](Self::crash) keeps a random prefix of the pending
 /// commits.
+///
+/// As a [`gorums_store::Backend`], the disk also has an id and a record for views, both outside the
+/// table. The id is never 0, and changes only when the disk is [lost](Self::lose).
 #[derive(Clone, Debug)]
 pub struct SimulatedDisk {
     state: Arc<Mutex<State>>,
@@ -55,6 +77,9 @@ struct State {
     max_commit_time: Duration,
     is_stalled: bool,
     pairs: BTreeMap<Vec<u8>, Vec<u8>>,
+    views: StoredViews,
+    /// Separate from `rng`, so that ids do not change the timing of a seed.
+    disk_ids: Rng,
     /// The number of crashes. A [`Disk`] from an earlier generation cannot commit.
     generation: u64,
     pending: VecDeque<Commit>,
@@ -64,21 +89,24 @@ struct State {
 }
 
 struct Commit {
-    changes: Arc<[Change]>,
+    payload: Payload,
     /// The callbacks of the commit, and of the later calls that wait for it.
     written: Vec<Box<dyn FnOnce() + Send>>,
 }
 
 impl SimulatedDisk {
-    /// Creates an empty disk. `seed` determines how long commits take, and which of them survive a
-    /// crash.
+    /// Creates an empty disk. `seed` determines its ids, how long commits take, and which of them
+    /// survive a crash.
     pub fn new(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed);
+        let mut disk_ids = Rng::with_seed(seed ^ DISK_ID_SALT);
         let state = State {
             max_commit_time: draw_max_commit_time(&mut rng),
             rng,
             is_stalled: false,
             pairs: BTreeMap::new(),
+            views: draw_empty_views(&mut disk_ids),
+            disk_ids,
             generation: 0,
             pending: VecDeque::new(),
             writer: None,
@@ -135,6 +163,16 @@ impl SimulatedDisk {
         // The callbacks must be dropped without the lock.
         drop(state);
         writer.abort();
+    }
+
+    /// Simulates a [crash](Self::crash), and replaces the disk by an empty one. The new disk has
+    /// another id, and no record for views.
+    pub fn lose(&self) {
+        self.crash();
+
+        let mut state = self.state();
+        state.pairs.clear();
+        state.views = draw_empty_views(&mut state.disk_ids);
     }
 
     /// Creates a disk that records its events for [`take_events`](Self::take_events).
@@ -224,18 +262,25 @@ impl State {
     }
 
     fn apply(&mut self, commit: &Commit) {
-        for (key, value) in &*commit.changes {
+        match &commit.payload {
+            Payload::Batch(changes) => self.apply_batch(changes),
+            Payload::ViewRecord(bytes) => self.views.record = bytes.to_vec(),
+        }
+        self.record(DiskEvent::Written, commit);
+    }
+
+    fn apply_batch(&mut self, changes: &[Change]) {
+        for (key, value) in changes {
             match value {
                 Some(value) => self.pairs.insert(key.clone(), value.clone()),
                 None => self.pairs.remove(key),
             };
         }
-        self.record(DiskEvent::Written, commit);
     }
 
     fn record(&mut self, event: DiskEvent, commit: &Commit) {
         if let Some(events) = &mut self.events {
-            events.push((event, Arc::clone(&commit.changes)));
+            events.push((event, commit.payload.clone()));
         }
     }
 
@@ -299,8 +344,18 @@ impl Disk {
         let changes = changes
             .into_iter()
             .map(|(key, value)| (key.into(), value.map(Into::into)));
+        self.enqueue(Payload::Batch(changes.collect()), written);
+    }
+
+    /// Returns the disk's id and its durable record.
+    pub(crate) fn views(&self) -> StoredViews {
+        self.disk.state().views.clone()
+    }
+
+    /// Queues a commit. Calls `written` when it is durable, or drops it if the commit fails.
+    pub(crate) fn enqueue(&self, payload: Payload, written: impl FnOnce() + Send + 'static) {
         let commit = Commit {
-            changes: changes.collect(),
+            payload,
             written: vec![Box::new(written)],
         };
 
@@ -356,7 +411,7 @@ pub struct DiskFailed;
 
 impl fmt::Debug for Commit {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Commit").field(&self.changes).finish()
+        f.debug_tuple("Commit").field(&self.payload).finish()
     }
 }
 

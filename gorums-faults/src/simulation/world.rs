@@ -19,7 +19,7 @@ use crate::fault::Fault;
 use crate::host::Host;
 use crate::seeds::Failure;
 use crate::sync::lock;
-use crate::trace::{Event, Trace, show_changes, truncate};
+use crate::trace::{Event, Trace, show_commit, truncate};
 
 /// The factor by which each message reduces the weight of earlier messages in [`Machine::load`].
 const LOAD_DECAY: f64 = 0.95;
@@ -299,7 +299,7 @@ impl<'a> World<'a> {
     fn observe_disk(&mut self, id: u32) -> Vec<Action> {
         let mut actions = Vec::new();
         let host = Host::Replica(id);
-        for (stage, changes) in self.machine(id).disk.take_events() {
+        for (stage, payload) in self.machine(id).disk.take_events() {
             match stage {
                 DiskEvent::Started => actions.push(Trigger::CommitStart.into()),
                 DiskEvent::Written => actions.push(Trigger::CommitEnd.into()),
@@ -308,7 +308,7 @@ impl<'a> World<'a> {
             self.trace.detail(|| Event::Commit {
                 host,
                 stage,
-                changes: self.trace.content(|| show_changes(&changes)),
+                changes: self.trace.content(|| show_commit(&payload)),
             });
         }
         actions

@@ -11,7 +11,7 @@ use gorums_runtime::tonic::Code;
 
 use super::Trace;
 use super::event::Message;
-use crate::disk::Change;
+use crate::disk::{Change, Payload};
 
 const MAX_TEXT_CHARS: usize = 300;
 const MAX_HEX_BYTES: usize = 32;
@@ -185,7 +185,16 @@ impl Formats {
     }
 }
 
-pub(crate) fn show_changes(changes: &[Change]) -> String {
+pub(crate) fn show_commit(payload: &Payload) -> String {
+    match payload {
+        Payload::Batch(changes) => show_changes(changes),
+        Payload::ViewRecord(bytes) => {
+            truncate(format!("view record {}", show_bytes(bytes, MAX_NESTING)))
+        }
+    }
+}
+
+fn show_changes(changes: &[Change]) -> String {
     let changes = changes.iter().map(|(key, value)| {
         let value = match value {
             Some(value) => show_bytes(value, MAX_NESTING),
@@ -263,6 +272,12 @@ mod tests {
             "{1: 7, 2: {1: \"k\"}}"
         );
         assert_eq!(show_bytes(b"\x12\x7f\x00", 2), "0x127f00");
+    }
+
+    #[test]
+    fn view_record_is_shown_by_its_fields() {
+        let payload = Payload::ViewRecord([8, 7].into());
+        assert_eq!(show_commit(&payload), "view record {1: 7}");
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::fault::Fault;
 
 pub(crate) use event::Event;
 pub(crate) use excerpt::Focus;
-pub(crate) use format::{Formats, show_changes, truncate};
+pub(crate) use format::{Formats, show_commit, truncate};
 pub(crate) use tap::{Scanned, Tap};
 
 #[derive(Clone, Copy, PartialEq)]
