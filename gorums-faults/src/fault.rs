@@ -25,6 +25,9 @@ pub enum Fault {
     /// Commits fail until the replica restarts. Off by default; see
     /// [`disk_errors`](crate::Simulation::disk_errors).
     DiskError,
+    /// A replica crashes, loses its disk, and restarts later on an empty one. Off by default; see
+    /// [`lost_disks`](crate::Simulation::lost_disks).
+    DiskLoss,
 }
 
 impl Display for Fault {
@@ -38,6 +41,7 @@ impl Display for Fault {
             Self::Reset => "reset",
             Self::DiskStall => "disk stall",
             Self::DiskError => "disk error",
+            Self::DiskLoss => "disk loss",
         })
     }
 }

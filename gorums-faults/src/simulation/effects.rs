@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use fastrand::Rng;
+use gorums_runtime::NodeId;
 
 use super::network::{Effect, MIN_LATENCY, Rule, routes, whole_millis};
 use super::schedule::{Aim, Episode, Target, pick};
@@ -103,6 +104,7 @@ pub(super) fn apply(
         Fault::Pause => pause(id, world),
         Fault::DiskStall => stall_disk(id, world),
         Fault::DiskError => Some(fail_disk(id, world)),
+        Fault::DiskLoss => lose_disk(id, world, rng),
         Fault::Reset => reset(host, world, rng),
     }
 }
@@ -159,6 +161,24 @@ fn fail_disk(id: u32, world: &mut World<'_>) -> Injected {
         hosts: vec![host],
         repair: Some(Repair::Restart(vec![id])),
     }
+}
+
+fn lose_disk(id: u32, world: &mut World<'_>, rng: &mut Rng) -> Option<Injected> {
+    // The test may count each permission as a loss, so no other condition may follow this one.
+    let may_lose = (world.setup.may_lose_disk)(NodeId::new(id));
+    if !may_lose {
+        return None;
+    }
+
+    world.crash(id, rng);
+    world.machine(id).disk.lose();
+
+    let host = Host::Replica(id);
+    Some(Injected {
+        text: format!("lose the disk of {host} and crash it"),
+        hosts: vec![host],
+        repair: Some(Repair::Restart(vec![id])),
+    })
 }
 
 /// Resets the connections between `host` and about half of the other hosts.

@@ -20,7 +20,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::FutureExt;
-use gorums_runtime::{ManagerBuilder, Method, Server, System};
+use gorums_runtime::{ManagerBuilder, Method, NodeId, Server, System};
 
 use crate::clients::{Client, Clients, HistoryOf};
 use crate::disk::Disk;
@@ -88,6 +88,7 @@ impl<C: Client> Simulation<C> {
                 replica: Box::new(move |system, disk| replica(system, disk).into()),
                 replica_options: Vec::new(),
                 client_options: Vec::new(),
+                may_lose_disk: Box::new(|_| false),
             },
             settings: Settings::new(replicas, clients.count),
             clients,
@@ -172,6 +173,24 @@ impl<C: Client> Simulation<C> {
     pub fn disk_errors(mut self) -> Self {
         self = self.without(Fault::DiskError);
         self.settings.faults.push(Fault::DiskError);
+        self
+    }
+
+    /// Lets replicas crash, [lose](crate::SimulatedDisk::lose) their disks, and restart later on
+    /// empty ones. Every seed tries this several times, in addition to its other faults.
+    ///
+    /// The simulator calls `may_lose` just before each loss. If it returns `true`, that replica
+    /// loses its disk at once; otherwise the fault is skipped. So a test can count the losses that
+    /// its protocol has not repaired yet. Create such state in the closure that you pass to
+    /// [`seeds`](Self::seeds), because a seed may run several times.
+    ///
+    /// [`tolerates`](Self::tolerates) takes replicas down regardless of lost disks, so the protocol
+    /// must then survive both at once.
+    #[must_use]
+    pub fn lost_disks(mut self, may_lose: impl Fn(NodeId) -> bool + 'static) -> Self {
+        self = self.without(Fault::DiskLoss);
+        self.settings.faults.push(Fault::DiskLoss);
+        self.setup.may_lose_disk = Box::new(may_lose);
         self
     }
 

@@ -5,7 +5,9 @@ use std::time::Duration;
 use fastrand::Rng;
 
 use super::network::MIN_LATENCY;
-use super::schedule::{Episode, Profile, draw_chain, draw_crash_loop, draw_storm, pick};
+use super::schedule::{
+    Aim, Episode, Profile, draw_chain, draw_crash_loop, draw_disk_losses, draw_storm, pick,
+};
 use crate::disk;
 use crate::executor::Clock;
 use crate::fault::Fault;
@@ -99,7 +101,7 @@ pub(super) struct Plan {
     /// Whether the faults are a chain, a storm or a crash loop. These lose so many operations that
     /// a model may be unable to decide.
     pub(super) is_extreme: bool,
-    /// Ordered by start, or in the order of their chain.
+    /// The chain in its order, and then the other episodes by their start.
     pub(super) episodes: Vec<Episode>,
     /// The clients that shrinking has removed.
     pub(super) idle_clients: Vec<u32>,
@@ -147,11 +149,11 @@ impl Plan {
             deadline: Duration::MAX,
         };
 
-        // The timeout is not known yet, so plan for the smallest time scale. Episodes after the end
-        // never start.
-        let min_scale = plan.time_scale(Some(Duration::ZERO));
-        let horizon = plan.unrest(min_scale).div_duration_f64(min_scale);
-        plan.episodes = profile.draw(&settings.faults, settings.replicas, horizon, rng);
+        // Lost disks come last, so that every kind of seed has them.
+        let mut faults = settings.faults.clone();
+        faults.retain(|&fault| fault != Fault::DiskLoss);
+        let horizon = plan.horizon();
+        plan.episodes = profile.draw(&faults, settings.replicas, horizon, rng);
 
         // Some seeds replace those faults by a crash loop. Of the other seeds, two in six run a
         // chain and one in six runs a storm.
@@ -167,7 +169,31 @@ impl Plan {
             let storm = draw_storm(&settings.faults, settings.replicas, horizon, rng);
             plan.use_storm(storm);
         }
+
+        if settings.faults.contains(&Fault::DiskLoss) {
+            plan.add_disk_losses(rng);
+        }
         plan
+    }
+
+    /// Returns the length of the fault phase, in time scales.
+    ///
+    /// The timeout is not known yet, so this assumes the smallest time scale. Episodes after the
+    /// end never start.
+    fn horizon(&self) -> f64 {
+        let min_scale = self.time_scale(Some(Duration::ZERO));
+        self.unrest(min_scale).div_duration_f64(min_scale)
+    }
+
+    fn add_disk_losses(&mut self, rng: &mut Rng) {
+        let losses = draw_disk_losses(self.settings.replicas, self.horizon(), rng);
+        self.episodes.extend(losses);
+
+        // Shrinking relies on the order.
+        let chain_len = self
+            .episodes
+            .partition_point(|episode| episode.aim == Aim::Chained);
+        self.episodes[chain_len..].sort_by(|a, b| a.start.total_cmp(&b.start));
     }
 
     fn use_storm(&mut self, storm: Vec<Episode>) {
@@ -281,7 +307,7 @@ fn draw_extreme_fraction(rng: &mut Rng) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::schedule::{Aim, Trigger};
+    use super::super::schedule::Trigger;
     use super::*;
 
     #[test]
@@ -297,6 +323,30 @@ mod tests {
             .filter(|plan| plan.episodes.iter().filter(is_aimed).count() >= 5)
             .count();
         assert!(count >= 80, "{count} of 1000 seeds");
+    }
+
+    #[test]
+    fn every_seed_adds_disk_losses_to_its_other_faults() {
+        let plain = Settings::new(3, 1);
+        let mut lossy = plain.clone();
+        lossy.faults.push(Fault::DiskLoss);
+        let is_loss = |episode: &Episode| episode.fault == Fault::DiskLoss;
+        let seeds = |episodes: &[Episode]| Vec::from_iter(episodes.iter().map(|it| it.seed));
+
+        let mut aims = Vec::new();
+        for seed in 0..100 {
+            let episodes = Plan::draw(&lossy, seed).episodes;
+            let unchained = episodes.iter().skip_while(|it| it.aim == Aim::Chained);
+            assert!(unchained.is_sorted_by_key(|it| it.start), "{seed}");
+
+            let (losses, others): (Vec<_>, Vec<_>) = episodes.into_iter().partition(is_loss);
+            assert!(losses.len() >= 2, "{seed}");
+            assert_eq!(seeds(&others), seeds(&Plan::draw(&plain, seed).episodes));
+            aims.extend(losses.iter().map(|loss| loss.aim));
+        }
+
+        assert!(aims.contains(&Aim::After(Trigger::CommitEnd)));
+        assert!(aims.contains(&Aim::After(Trigger::Reply)));
     }
 
     #[test]

@@ -20,6 +20,9 @@ const UNTIL_NEXT: f64 = 5.0;
 /// The number of crashes per time scale in a crash loop.
 const CRASHES_PER_SCALE: f64 = 3.0;
 
+/// The choices for the number of lost disks per time scale. A protocol needs time to replace each.
+const DISK_LOSSES_PER_SCALE: [f64; 3] = [0.2, 0.5, 1.0];
+
 /// Repeated faults divide the fault phase into equal slots. Each starts within this first fraction
 /// of its slot.
 const SLOT_JITTER: f64 = 0.7;
@@ -222,6 +225,24 @@ pub(super) fn draw_crash_loop(allowed: &[Fault], horizon: f64, rng: &mut Rng) ->
         })
     });
     crashes.collect()
+}
+
+/// Draws lost disks for a fault phase of length `horizon`, ordered by their start.
+pub(super) fn draw_disk_losses(replicas: u32, horizon: f64, rng: &mut Rng) -> Vec<Episode> {
+    let count = (horizon * pick(rng, &DISK_LOSSES_PER_SCALE)).ceil();
+    let losses = (0..count as u32).map(|slot| {
+        let victim = Target::Replica(rng.u32(1..=replicas));
+        Episode {
+            fault: Fault::DiskLoss,
+            start: horizon * (f64::from(slot) + SLOT_JITTER * rng.f64()) / count,
+            // After an immediate restart, the empty replica joins calls that are in flight.
+            duration: pick(rng, &[0.0, 0.0, 0.1, 0.5, 2.0]),
+            aim: draw_aim(rng),
+            target: pick(rng, &[victim, Target::Busiest, Target::Any, Target::Any]),
+            seed: rng.u64(..),
+        }
+    });
+    losses.collect()
 }
 
 /// A bias towards faults that work well together. Independent choices would rarely combine them.

@@ -37,6 +37,7 @@ pub(super) struct Setup {
     pub(super) replica: Box<MakeReplica>,
     pub(super) replica_options: Vec<Box<Configure>>,
     pub(super) client_options: Vec<Box<Configure>>,
+    pub(super) may_lose_disk: Box<dyn Fn(NodeId) -> bool>,
 }
 
 /// The machine of a replica.
@@ -74,7 +75,7 @@ pub(super) struct World<'a> {
     pub(super) executors: Executors,
     pub(super) trace: &'a Trace,
     facts: Facts,
-    setup: &'a Setup,
+    pub(super) setup: &'a Setup,
 }
 
 impl<'a> World<'a> {
@@ -97,7 +98,7 @@ impl<'a> World<'a> {
             .episodes
             .iter()
             .map(|episode| match episode.fault {
-                Fault::Crash | Fault::DiskError => 1,
+                Fault::Crash | Fault::DiskError | Fault::DiskLoss => 1,
                 Fault::PowerFailure => plan.clocks.len(),
                 _ => 0,
             })

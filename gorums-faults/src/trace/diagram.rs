@@ -211,7 +211,7 @@ impl<'a> Diagram<'a> {
             };
 
             let class = match fault {
-                Fault::Crash | Fault::PowerFailure => "down",
+                Fault::Crash | Fault::PowerFailure | Fault::DiskLoss => "down",
                 Fault::Pause | Fault::DiskStall | Fault::DiskError => "fault stalled",
                 _ => "fault",
             };
