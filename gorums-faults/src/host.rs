@@ -2,11 +2,12 @@
 
 use std::fmt::{self, Display, Formatter};
 
-/// A simulated machine. Replicas and clients are each numbered from 1.
+/// A simulated machine. Replicas, clients and operators are each numbered from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Host {
     Replica(u32),
     Client(u32),
+    Operator(u32),
     /// The author of a client's statements. All clients share one process, so the simulator cannot
     /// tell which made them.
     Clients,
@@ -28,6 +29,7 @@ impl Display for Host {
         match self {
             Self::Replica(id) => write!(f, "replica {id}"),
             Self::Client(number) => write!(f, "client {number}"),
+            Self::Operator(number) => write!(f, "operator {number}"),
             Self::Clients => f.write_str("a client"),
         }
     }

@@ -372,7 +372,7 @@ fn partition(
         _ => {}
     }
 
-    // The clients join the far group, are divided between the groups, or reach both.
+    // Clients and operators join the far group, are divided between the groups, or reach both.
     match rng.u8(..5) {
         0 => far.extend(clients),
         1 | 2 => {

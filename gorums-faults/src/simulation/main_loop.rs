@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
+use gorums_runtime::facts;
 use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor};
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Manager, facts};
 use tokio::sync::Notify;
 
 use super::injector::Injector;
 use super::minority::Minority;
 use super::network::{MIN_LATENCY, whole_millis};
+use super::operator::Operator;
 use super::plan::Plan;
-use super::socket;
 use super::world::{Setup, World};
 use crate::executor::{Clock, Executor, MainFuture, capture, ensure_hook};
 use crate::host::Host;
@@ -60,15 +60,16 @@ pub(super) fn run<'a>(
         wants_all: Cell::new(false),
     });
 
+    let mut operators = Vec::new();
+    for (number, task) in (1..).zip(&setup.operators) {
+        let host = Host::Operator(number);
+        operators.push(Operator::start(host, task, clock, &mut world)?);
+    }
+
     let managers = (1..=plan.settings.clients).map(|number| {
         // The test's options may need the runtime.
         executor.block_on(async {
-            let host = Host::Client(number);
-            let options = &setup.client_options;
-            let mut manager = socket::attach(&world.network, host, Manager::builder(), options);
-            for (id, address) in socket::members(plan.settings.replicas) {
-                manager = manager.node(id, address);
-            }
+            let manager = world.client_manager(Host::Client(number));
             manager.intercept(shared.calls.clone()).connect_lazy().await
         })
     });
@@ -86,15 +87,22 @@ pub(super) fn run<'a>(
         phase: Phase::Starting,
         executor,
         clients,
+        operators,
     };
     let result = main_loop.run(&mut world, &watchdog);
 
     let MainLoop {
-        executor, clients, ..
+        executor,
+        clients,
+        operators,
+        ..
     } = main_loop;
     // A run that is cut short already has its result, so the destructors of its clients may panic.
     let _ = capture(Host::Clients, || executor.block_on(async { drop(clients) }));
     executor.kill();
+    for operator in operators {
+        operator.kill();
+    }
     result
 }
 
@@ -144,6 +152,7 @@ struct MainLoop<'a> {
     /// Runs all clients.
     executor: Executor,
     clients: MainFuture<'a, Result<(), Failure>>,
+    operators: Vec<Operator<'a>>,
 }
 
 impl MainLoop<'_> {
@@ -252,6 +261,12 @@ impl MainLoop<'_> {
             }
         }
 
+        for operator in &mut self.operators {
+            if is_tick || operator.has_work() {
+                operator.step(world)?;
+            }
+        }
+
         if is_tick || self.clients_have_work() {
             self.step_clients(world)?;
         }
@@ -284,7 +299,10 @@ impl MainLoop<'_> {
     }
 
     fn next_event(&self, world: &World<'_>) -> Duration {
-        if self.clients_have_work() || world.machines.iter().any(|machine| machine.has_work()) {
+        if self.clients_have_work()
+            || self.operators.iter().any(Operator::has_work)
+            || world.machines.iter().any(|machine| machine.has_work())
+        {
             return world.now;
         }
 

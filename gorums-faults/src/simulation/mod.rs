@@ -5,6 +5,7 @@ mod injector;
 mod main_loop;
 mod minority;
 mod network;
+mod operator;
 mod plan;
 mod report;
 mod schedule;
@@ -20,7 +21,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use futures::FutureExt;
-use gorums_runtime::{ManagerBuilder, Method, NodeId, Server, System};
+use gorums_runtime::{Manager, ManagerBuilder, Method, NodeId, Server, System};
 
 use crate::clients::{Client, Clients, HistoryOf};
 use crate::disk::Disk;
@@ -35,6 +36,7 @@ use crate::trace::{Formats, Level, Trace};
 use crate::workload::{KindCheck, KindReport, Workload};
 use crate::{unchecked, watchdog};
 
+use operator::OperatorFailed;
 use plan::{Plan, Settings};
 use report::FailedRun;
 use summary::Summary;
@@ -89,6 +91,7 @@ impl<C: Client> Simulation<C> {
                 replica_options: Vec::new(),
                 client_options: Vec::new(),
                 may_lose_disk: Box::new(|_| false),
+                operators: Vec::new(),
             },
             settings: Settings::new(replicas, clients.count),
             clients,
@@ -207,6 +210,42 @@ impl<C: Client> Simulation<C> {
         self
     }
 
+    /// Adds an operator: a task that administers the system, for example by replacing
+    /// [lost disks](Self::lost_disks). Each call adds another one.
+    ///
+    /// The task gets a manager of all replicas, with the [clients' options](Self::client_managers).
+    /// It has its own host, whose links suffer the same faults as a client's. Its calls are not
+    /// part of the history, and do not affect the [time scale](Self::time_scale).
+    ///
+    /// The task starts with the run, and continues after the faults have healed. The run does not
+    /// wait for it, but drops it at the end, so it may loop forever. If it returns an error or
+    /// panics, the run fails. The functions of `fastrand` give it numbers that repeat with the
+    /// seed.
+    ///
+    /// ```
+    /// # use gorums_faults::{Client, Failure, Simulation};
+    /// # use gorums_runtime::Manager;
+    /// # use std::time::Duration;
+    /// # async fn replace_lost_disks(_: &Manager) -> Result<(), Failure> { Ok(()) }
+    /// # fn example<C: Client>(simulation: Simulation<C>) -> Simulation<C> {
+    /// simulation.operator(|manager| async move {
+    ///     loop {
+    ///         tokio::time::sleep(Duration::from_millis(fastrand::u64(1..500))).await;
+    ///         replace_lost_disks(&manager).await?;
+    ///     }
+    /// })
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn operator<F>(mut self, task: impl Fn(Manager) -> F + 'static) -> Self
+    where
+        F: Future<Output = Result<(), Failure>> + 'static,
+    {
+        let boxed = move |manager| task(manager).boxed_local();
+        self.setup.operators.push(Box::new(boxed));
+        self
+    }
+
     /// Makes traces and diagrams show the messages of method `M` with their field names, as in
     /// `show::<register_gorums::methods::Write>()`. By default they show field numbers.
     #[must_use]
@@ -230,7 +269,8 @@ impl<C: Client> Simulation<C> {
         self
     }
 
-    /// Sets options of each client's manager. The simulator adds the nodes and the connector.
+    /// Sets options of the manager of each client and each [operator](Self::operator). The
+    /// simulator adds the nodes and the connector.
     ///
     /// ```
     /// # use gorums_faults::{Client, Simulation};
@@ -331,7 +371,7 @@ impl<C: Client> Simulation<C> {
             return;
         };
 
-        let kind_check = if failure.is::<Disagreement>() {
+        let kind_check = if always_fails(&failure) {
             KindCheck::Warn
         } else {
             KindCheck::Skip
@@ -365,8 +405,8 @@ impl<C: Client> Simulation<C> {
     /// # Errors
     ///
     /// If a model or an invariant is violated, a [fact](gorums_runtime::facts) has two values, a
-    /// replica or a client panics, the system does not recover in time, or a replica does not
-    /// start.
+    /// replica or a client panics, an [operator](Self::operator) fails, the system does not recover
+    /// in time, or a replica does not start.
     pub fn run(self, seed: u64) -> Result<History<C::Operation, C::Outcome>, Failure> {
         let plan = self.plan(seed)?;
         let run = self.run_plan(&plan, trace_level(Level::Faults), KindCheck::Skip);
@@ -426,10 +466,8 @@ impl<C: Client> Simulation<C> {
             workload.run(environment).boxed_local()
         });
 
-        let failed_late = workload.has_passed()
-            && result
-                .as_ref()
-                .is_err_and(|failure| !failure.is::<Disagreement>());
+        let failed_late =
+            workload.has_passed() && result.as_ref().is_err_and(|failure| !always_fails(failure));
         let mut result = workload.check(result);
         let is_undecided = plan.is_extreme && result.as_ref().is_err_and(seeds::is_undecided);
         if is_undecided {
@@ -461,6 +499,11 @@ struct Run<C: Client> {
     /// Whether the run passes only because its plan is too [extreme](Plan::is_extreme) for the
     /// model.
     is_undecided: bool,
+}
+
+/// Returns whether a failure counts even in the further operations for [`KindCheck::Warn`].
+fn always_fails(failure: &Failure) -> bool {
+    failure.is::<Disagreement>() || failure.is::<OperatorFailed>()
 }
 
 fn trace_level(default: Level) -> Level {

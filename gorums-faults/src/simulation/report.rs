@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
+use super::operator::OperatorFailed;
 use super::plan::Plan;
 use super::shrink::shrink;
 use crate::executor::Panicked;
@@ -37,6 +38,7 @@ enum Kind {
     Disagreement,
     Liveness,
     Panic,
+    Operator,
     Other,
 }
 
@@ -50,6 +52,8 @@ impl Kind {
             Self::Liveness
         } else if failure.is::<Panicked>() {
             Self::Panic
+        } else if failure.is::<OperatorFailed>() {
+            Self::Operator
         } else {
             Self::Other
         }

@@ -6,9 +6,10 @@ use std::time::Duration;
 use fastrand::Rng;
 use gorums_runtime::errors::SystemError;
 use gorums_runtime::facts::{self, Statement};
-use gorums_runtime::{NodeId, Server, System};
+use gorums_runtime::{Manager, ManagerBuilder, NodeId, Server, System};
 
 use super::network::Network;
+use super::operator::Task;
 use super::plan::Plan;
 use super::schedule::{Action, Trigger};
 use super::socket::{self, Configure, SharedNetwork};
@@ -38,6 +39,7 @@ pub(super) struct Setup {
     pub(super) replica_options: Vec<Box<Configure>>,
     pub(super) client_options: Vec<Box<Configure>>,
     pub(super) may_lose_disk: Box<dyn Fn(NodeId) -> bool>,
+    pub(super) operators: Vec<Box<Task>>,
 }
 
 /// The machine of a replica.
@@ -68,7 +70,7 @@ impl Machine {
 
 pub(super) struct World<'a> {
     pub(super) now: Duration,
-    /// The replicas, then the clients.
+    /// The replicas, then the clients, then the operators.
     pub(super) hosts: Vec<Host>,
     pub(super) machines: Vec<Machine>,
     pub(super) network: SharedNetwork,
@@ -82,9 +84,9 @@ impl<'a> World<'a> {
     pub(super) fn new(plan: &Plan, setup: &'a Setup, trace: &'a Trace) -> Result<Self, Failure> {
         let mut rng = Rng::with_seed(plan.noise).fork().fork();
         let replicas = (1..=plan.settings.replicas).map(Host::Replica);
-        let hosts: Vec<_> = replicas
-            .chain((1..=plan.settings.clients).map(Host::Client))
-            .collect();
+        let clients = (1..=plan.settings.clients).map(Host::Client);
+        let operators = (1..=setup.operators.len() as u32).map(Host::Operator);
+        let hosts: Vec<_> = replicas.chain(clients).chain(operators).collect();
         let network = Network::new(&hosts, plan.max_latency, &mut rng);
         let machines = plan.clocks.iter().map(|&clock| Machine {
             disk: SimulatedDisk::observed(rng.u64(..), plan.max_commit_time),
@@ -105,7 +107,8 @@ impl<'a> World<'a> {
             .sum();
         let spares = restarts + plan.settings.tolerated.unwrap_or(0) as usize;
         // The clients share one process.
-        let processes = 1 + plan.clocks.len() + spares.min(MAX_SPARE_EXECUTORS);
+        let processes =
+            1 + setup.operators.len() + plan.clocks.len() + spares.min(MAX_SPARE_EXECUTORS);
 
         Ok(Self {
             now: Duration::ZERO,
@@ -153,6 +156,16 @@ impl<'a> World<'a> {
         self.now = now;
         self.trace.set_time(now);
         lock(&self.network).deliver(now, self.trace);
+    }
+
+    /// Prepares a manager of all replicas for a client or an operator.
+    pub(super) fn client_manager(&self, host: Host) -> ManagerBuilder {
+        let options = &self.setup.client_options;
+        let mut manager = socket::attach(&self.network, host, Manager::builder(), options);
+        for (id, address) in socket::members(self.machines.len() as u32) {
+            manager = manager.node(id, address);
+        }
+        manager
     }
 
     /// Starts a replica from its disk.
@@ -290,7 +303,7 @@ impl<'a> World<'a> {
         Ok(actions)
     }
 
-    fn record_panic(&self, host: Host, panicked: &Panicked) {
+    pub(super) fn record_panic(&self, host: Host, panicked: &Panicked) {
         self.trace.detail(|| Event::Panic {
             host,
             text: panicked.to_string(),

@@ -1,6 +1,7 @@
 //! Whole simulations of a majority register.
 
 mod lost_disks;
+mod operators;
 mod register;
 
 use std::panic::{self, AssertUnwindSafe};

@@ -71,6 +71,13 @@ pub(crate) async fn raise(manager: &Manager, min: u64) -> Result<u64, Failure> {
     Ok(replies.take_max_by_key(|value| *value).unwrap())
 }
 
+/// Makes one call with its own timeout, and ignores the result.
+pub(crate) async fn call_within(manager: &Manager, timeout: Duration) {
+    let caller = Caller::new(manager.configuration(), ());
+    let call = AggregateCall::<Raise>::new(&caller, 0).with_timeout(timeout);
+    let _ = call.majority().await;
+}
+
 pub(crate) struct User(Manager);
 
 impl Client for User {
