@@ -9,7 +9,7 @@ use crate::status::StatusService;
 use crate::{Server, System};
 
 /// The service of `gorums-members`. A member that waits for its check may first need a newer view.
-pub const VIEWS_SERVICE: &str = "members.Views";
+const VIEWS_SERVICE: &str = "members.Views";
 
 /// Creates a pending gate that holds calls during the next `hold_time`. It never stops the service
 /// `S`, the status service, health checks or the service of `gorums-members`.

@@ -365,6 +365,19 @@ impl System {
         false
     }
 
+    /// Returns whether the caller claims no id, but has a certificate that would prove the `id` of
+    /// a member at `address`.
+    #[cfg(feature = "_tls-any")]
+    pub(crate) fn could_prove(&self, context: &crate::Context, id: NodeId, address: &str) -> bool {
+        let certificate = context.peer_certificates().and_then(<[_]>::first);
+        let (Some(tls), Some(certificate)) = (&self.0.tls, certificate) else {
+            return false;
+        };
+
+        let address = crate::rpc::NodeAddress::untrusted(id, address);
+        !context.claims_id() && tls.proves(certificate, &address)
+    }
+
     /// Serves `services` in the background, on the current tokio runtime: one
     /// [`ReplicaServer`](crate::server::ReplicaServer), a [`Router`](crate::server::Router) of
     /// several services, or a [`Server`] with options of its own.

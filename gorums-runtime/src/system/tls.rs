@@ -3,11 +3,11 @@
 use super::error::SystemError;
 use crate::client::manager::Manager;
 use crate::net::tls::{
-    ClaimedMember, ClientTls, Credentials, CredentialsError, IdentityRule, RotatingCredentials,
-    Verify,
+    ClaimedMember, ClientTls, Credentials, CredentialsError, IdentityRule, PeerCertificate,
+    RotatingCredentials, Verify,
 };
 use crate::observe::telemetry;
-use crate::rpc::NodeId;
+use crate::rpc::{NodeAddress, NodeId};
 
 /// A system's TLS settings.
 pub(super) struct SystemTls {
@@ -50,6 +50,14 @@ impl SystemTls {
             credentials: self.credentials.clone(),
             verify: Verify::Member(self.proof.clone()),
         }
+    }
+
+    pub(super) fn proves(&self, certificate: &PeerCertificate, member: &NodeAddress) -> bool {
+        let claimed = ClaimedMember {
+            id: member.id,
+            host: member.host(),
+        };
+        self.proof.check(certificate, claimed).is_ok()
     }
 
     /// Checks that `credentials` prove the identity of the member `id`.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures::future::join_all;
 
 use super::Manager;
-use crate::client::configuration::Configuration;
 use crate::client::node::Node;
 use crate::rpc::NodeId;
 use crate::util::debug_is_text;
@@ -59,13 +58,13 @@ impl Manager {
         }
 
         let _close = CloseOnDrop(self);
-        let nodes = self.configuration();
+        let nodes = self.nodes_and_guests();
         drain_all(&nodes, timeout).await;
 
         // The manager's total includes the losses of removed nodes.
         let unconfirmed_on_removed = self.pool.unconfirmed_on_removed();
         let lost_in_total = self.dialer.lost_messages();
-        let lost_on_current: usize = nodes.nodes().map(lost_messages).sum();
+        let lost_on_current: usize = nodes.iter().map(lost_messages).sum();
         let lost_on_removed =
             unconfirmed_on_removed + lost_in_total.saturating_sub(lost_on_current);
 
@@ -76,7 +75,7 @@ impl Manager {
     /// because members lose messages whenever one of them stops.
     pub(crate) async fn shutdown_member(&self, timeout: Duration) -> Result<(), ShutdownError> {
         let _close = CloseOnDrop(self);
-        let nodes = self.configuration();
+        let nodes = self.nodes_and_guests();
         if self.dialer.tasks.is_closed() {
             return Ok(());
         }
@@ -89,11 +88,15 @@ impl Manager {
         // Report only unfinished requests, without lost messages or removed nodes.
         ShutdownError::check(&nodes, |_| 0, 0)
     }
+
+    fn nodes_and_guests(&self) -> Vec<Node> {
+        self.nodes().chain(self.guests.nodes()).collect()
+    }
 }
 
 /// Waits for the requests in flight. Returns `false` at the timeout.
-async fn drain_all(nodes: &Configuration, timeout: Duration) -> bool {
-    for node in nodes.nodes() {
+async fn drain_all(nodes: &[Node], timeout: Duration) -> bool {
+    for node in nodes {
         node.info().drain.begin();
         for lane in node.lanes() {
             lane.stream.track_calls();
@@ -101,7 +104,7 @@ async fn drain_all(nodes: &Configuration, timeout: Duration) -> bool {
     }
 
     let drained = nodes
-        .nodes()
+        .iter()
         .map(|node| node.tasks().closed().run_until_cancelled(drain(node)));
     tokio::time::timeout(timeout, join_all(drained))
         .await
@@ -175,9 +178,9 @@ impl Unfinished {
 impl ShutdownError {
     /// Fails if any request is unfinished or lost. `lost` counts the lost one-way messages of one
     /// of `nodes`, and `removed` is their number for all removed nodes.
-    fn check(nodes: &Configuration, lost: fn(&Node) -> usize, removed: usize) -> Result<(), Self> {
+    fn check(nodes: &[Node], lost: fn(&Node) -> usize, removed: usize) -> Result<(), Self> {
         let nodes: Vec<_> = nodes
-            .nodes()
+            .iter()
             .filter_map(|node| Unfinished::at(node, lost))
             .collect();
         if nodes.is_empty() && removed == 0 {

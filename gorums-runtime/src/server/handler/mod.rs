@@ -62,7 +62,8 @@ pub(crate) use future::{HandlerFuture, erase, failed};
 pub(crate) use interceptor::{Interceptors, RequestRejection, UNKNOWN};
 pub use interceptor::{Next, ServerCall, ServerInterceptor};
 pub(crate) use reply::{
-    AnySink, ReplyEncoder, ReplyStream, ReplyStreamEnd, ResponseSink, StreamSink, failure,
+    AnySink, HandlerSink, ReplyEncoder, ReplyStream, ReplyStreamEnd, ResponseSink, StreamSink,
+    failure,
 };
 pub use reply::{DetachedSink, ReplySink};
 pub(crate) use run::{RunToCompletion, guarded, panicked};

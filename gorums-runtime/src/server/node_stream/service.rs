@@ -131,7 +131,7 @@ impl NodeStreams {
         let (mut head, body) = request.into_parts();
         let members = &self.shared.members;
         let identity = members.identify(&head.headers, &mut head.extensions)?;
-        self.shared.add_gate(&mut head.extensions);
+        self.shared.add_gate_and_fence(&mut head.extensions);
         let compressor = self.compressor.clone().negotiate(&head.headers);
         let mut headers = MetadataMap::from_headers(head.headers);
         let requested = StreamHeaders::take(&mut headers)?;

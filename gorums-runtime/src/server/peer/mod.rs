@@ -2,6 +2,7 @@
 
 mod auth;
 mod clients;
+mod fence;
 mod gate;
 mod hop;
 mod id_registry;
@@ -10,6 +11,8 @@ mod metadata;
 pub(crate) use auth::{Identity, Member, Members};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
+pub use fence::{Fence, FencedStream, TICKET, WeakStream};
+pub(crate) use fence::{FencedServices, Pass};
 pub use gate::Gate;
 pub(crate) use hop::Hop;
 pub(crate) use id_registry::{Process, Registration};
@@ -56,6 +59,7 @@ pub(crate) struct Peer {
     claim: Option<Claim>,
     /// The gate of the server, if it has one.
     pub(super) gate: Option<Gate>,
+    pub(super) fence: Option<Arc<FencedServices>>,
     pub(crate) address: Option<SocketAddr>,
     /// The totals of the client's node stream, if it has asked for receipts.
     pub(crate) receipts: Option<Arc<Receipts>>,
@@ -72,6 +76,7 @@ impl Peer {
         let member = extensions.get().map(|&Member(id)| id);
         let claim = extensions.remove();
         let gate = extensions.remove();
+        let fence = extensions.remove();
 
         let peer = Self {
             metadata,
@@ -80,6 +85,7 @@ impl Peer {
             member,
             claim,
             gate,
+            fence,
             address,
             receipts: None,
             #[cfg(feature = "_tls-any")]
@@ -105,6 +111,12 @@ impl Peer {
     /// Returns the id that the client claims, if a non-member may claim it.
     pub(super) fn non_member_id(&self) -> Option<NodeId> {
         self.claim.as_ref()?.non_member(&self.extensions)
+    }
+
+    /// Returns whether the client claims to be a node.
+    #[cfg(feature = "_tls-any")]
+    pub(super) fn claims_id(&self) -> bool {
+        self.claim.is_some()
     }
 
     pub(crate) fn add_receipt(&self, receipt: Receipt) {

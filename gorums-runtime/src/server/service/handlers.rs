@@ -11,7 +11,9 @@ use super::table::HandlerTable;
 use crate::observe::telemetry;
 use crate::rpc::{AnyMessage, Method};
 use crate::server::grpc::PlainHandler;
-use crate::server::handler::{AnyHandler, AnySink, Context, ReplySink, erase, run_streaming};
+use crate::server::handler::{
+    AnyHandler, AnySink, Context, HandlerSink, ReplySink, erase, run_streaming,
+};
 use crate::server::node_stream::UnaryHandler;
 use crate::util::debug_fields;
 use crate::wire::Receipt;
@@ -165,7 +167,7 @@ fn handle<T, I, S, O, R>(
 where
     T: Send + Sync + 'static,
     I: Send + 'static,
-    S: Send + Sync + 'static,
+    S: HandlerSink + Send + Sync + 'static,
     O: 'static,
     R: 'static,
 {
@@ -173,6 +175,12 @@ where
         if context.is_gated() {
             context.pass_gate().await?;
         }
+
+        let _pass = if context.has_fence() {
+            context.pass_fence(sink.stream())?
+        } else {
+            None
+        };
 
         let replica = replicas.of(&context)?;
         context.settle(Receipt::STARTED);

@@ -207,7 +207,7 @@ impl Replica {
         if let Err(status) = members.identify(&head.headers, &mut head.extensions) {
             return ready(Ok(status.into_http())).boxed();
         }
-        self.shared.add_gate(&mut head.extensions);
+        self.shared.add_gate_and_fence(&mut head.extensions);
 
         let peer = address(&head.extensions);
         let request = http::Request::from_parts(head, body);

@@ -13,6 +13,7 @@ use crate::observe::telemetry;
 use crate::rpc::AnyMessage;
 use crate::server::handler::context::Context;
 use crate::server::handler::run::panicked;
+use crate::server::peer::{FencedStream, WeakStream};
 use crate::util::{Flag, Panicked};
 
 const UNFINISHED: &str =
@@ -44,6 +45,33 @@ pub(super) enum Cause {
     Failed(Status),
 }
 
+impl Shared {
+    fn close(&self, cause: Cause) {
+        let is_broken = !matches!(cause, Cause::Complete | Cause::Interrupted);
+        if self.cause.set(cause).is_err() {
+            return;
+        }
+
+        self.closed.set();
+        if is_broken {
+            self.context.report_broken_sink();
+        }
+        if let Some(Cause::Incomplete(status) | Cause::Failed(status)) = self.cause.get() {
+            telemetry::handler_failed(self.context.method(), status);
+        }
+    }
+}
+
+impl FencedStream for Shared {
+    fn is_open(&self) -> bool {
+        !self.closed.is_set()
+    }
+
+    fn fail(&self, status: Status) {
+        self.close(Cause::Failed(status));
+    }
+}
+
 impl ReplyStreamEnd {
     pub(crate) fn pair(context: Context) -> (Self, Self) {
         let shared = Arc::new(Shared {
@@ -66,18 +94,11 @@ impl ReplyStreamEnd {
 
     /// Closes the stream to further replies, unless it is already closed.
     pub(super) fn close(&self, cause: Cause) {
-        let is_broken = !matches!(cause, Cause::Complete | Cause::Interrupted);
-        if self.0.cause.set(cause).is_err() {
-            return;
-        }
+        self.0.close(cause);
+    }
 
-        self.0.closed.set();
-        if is_broken {
-            self.context().report_broken_sink();
-        }
-        if let Some(Cause::Incomplete(status) | Cause::Failed(status)) = self.0.cause.get() {
-            telemetry::handler_failed(self.context().method(), status);
-        }
+    pub(super) fn downgrade(&self) -> WeakStream {
+        Arc::<Shared>::downgrade(&self.0)
     }
 
     /// Closes the stream for a detached sink that is dropped without `finish`.

@@ -11,6 +11,6 @@ pub use detached_sink::DetachedSink;
 pub(crate) use encoder::{ReplyEncoder, failure};
 pub(crate) use end::ReplyStreamEnd;
 pub(crate) use response_sink::{ReplyStream, ResponseSink};
-pub(crate) use sink::AnySink;
 pub use sink::ReplySink;
+pub(crate) use sink::{AnySink, HandlerSink};
 pub(crate) use stream_sink::StreamSink;

@@ -11,6 +11,7 @@ use super::response_sink::{ResponseSink, SLOTS};
 use super::stream_sink::StreamSink;
 use crate::rpc::AnyMessage;
 use crate::server::handler::buffer_limit::BufferLimit;
+use crate::server::peer::WeakStream;
 use crate::util::debug_fields;
 
 /// The sender for the replies of a method that `returns (stream ...)`.
@@ -155,6 +156,24 @@ impl<T> ReplySink<T> {
             AnySink::Response(sink) => &sink.end,
             AnySink::Stream(sink) => &sink.end,
         }
+    }
+}
+
+/// The sink of a handler, which is `()` unless the method streams its replies.
+pub(crate) trait HandlerSink {
+    fn stream(&self) -> Option<WeakStream>;
+}
+
+impl HandlerSink for () {
+    #[inline]
+    fn stream(&self) -> Option<WeakStream> {
+        None
+    }
+}
+
+impl<T> HandlerSink for ReplySink<T> {
+    fn stream(&self) -> Option<WeakStream> {
+        Some(self.end().downgrade())
     }
 }
 
