@@ -69,9 +69,6 @@ impl Drop for Pass<'_> {
 
 /// The end of a reply stream, as a fence sees it.
 pub trait FencedStream: Send + Sync {
-    /// Returns whether the stream can still fail.
-    fn is_open(&self) -> bool;
-
     /// Cancels the handler, and fails the call with `status`, unless the stream is closed.
     fn fail(&self, status: Status);
 }

@@ -63,10 +63,6 @@ impl Shared {
 }
 
 impl FencedStream for Shared {
-    fn is_open(&self) -> bool {
-        !self.closed.is_set()
-    }
-
     fn fail(&self, status: Status) {
         self.close(Cause::Failed(status));
     }

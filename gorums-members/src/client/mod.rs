@@ -1,0 +1,221 @@
+//! A client that follows the views.
+
+mod repeatable;
+mod route;
+mod search;
+mod unfounded;
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gorums_runtime::errors::{QuorumCallError, QuorumCallErrorKind};
+use gorums_runtime::tonic::Code;
+use gorums_runtime::{CallOptions, Configuration, Manager};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::ticket::Purpose;
+use crate::{CallError, View, ViewError};
+pub use repeatable::Repeatable;
+pub(crate) use route::{Known, Route};
+
+/// The time for which a failed call waits to hear of a newer view. The search goes on after it.
+const MAX_SEARCH_WAIT: Duration = Duration::from_secs(1);
+
+/// A client of a guarded service, which learns the members from the cluster and follows their
+/// changes. `H` is the service's generated handle, such as `RegisterConfiguration`.
+///
+/// Clones are cheap, and share the view and the connections.
+pub struct Views<H> {
+    pub(crate) known: Arc<Known<H>>,
+    /// The only route of a copy, which must not move to another view.
+    pinned: Option<Arc<Route<H>>>,
+}
+
+impl<H: Send + Sync + 'static> Views<H> {
+    /// Creates a client whose *seeds* are the nodes of `manager`. Any one running member is enough.
+    ///
+    /// `bind` makes the service's handle for the nodes of a view. It must give the handle the
+    /// options, which name the view. The client reaches the members with the manager's settings,
+    /// but does not change the manager's nodes.
+    ///
+    /// The first call asks the seeds for the view. That can take the manager's
+    /// [`default_timeout`](gorums_runtime::ManagerBuilder::default_timeout) in addition to the
+    /// call's own, so prefer that setting to a timeout on the handle.
+    pub fn new(
+        manager: Manager,
+        bind: impl Fn(Configuration, CallOptions) -> H + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            known: Known::new(manager, Box::new(bind)),
+            pinned: None,
+        }
+    }
+
+    /// Makes one quorum call in the newest known view, and repeats it in each newer view that the
+    /// client hears of meanwhile. Each attempt has its own timeout.
+    ///
+    /// Its quorum must be a majority of the handle's nodes, or more.
+    ///
+    /// The call is not repeated in another [epoch](View::epoch). It fails, and later calls use that
+    /// epoch. So restart a client whose operation has lasted from before a restore.
+    ///
+    /// # Errors
+    ///
+    /// See [`CallError`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future drops the current attempt.
+    pub async fn call<C: Repeatable>(&self, call: impl Fn(&H) -> C) -> Result<C::Value, CallError> {
+        if let Some(route) = &self.pinned {
+            return call(&route.handle).await.map_err(|last| CallError::Call {
+                last,
+                earlier_may_be_handled: false,
+            });
+        }
+
+        let mut routes = self.known.subscribe();
+        let latest = routes.borrow_and_update().clone();
+        let mut route = match latest {
+            Some(route) => route,
+            None => self.known.shared_search().await?,
+        };
+
+        let mut earlier_may_be_handled = false;
+        loop {
+            let attempt = call(&route.handle).into_future();
+            let last = tokio::select! {
+                biased;
+                outcome = attempt => match outcome {
+                    Ok(value) => return Ok(value),
+                    Err(error) => error,
+                },
+                // Otherwise one refusal and one silent member would cost the whole timeout.
+                next = successor(&route, &mut routes) => {
+                    route = next;
+                    earlier_may_be_handled = true;
+                    continue;
+                }
+            };
+
+            // Boxed, so that the futures of successful calls stay small.
+            let Some(next) = Box::pin(self.route_after(&route, &last)).await else {
+                return Err(CallError::Call {
+                    last,
+                    earlier_may_be_handled,
+                });
+            };
+            route = next;
+            earlier_may_be_handled |= last.may_be_handled();
+        }
+    }
+
+    /// Returns a handle for the current view, for the calls that [`call`](Self::call) cannot
+    /// repeat: those that yield replies while they run, `each`, one-way calls and uploads.
+    ///
+    /// Once the view changes, the handle's calls and reply streams fail with `FailedPrecondition`.
+    /// Then get a new handle.
+    ///
+    /// # Errors
+    ///
+    /// If no majority of a view answers.
+    pub async fn current(&self) -> Result<H, ViewError>
+    where
+        H: Clone,
+    {
+        let route = match &self.pinned {
+            Some(route) => Arc::clone(route),
+            None => self.known.search().await?,
+        };
+        Ok(route.handle.clone())
+    }
+
+    /// Asks the seeds and the members for the current view. A majority of its members has
+    /// confirmed the result.
+    ///
+    /// # Errors
+    ///
+    /// If no majority of a view answers, or the cluster has no view yet.
+    pub async fn view(&self) -> Result<View, ViewError> {
+        let route = self.known.search().await?;
+        route.view.clone().ok_or_else(|| {
+            ViewError::NotFounded(
+                "the members have data from before views, which `init` keeps".to_owned(),
+            )
+        })
+    }
+
+    /// Returns the newest view that the client has heard of, without a call.
+    pub fn known_view(&self) -> Option<View> {
+        self.known.route()?.view.clone()
+    }
+
+    /// Returns a client for a copy in `view`, which calls only `nodes`.
+    pub(crate) fn for_copy(&self, view: &View, nodes: Configuration) -> Self {
+        Self {
+            known: Arc::clone(&self.known),
+            pinned: Some(self.known.bind(Some(view.clone()), nodes, Purpose::Copy)),
+        }
+    }
+
+    /// Returns the route in which to repeat a call that has failed in `route`, if there is one.
+    async fn route_after(
+        &self,
+        route: &Route<H>,
+        error: &QuorumCallError,
+    ) -> Option<Arc<Route<H>>> {
+        let next = || self.known.route().filter(|next| next.succeeds(route));
+        if next().is_none() && may_have_wrong_members(error) {
+            let search = self.known.shared_search();
+            // A call that has timed out has used up its caller's time.
+            if error.kind() == QuorumCallErrorKind::Incomplete {
+                let _ = timeout(MAX_SEARCH_WAIT, search).await;
+            }
+        }
+        next()
+    }
+}
+
+/// Waits for a route that succeeds `route`.
+async fn successor<H>(
+    route: &Route<H>,
+    routes: &mut watch::Receiver<Option<Arc<Route<H>>>>,
+) -> Arc<Route<H>> {
+    loop {
+        // The channel cannot close, because the caller borrows the sender.
+        let _ = routes.changed().await;
+        let latest = routes.borrow_and_update().clone();
+        if let Some(next) = latest.filter(|next| next.succeeds(route)) {
+            return next;
+        }
+    }
+}
+
+/// Returns whether a node was silent or has refused the call, as one that has left the cluster.
+fn may_have_wrong_members(error: &QuorumCallError) -> bool {
+    error.errors().iter().any(|error| {
+        matches!(
+            error.code(),
+            Code::Unavailable | Code::DeadlineExceeded | Code::FailedPrecondition
+        )
+    })
+}
+
+impl<H> Clone for Views<H> {
+    fn clone(&self) -> Self {
+        Self {
+            known: Arc::clone(&self.known),
+            pinned: self.pinned.clone(),
+        }
+    }
+}
+
+impl<H: Send + Sync + 'static> fmt::Debug for Views<H> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Views")
+            .field("known_view", &self.known_view())
+            .finish_non_exhaustive()
+    }
+}

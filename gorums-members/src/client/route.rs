@@ -1,0 +1,181 @@
+//! The newest view that a client has heard of, with its nodes and its handle.
+
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared, WeakShared};
+use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
+use gorums_runtime::tonic::Status;
+use gorums_runtime::tonic::metadata::MetadataMap;
+use gorums_runtime::{CallOptions, Configuration, Manager, members};
+use tokio::sync::watch;
+
+use crate::ticket::{Purpose, Ticket};
+use crate::{View, ViewError, refusal};
+
+type Bind<H> = dyn Fn(Configuration, CallOptions) -> H + Send + Sync;
+
+type Search<H> = BoxFuture<'static, Result<Arc<Route<H>>, ViewError>>;
+
+/// A view, and the means to call its members.
+pub(crate) struct Route<H> {
+    /// `None` for the manager's own nodes, in a cluster that has data but no view yet.
+    pub(crate) view: Option<View>,
+    pub(crate) nodes: Configuration,
+    pub(crate) handle: H,
+}
+
+impl<H> Route<H> {
+    /// Returns whether a call in the `earlier` route may be repeated in this one.
+    pub(super) fn succeeds(&self, earlier: &Self) -> bool {
+        match (&self.view, &earlier.view) {
+            (Some(view), Some(earlier_view)) if view == earlier_view => {
+                earlier.has_closed_node() && !self.has_closed_node()
+            }
+            (Some(view), Some(earlier_view)) => view.is_after(earlier_view),
+            (view, _) => view.is_some(),
+        }
+    }
+
+    /// Returns whether the program has removed one of the nodes from the manager.
+    fn has_closed_node(&self) -> bool {
+        self.nodes.nodes().any(members::is_closed)
+    }
+}
+
+/// The state that the clones of a client share.
+pub(crate) struct Known<H> {
+    pub(crate) manager: Manager,
+    bind: Box<Bind<H>>,
+    route: watch::Sender<Option<Arc<Route<H>>>>,
+    /// The running search, which all calls that need one share.
+    search: Mutex<Option<WeakShared<Search<H>>>>,
+}
+
+impl<H: Send + Sync + 'static> Known<H> {
+    pub(super) fn new(manager: Manager, bind: Box<Bind<H>>) -> Arc<Self> {
+        Arc::new(Self {
+            manager,
+            bind,
+            route: watch::Sender::new(None),
+            search: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn route(&self) -> Option<Arc<Route<H>>> {
+        self.route.borrow().clone()
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<Option<Arc<Route<H>>>> {
+        self.route.subscribe()
+    }
+
+    /// Moves on to `view` if it follows the known one. Only a search can change the epoch.
+    pub(crate) fn learn(self: &Arc<Self>, view: &View) {
+        let Some(known) = self.route() else {
+            return;
+        };
+
+        if known.view.as_ref().is_none_or(|known| view.is_after(known))
+            && let Ok(nodes) = self.nodes_of(view)
+        {
+            let route = self.bind(Some(view.clone()), nodes, Purpose::Client);
+            self.replace_if(&route, |known| route.succeeds(known));
+        }
+    }
+
+    /// Moves on to a `view` that a majority of its `nodes` has confirmed, unless the known route is
+    /// as good. Returns the better one.
+    pub(crate) fn adopt(
+        self: &Arc<Self>,
+        view: Option<View>,
+        nodes: Configuration,
+    ) -> Arc<Route<H>> {
+        let route = self.bind(view, nodes, Purpose::Client);
+        self.replace_if(&route, |known| match (&route.view, &known.view) {
+            (Some(view), Some(known)) if view.epoch() != known.epoch() => true,
+            (None, None) => true,
+            _ => route.succeeds(known),
+        });
+        self.route().unwrap_or(route)
+    }
+
+    /// Returns the nodes of `view`, and keeps the connections that the known route has to them.
+    pub(crate) fn nodes_of(&self, view: &View) -> Result<Configuration, ViewError> {
+        let known = self.route();
+        let reusable = known.as_ref().map(|known| &known.nodes);
+        Ok(members::configuration(
+            &self.manager,
+            view.members(),
+            reusable,
+        )?)
+    }
+
+    pub(super) fn bind(
+        self: &Arc<Self>,
+        view: Option<View>,
+        nodes: Configuration,
+        purpose: Purpose,
+    ) -> Arc<Route<H>> {
+        let mut metadata = MetadataMap::new();
+        if let Some(view) = &view {
+            let ticket = Ticket::format(view, purpose).parse();
+            metadata.insert(members::TICKET, ticket.expect("a ticket is ASCII"));
+        }
+
+        let options = CallOptions::inherit()
+            .with_metadata(metadata)
+            .with_interceptor(Refusals(Arc::downgrade(self)));
+        let handle = (self.bind)(nodes.clone(), options);
+        Arc::new(Route {
+            view,
+            nodes,
+            handle,
+        })
+    }
+
+    /// Returns the running search, or starts one. It runs to its end in the background, outside
+    /// the deadline of any handler.
+    pub(super) fn shared_search(self: &Arc<Self>) -> Shared<Search<H>> {
+        let mut running = self.search.lock().unwrap_or_else(PoisonError::into_inner);
+        let latest = running.as_ref().and_then(WeakShared::upgrade);
+        if let Some(search) = latest.filter(|search| search.peek().is_none()) {
+            return search;
+        }
+
+        let known = Arc::clone(self);
+        let search = async move { known.search().await }.boxed().shared();
+        tokio::spawn(search.clone());
+        *running = search.downgrade();
+        search
+    }
+
+    fn replace_if(&self, route: &Arc<Route<H>>, is_better_than: impl FnOnce(&Route<H>) -> bool) {
+        self.route.send_if_modified(|known| {
+            let is_better = known.as_deref().is_none_or(is_better_than);
+            if is_better {
+                *known = Some(Arc::clone(route));
+            }
+            is_better
+        });
+    }
+}
+
+/// The interceptor that reads the views in refusals.
+struct Refusals<H>(Weak<Known<H>>);
+
+impl<H: Send + Sync + 'static> ClientInterceptor for Refusals<H> {
+    fn start(&self, _: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
+        Ok(Some(Box::new(Self(Weak::clone(&self.0)))))
+    }
+}
+
+impl<H: Send + Sync + 'static> CallWatch for Refusals<H> {
+    fn node(&mut self, outcome: &mut NodeOutcome<'_>) {
+        if let Some(view) = outcome.error().and_then(refusal::view_in)
+            && let Some(known) = self.0.upgrade()
+        {
+            known.learn(&view);
+        }
+    }
+}

@@ -1,0 +1,169 @@
+//! The errors of members, clients and operators.
+
+use std::fmt::Display;
+
+use gorums_runtime::errors::{ManagerError, NodeError, QuorumCallError};
+use gorums_runtime::tonic::Status;
+use gorums_store::DiskError;
+
+use crate::proto::State;
+use crate::{BoxError, View};
+
+/// The error returned by [`Member::open`](crate::Member::open).
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum OpenError {
+    /// The disk cannot be read, or stores no views.
+    #[error(transparent)]
+    Disk(#[from] DiskError),
+    /// The stored view is not valid.
+    #[error("the stored view is damaged: {0}; replace this member's disk")]
+    Damaged(String),
+    /// The system does not accept the members of the stored view.
+    #[error("cannot use the members of the stored view: {0}")]
+    Members(#[from] ManagerError),
+}
+
+/// The reason why a client has no view to call.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ViewError {
+    /// No seed has answered.
+    #[error("no seed answers: {0}")]
+    Unreachable(String),
+    /// No seed that has answered knows a view.
+    #[error(
+        "no seed knows a view ({0}). If the cluster is new, run `init` once. Otherwise start its \
+         members on their disks, or give the address of one that runs"
+    )]
+    NotFounded(String),
+    /// Too few members of the newest view answer on the disks that it lists.
+    #[error("no majority answers in {view}; {absent}")]
+    #[non_exhaustive]
+    NoMajority {
+        /// The view.
+        view: View,
+        /// The reason for each missing answer, and its remedy.
+        absent: String,
+    },
+    /// The cluster holds data from before its first view, and the manager lacks some of its
+    /// members.
+    #[error(
+        "the list of members leaves out {}, so its quorums can miss acknowledged writes; give all \
+         members with their ids, or run `init`",
+        list(.0)
+    )]
+    ShortList(Vec<u32>),
+    /// The manager is closed, or does not accept a member's address.
+    #[error("{0}")]
+    Manager(String),
+}
+
+impl ViewError {
+    /// Describes why the members of `view` do not count, given their `states` and `errors`.
+    pub(crate) fn no_majority<'a>(
+        view: &View,
+        states: impl Iterator<Item = &'a State> + Clone,
+        errors: &[NodeError],
+    ) -> Self {
+        let describe = |id: u32| {
+            let state = states.clone().find(|state| state.id == id);
+            let error = errors.iter().find(|error| error.node_id().get() == id);
+            match (state, error) {
+                (Some(state), _) if view.counts(state) => None,
+                (Some(state), _) if view.lists(id, state.disk_id) => {
+                    Some(format!("member {id} has the file of another epoch"))
+                }
+                (Some(_), _) => Some(format!(
+                    "member {id} runs on another disk, and counts only after `replace`"
+                )),
+                (None, Some(error)) => Some(error.to_string()),
+                (None, None) => Some(format!("no answer from member {id}")),
+            }
+        };
+
+        let absent: Vec<String> = view.ids().filter_map(describe).collect();
+        Self::NoMajority {
+            view: view.clone(),
+            absent: absent.join("; "),
+        }
+    }
+}
+
+impl From<ManagerError> for ViewError {
+    fn from(error: ManagerError) -> Self {
+        Self::Manager(error.to_string())
+    }
+}
+
+/// The error returned by [`Views::call`](crate::Views::call).
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CallError {
+    /// The client has no view, so it has sent nothing.
+    #[error(transparent)]
+    View(#[from] ViewError),
+    /// The call has failed in the newest view that the client knows.
+    #[error("{last}")]
+    #[non_exhaustive]
+    Call {
+        /// The error of the last attempt.
+        last: QuorumCallError,
+        /// Whether an attempt in an earlier view may have been handled.
+        earlier_may_be_handled: bool,
+    },
+}
+
+impl CallError {
+    /// Returns whether any node may have handled the request in any attempt, or may still do so.
+    pub fn may_be_handled(&self) -> bool {
+        match self {
+            Self::View(_) => false,
+            Self::Call {
+                last,
+                earlier_may_be_handled,
+            } => *earlier_may_be_handled || last.may_be_handled(),
+        }
+    }
+}
+
+/// Converts the error, so that a handler can propagate it with `?`.
+impl From<CallError> for Status {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::View(error) => Self::unavailable(error.to_string()),
+            CallError::Call { last, .. } => last.into(),
+        }
+    }
+}
+
+/// The error of an [`Operator`](crate::Operator)'s command. The command may have taken effect in
+/// part or in full. Repeat it to complete it.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ChangeError {
+    /// The current view is unknown, or has no majority.
+    #[error(transparent)]
+    View(#[from] ViewError),
+    /// The command does not fit the cluster. The text says why.
+    #[error("{0}")]
+    Invalid(String),
+    /// A member that the command needs does not answer.
+    #[error("{0}")]
+    Unreachable(String),
+    /// The next view would have no majority, so no later command could undo it.
+    #[error("the change would stop the cluster: {0}")]
+    NoNextMajority(ViewError),
+    /// The program's copy has failed.
+    #[error("the copy has failed: {0}")]
+    Copy(BoxError),
+    /// Other commands keep getting ahead of this one.
+    #[error("another operator keeps changing the view; repeat the command later")]
+    Contended,
+}
+
+/// Joins `items` with commas.
+pub(crate) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
+    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    items.join(", ")
+}

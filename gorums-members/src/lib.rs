@@ -1,0 +1,28 @@
+#![doc = include_str!("../README.md")]
+
+mod client;
+mod error;
+mod member;
+mod operator;
+mod refusal;
+mod restore;
+mod ticket;
+mod view;
+
+mod proto {
+    #![allow(
+        missing_docs,
+        unreachable_pub,
+        reason = "generated code in a private module"
+    )]
+    include!("../generated/members.rs");
+}
+
+pub use client::{Repeatable, Views};
+pub use error::{CallError, ChangeError, OpenError, ViewError};
+pub use member::{Member, Operators};
+pub use operator::Operator;
+pub use restore::{RestoreError, RestoreOptions, Restored, restore};
+pub use view::View;
+
+type BoxError = Box<dyn std::error::Error + Send + Sync>;

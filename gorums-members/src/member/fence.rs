@@ -1,0 +1,135 @@
+//! The check of each guarded call, and the count of the handlers that have passed it.
+
+use std::collections::BTreeMap;
+
+use gorums_runtime::members::{Fence, WeakStream};
+use gorums_runtime::tonic::Status;
+
+use super::acceptor::DISK_WITHOUT_VIEWS;
+use super::{Locked, Shared};
+use crate::refusal::refusal;
+use crate::ticket::{Purpose, Ticket};
+
+/// The guarded calls that a member has admitted, by the numbers of their views.
+#[derive(Debug, Default)]
+pub(super) struct Admitted {
+    handlers: BTreeMap<u64, usize>,
+    /// The reply streams, which can outlive their handlers. Some may have ended.
+    streams: Vec<(u64, WeakStream)>,
+}
+
+impl Admitted {
+    pub(super) fn has_handler_before(&self, number: u64) -> bool {
+        self.handlers.range(..number).next().is_some()
+    }
+
+    /// Removes and returns the streams of the views before `number`.
+    pub(super) fn take_streams_before(&mut self, number: u64) -> Vec<WeakStream> {
+        let older = self.streams.extract_if(.., |(view, _)| *view < number);
+        older.map(|(_, stream)| stream).collect()
+    }
+
+    fn add_stream(&mut self, number: u64, stream: WeakStream) {
+        // Forgetting the ended streams only before the list grows takes constant time on average.
+        if self.streams.len() == self.streams.capacity() {
+            self.streams.retain(|(_, stream)| stream.strong_count() > 0);
+            self.streams.reserve(self.streams.len());
+        }
+        self.streams.push((number, stream));
+    }
+}
+
+impl Fence for Shared {
+    fn enter(&self, ticket: Option<&str>, stream: Option<WeakStream>) -> Result<u64, Status> {
+        let mut locked = self.lock();
+        let number = match ticket {
+            // Nearly all calls are in the stored view, and need no parsing.
+            Some(ticket) if locked.own_ticket.as_deref() == Some(ticket) => {
+                locked.acceptor.number()
+            }
+            Some(ticket) => locked.check(ticket)?,
+            None => locked.check_without_ticket()?,
+        };
+
+        *locked.admitted.handlers.entry(number).or_default() += 1;
+        if let Some(stream) = stream {
+            locked.admitted.add_stream(number, stream);
+        }
+        Ok(number)
+    }
+
+    fn leave(&self, view: u64) {
+        let mut locked = self.lock();
+        let handlers = &mut locked.admitted.handlers;
+        match handlers.get_mut(&view) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => drop(handlers.remove(&view)),
+        }
+
+        let is_older = view < locked.acceptor.number();
+        drop(locked);
+        if is_older {
+            self.older_handler_ended.notify_waiters();
+        }
+    }
+}
+
+impl Locked {
+    /// Returns the number of the view in a call's `ticket`, if the member serves that call.
+    fn check(&self, ticket: &str) -> Result<u64, Status> {
+        let Some(ticket) = Ticket::parse(ticket) else {
+            return Err(self.refuse("the call's view is malformed"));
+        };
+        let acceptor = &self.acceptor;
+        let number = ticket.number;
+
+        if acceptor
+            .view
+            .as_ref()
+            .is_some_and(|view| view.epoch() != ticket.epoch)
+        {
+            return Err(self.refuse_epoch());
+        }
+        if number < acceptor.number() {
+            let own = acceptor.number();
+            return Err(self.refuse(format!(
+                "the call is in view {number}, but the member has view {own}"
+            )));
+        }
+        if !ticket.lists(acceptor.id, acceptor.disk_id) {
+            return Err(self.refuse(format!(
+                "view {number} does not list this member's disk; check its directory, or run `replace`"
+            )));
+        }
+
+        // A handler of an older view could still acknowledge a write that the copy has missed.
+        if ticket.purpose == Purpose::Copy && number > self.settled {
+            let reason = format!("the member is not ready for a copy in view {number} yet");
+            return Err(Status::unavailable(reason));
+        }
+        Ok(number)
+    }
+
+    /// Takes a call without a ticket as one of view 1, if the file has served such calls before.
+    fn check_without_ticket(&self) -> Result<u64, Status> {
+        if self.acceptor.disk_id == DISK_WITHOUT_VIEWS && self.acceptor.number() <= 1 {
+            return Ok(1);
+        }
+        Err(self.refuse("the call names no view; make it through `Views` of gorums-members"))
+    }
+
+    pub(super) fn refuse_stream(&self) -> Status {
+        let own = self.acceptor.number();
+        self.refuse(format!(
+            "view {own} has ended the stream; call again in that view"
+        ))
+    }
+
+    pub(super) fn refuse_epoch(&self) -> Status {
+        self.refuse("the member's file is from another `init` or `restore` than the caller's view")
+    }
+
+    fn refuse(&self, reason: impl Into<String>) -> Status {
+        refusal(reason, self.acceptor.view.as_ref())
+    }
+}

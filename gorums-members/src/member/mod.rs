@@ -1,0 +1,227 @@
+//! A member: its stored view, and the guard of its services.
+
+mod acceptor;
+mod fence;
+mod operators;
+mod polling;
+mod service;
+mod standing;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures::FutureExt;
+use futures::future::{self, BoxFuture};
+use gorums_runtime::errors::ManagerError;
+use gorums_runtime::server::{Router, Servable};
+use gorums_runtime::status::Problem;
+use gorums_runtime::tonic::Status;
+use gorums_runtime::{NodeId, System, members};
+use gorums_store::{Disk, DiskFailed};
+use tokio::sync::{Notify, watch};
+
+use crate::proto::views_gorums::ViewsReplicaServer;
+use crate::ticket::{Purpose, Ticket};
+use crate::{OpenError, View};
+use acceptor::Acceptor;
+pub(crate) use acceptor::DISK_WITHOUT_VIEWS;
+use fence::Admitted;
+pub use operators::Operators;
+use standing::Standing;
+
+/// A member's stored view, and the guard of its services. Clones share the state.
+///
+/// The member's [`System`] follows the view: once the member has one, that replaces the list with
+/// which the system was started. The members poll each other once a second for missed views.
+#[derive(Clone, Debug)]
+pub struct Member(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    system: System,
+    disk: Disk,
+    operators: Operators,
+    /// The list with which the system was started.
+    seeds: Vec<(NodeId, String)>,
+    state: Mutex<Locked>,
+    /// Held while the system's members change, so that an older view cannot overtake a newer one.
+    following: Mutex<()>,
+    older_handler_ended: Notify,
+    standing: watch::Sender<Standing>,
+}
+
+#[derive(Debug)]
+struct Locked {
+    acceptor: Acceptor,
+    /// The latest write of the acceptor's record.
+    saved: future::Shared<BoxFuture<'static, Result<(), DiskFailed>>>,
+    /// The ticket of a client in the stored view, if that lists the disk.
+    own_ticket: Option<String>,
+    /// The number of the latest view that is durable, and before which no handler runs.
+    settled: u64,
+    admitted: Admitted,
+    /// The view of the other members, while this one has none.
+    heard: Option<View>,
+    /// The status entry of a member that does not count.
+    problem: Option<Problem>,
+}
+
+impl Member {
+    /// Loads the member's view from `disk`, and gives its members to `system`. Call it once for
+    /// each start, before the system serves.
+    ///
+    /// A new disk counts for nothing until [`init`](crate::Operator::init),
+    /// [`add`](crate::Operator::add) or [`replace`](crate::Operator::replace) has listed it.
+    ///
+    /// # Errors
+    ///
+    /// See [`OpenError`].
+    ///
+    /// # Panics
+    ///
+    /// Outside of a tokio runtime.
+    pub fn open(system: &System, disk: Disk, operators: Operators) -> Result<Self, OpenError> {
+        let mut seeds: Vec<(NodeId, String)> = system
+            .manager()
+            .nodes()
+            .map(|node| (node.id(), node.address()))
+            .collect();
+        seeds.sort_unstable();
+
+        let founders = seeds.iter().map(|(id, _)| id.get()).collect();
+        let stored = disk.open_views()?;
+        let acceptor =
+            Acceptor::load(system.id().get(), founders, &stored).map_err(OpenError::Damaged)?;
+
+        let shared = Arc::new(Shared {
+            system: system.clone(),
+            disk,
+            operators,
+            seeds,
+            state: Mutex::new(Locked::new(acceptor)),
+            following: Mutex::default(),
+            older_handler_ended: Notify::new(),
+            standing: watch::Sender::new(Standing::Counts),
+        });
+        shared.update_standing(&mut shared.lock());
+        shared.follow_view()?;
+
+        tokio::spawn(polling::poll_views(Arc::downgrade(&shared)));
+        Ok(Self(shared))
+    }
+
+    /// Guards the replicas in `services`, and adds the service through which clients and operators
+    /// reach the member's view.
+    ///
+    /// A guarded handler starts only for a call through [`Views`](crate::Views) whose view lists
+    /// this disk, and is not older than the member's. **It must be idempotent**, because a client
+    /// repeats its call in a newer view.
+    ///
+    /// A change of members waits for the handlers of older views. It cancels their reply streams,
+    /// which then fail whatever the handlers return. It does not cancel an upload.
+    ///
+    /// The status service, and replicas that you add to the result, are not guarded. They refuse
+    /// calls through `Views`. The server's interceptors must let the other members call
+    /// `members.Views/Get`.
+    pub fn guard(&self, services: impl Servable<Router>) -> Router {
+        let descriptors = include_bytes!("../../generated/descriptors.binpb");
+        let views = ViewsReplicaServer::shared(Arc::clone(&self.0))
+            .descriptor_set(&descriptors[..])
+            .accept_any_encoding();
+
+        members::guard(services.into_service(), Arc::clone(&self.0) as _).add_replica(views)
+    }
+
+    /// Returns the stored view, or `None` if no view has listed the disk yet.
+    pub fn view(&self) -> Option<View> {
+        self.0.lock().acceptor.view.clone()
+    }
+
+    /// Waits until the member counts in quorums: its view lists its disk, or its file has served
+    /// without views. Await this before you report the member as ready, so that a rollout does not
+    /// stop a second member meanwhile.
+    ///
+    /// While the member does not count, its [status](System::report_problem) says why.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn listed(&self) {
+        let mut standings = self.0.standing.subscribe();
+        // The channel cannot close, because the member has the sender.
+        let _ = standings
+            .wait_for(|standing| *standing == Standing::Counts)
+            .await;
+    }
+}
+
+impl Shared {
+    /// Starts to store `view`, if it is newer. From then on, the member refuses older calls.
+    fn learn(&self, view: &View) -> Result<(), Status> {
+        if view.number() > 0 {
+            view.state_as_fact();
+        }
+
+        let mut locked = self.lock();
+        let learned = locked.acceptor.learn(view);
+        if !learned.map_err(|_| locked.refuse_epoch())? {
+            return Ok(());
+        }
+
+        locked.save(&self.disk);
+        locked.own_ticket = own_ticket(&locked.acceptor);
+        self.update_standing(&mut locked);
+        let older_streams = locked.admitted.take_streams_before(view.number());
+        let refusal = locked.refuse_stream();
+        drop(locked);
+
+        for stream in older_streams.iter().filter_map(|stream| stream.upgrade()) {
+            stream.fail(refusal.clone());
+        }
+        // The view is valid, so this fails only for a system that has stopped.
+        let _ = self.follow_view();
+        Ok(())
+    }
+
+    fn update_standing(&self, locked: &mut Locked) {
+        let standing = Standing::of(locked);
+        if *self.standing.borrow() != standing {
+            locked.problem = standing.report(&self.system);
+            self.standing.send_replace(standing);
+        }
+    }
+
+    fn follow_view(&self) -> Result<(), ManagerError> {
+        let _following = self.following.lock();
+        let view = self.lock().acceptor.view.clone();
+        view.map_or(Ok(()), |view| self.system.set_members(view.members()))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Locked> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Locked {
+    fn new(acceptor: Acceptor) -> Self {
+        Self {
+            saved: future::ok(()).boxed().shared(),
+            own_ticket: own_ticket(&acceptor),
+            settled: acceptor.number(),
+            admitted: Admitted::default(),
+            heard: None,
+            problem: None,
+            acceptor,
+        }
+    }
+
+    /// Starts to write the acceptor's record.
+    fn save(&mut self, disk: &Disk) {
+        self.saved = disk.commit_views(self.acceptor.record()).boxed().shared();
+    }
+}
+
+fn own_ticket(acceptor: &Acceptor) -> Option<String> {
+    let view = acceptor.view.as_ref()?;
+    let is_listed = view.lists(acceptor.id, acceptor.disk_id);
+    is_listed.then(|| Ticket::format(view, Purpose::Client))
+}

@@ -1,0 +1,61 @@
+//! The callers that may change the view.
+
+use std::fmt;
+
+use gorums_runtime::{Context, NodeId, System, members};
+
+/// The callers that may change a [`Member`](crate::Member)'s view.
+///
+/// An operator can hand the cluster to other machines, so it needs more trust than a client.
+pub struct Operators(Rule);
+
+enum Rule {
+    Anyone,
+    MemberCertificates,
+    Matching(Box<dyn Fn(&Context) -> bool + Send + Sync>),
+}
+
+impl Operators {
+    /// Admits every caller that the server's TLS and interceptors admit.
+    pub fn anyone() -> Self {
+        Self(Rule::Anyone)
+    }
+
+    /// Admits a caller that claims no id, and whose certificate would prove the id of a member:
+    /// one of the stored view, or of the list with which the system was started.
+    ///
+    /// A system without TLS then has no operators.
+    pub fn with_member_certificates() -> Self {
+        Self(Rule::MemberCertificates)
+    }
+
+    /// Admits the callers for which `is_operator` returns `true`.
+    pub fn matching(is_operator: impl Fn(&Context) -> bool + Send + Sync + 'static) -> Self {
+        Self(Rule::Matching(Box::new(is_operator)))
+    }
+
+    pub(super) fn admit<'a>(
+        &self,
+        context: &Context,
+        system: &System,
+        mut members: impl Iterator<Item = (NodeId, &'a str)>,
+    ) -> bool {
+        match &self.0 {
+            Rule::Anyone => true,
+            Rule::MemberCertificates => {
+                members.any(|(id, address)| members::could_prove(system, context, id, address))
+            }
+            Rule::Matching(is_operator) => is_operator(context),
+        }
+    }
+}
+
+impl fmt::Debug for Operators {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self.0 {
+            Rule::Anyone => "Anyone",
+            Rule::MemberCertificates => "MemberCertificates",
+            Rule::Matching(_) => "Matching",
+        })
+    }
+}

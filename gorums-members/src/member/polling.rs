@@ -1,0 +1,94 @@
+//! Learns the views that a member has missed. Safety does not depend on this.
+
+use std::sync::Weak;
+use std::time::Duration;
+
+use futures::future::join_all;
+use gorums_runtime::{Configuration, Node, System, members};
+use tokio::time::{Instant, sleep_until};
+
+use super::Shared;
+use crate::View;
+use crate::proto::views_gorums::ViewsNode;
+use crate::proto::{GetRequest, State};
+
+/// The time between two polls, and the timeout of each.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Polls until the member is dropped. It holds the member only briefly, because that keeps the
+/// member's file open.
+pub(super) async fn poll_views(member: Weak<Shared>) {
+    let mut seeds = None;
+    while let Some(system) = member.upgrade().map(|member| member.system.clone()) {
+        let next_poll = Instant::now() + INTERVAL;
+        let mut states = ask(connected_members(&system)).await;
+
+        // All members that this one knows may have been replaced while it was down.
+        seeds = member
+            .upgrade()
+            .filter(|member| !member.is_confirmed_by(&states))
+            .and_then(|member| member.unlisted_seeds(seeds.as_ref()));
+        states.extend(
+            ask(seeds
+                .iter()
+                .flat_map(Configuration::nodes)
+                .cloned()
+                .collect())
+            .await,
+        );
+
+        if let Some(member) = member.upgrade() {
+            member.learn_from(&states);
+        }
+        sleep_until(next_poll).await;
+    }
+}
+
+/// Leaves out the members that are down, because their calls would only count as failures.
+fn connected_members(system: &System) -> Vec<Node> {
+    let connected = system.connectivity().connected();
+    let members = system.manager().nodes();
+    members
+        .filter(|node| connected.contains(&node.id()))
+        .collect()
+}
+
+async fn ask(nodes: Vec<Node>) -> Vec<State> {
+    let calls = nodes.into_iter().map(|node| {
+        let call = ViewsNode::new(node).get(GetRequest {});
+        call.with_timeout(INTERVAL).never_shed().into_future()
+    });
+    join_all(calls).await.into_iter().flatten().collect()
+}
+
+impl Shared {
+    fn is_confirmed_by(&self, states: &[State]) -> bool {
+        let view = self.lock().acceptor.view.clone();
+        view.is_some_and(|view| view.has_majority(states.iter()))
+    }
+
+    /// Returns the nodes of the system's first list whose ids it no longer has.
+    fn unlisted_seeds(&self, reusable: Option<&Configuration>) -> Option<Configuration> {
+        let listed = self.system.configuration();
+        let seeds = self.seeds.iter().map(|(id, address)| (*id, &**address));
+        let unlisted = seeds.filter(|(id, _)| !listed.contains(*id));
+        members::configuration(self.system.manager(), unlisted, reusable).ok()
+    }
+
+    fn learn_from(&self, states: &[State]) {
+        let mut views: Vec<View> = states
+            .iter()
+            .filter_map(|state| View::received(state.view.as_ref()))
+            .collect();
+        views.sort_by_key(View::number);
+
+        for view in views.iter().rev() {
+            // A member of another epoch has nothing to teach.
+            let _ = self.learn(view);
+        }
+
+        let mut locked = self.lock();
+        locked.heard = views.pop();
+        self.update_standing(&mut locked);
+    }
+}

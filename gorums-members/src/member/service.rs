@@ -1,0 +1,154 @@
+//! The service through which clients read a member's view, and operators change it.
+
+use gorums_runtime::Context;
+use gorums_runtime::tonic::Status;
+use gorums_store::DiskFailed;
+
+use super::acceptor::Acceptor;
+use super::{Locked, Shared};
+use crate::View;
+use crate::proto::views_gorums::ViewsReplica;
+use crate::proto::{self, GetRequest, Proposal, State, Vote};
+
+impl ViewsReplica for Shared {
+    async fn get(&self, _: &Context, _: GetRequest) -> Result<State, Status> {
+        // A view has been agreed on before any member learns it, so it need not be durable here.
+        Ok(self.lock().state())
+    }
+
+    async fn store(&self, ctx: &Context, view: proto::View) -> Result<State, Status> {
+        self.authorize(ctx)?;
+        let view = parse(Some(view))?;
+        self.learn(&view)?;
+
+        let has_newer_view = self.lock().acceptor.number() > view.number();
+        if !has_newer_view {
+            until_cancelled(ctx, self.settle()).await?;
+        }
+        Ok(self.lock().state())
+    }
+
+    async fn prepare(&self, ctx: &Context, proposal: Proposal) -> Result<Vote, Status> {
+        self.authorize(ctx)?;
+        let voters = parse(proposal.view)?;
+
+        let prepare = |acceptor: &mut Acceptor| acceptor.prepare(&voters, proposal.ballot);
+        until_cancelled(ctx, self.vote(&voters, prepare)).await
+    }
+
+    async fn accept(&self, ctx: &Context, proposal: Proposal) -> Result<Vote, Status> {
+        self.authorize(ctx)?;
+        let voters = parse(proposal.view)?;
+        let next = parse(proposal.next)?;
+        let keeps_epoch = voters.number() == 0 || next.epoch() == voters.epoch();
+        if !keeps_epoch || next.number() != voters.number() + 1 {
+            return Err(Status::invalid_argument(
+                "the proposed view does not follow the voters' view",
+            ));
+        }
+
+        let accept = |acceptor: &mut Acceptor| acceptor.accept(&voters, proposal.ballot, &next);
+        until_cancelled(ctx, self.vote(&voters, accept)).await
+    }
+}
+
+impl Shared {
+    fn authorize(&self, context: &Context) -> Result<(), Status> {
+        let view = self.lock().acceptor.view.clone();
+        let seeds = self.seeds.iter().map(|(id, address)| (*id, &**address));
+        let members = view.iter().flat_map(View::members).chain(seeds);
+
+        if self.operators.admit(context, &self.system, members) {
+            return Ok(());
+        }
+        Err(Status::permission_denied(
+            "only an operator may change the view; use an operator's credentials",
+        ))
+    }
+
+    /// Waits until the member can answer a copy in its view.
+    async fn settle(&self) -> Result<(), Status> {
+        let (number, saved) = {
+            let locked = self.lock();
+            (locked.acceptor.number(), locked.saved.clone())
+        };
+        // After a crash, the member must not serve older views again.
+        saved.await.map_err(unavailable)?;
+
+        loop {
+            let ended = self.older_handler_ended.notified();
+            if !self.lock().admitted.has_handler_before(number) {
+                break;
+            }
+            ended.await;
+        }
+        self.disk.ready().await.map_err(unavailable)?;
+
+        let mut locked = self.lock();
+        locked.settled = locked.settled.max(number);
+        Ok(())
+    }
+
+    /// Applies a phase of Paxos among `voters`, and returns the vote once it is durable.
+    async fn vote(
+        &self,
+        voters: &View,
+        phase: impl FnOnce(&mut Acceptor) -> bool,
+    ) -> Result<Vote, Status> {
+        self.learn(voters)?;
+
+        let (vote, saved) = {
+            let mut locked = self.lock();
+            let is_granted = phase(&mut locked.acceptor);
+            if is_granted {
+                locked.save(&self.disk);
+            }
+
+            let vote = Vote {
+                is_granted,
+                state: Some(locked.state()),
+                ballots: Some(locked.acceptor.ballots.clone()),
+            };
+            (vote, locked.saved.clone())
+        };
+        saved.await.map_err(unavailable)?;
+
+        // An outdated file may have forgotten a vote. The first view needs every founder, so any
+        // other founder remembers it.
+        if vote.is_granted && voters.number() > 0 {
+            self.disk.ready().await.map_err(unavailable)?;
+        }
+        Ok(vote)
+    }
+}
+
+impl Locked {
+    fn state(&self) -> State {
+        let heard = self.heard.as_ref().filter(|_| self.acceptor.view.is_none());
+        State {
+            heard: heard.map(View::to_proto),
+            ..self.acceptor.state()
+        }
+    }
+}
+
+async fn until_cancelled<T>(
+    context: &Context,
+    step: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    tokio::select! {
+        biased;
+        outcome = step => outcome,
+        () = context.cancelled() => Err(Status::deadline_exceeded(
+            "the member still waits for its disk, its check for lost state, or a handler of an older view",
+        )),
+    }
+}
+
+fn parse(view: Option<proto::View>) -> Result<View, Status> {
+    View::try_from(view.unwrap_or_default()).map_err(Status::invalid_argument)
+}
+
+fn unavailable(error: DiskFailed) -> Status {
+    Status::unavailable(error.to_string())
+}

@@ -1,0 +1,19 @@
+//! Changes of members, with the example's CASPaxos and with ABD on the same acceptors.
+
+#[path = "../../examples/register/acceptor.rs"]
+mod acceptor;
+#[path = "../../examples/register/proposer.rs"]
+mod proposer;
+
+mod proto {
+    #![allow(unreachable_pub, reason = "generated code in a private module")]
+    include!("../../examples/register/generated/register.rs");
+}
+
+mod abd;
+mod agreement;
+mod clients;
+mod commands;
+mod copies;
+mod founding;
+mod lab;
