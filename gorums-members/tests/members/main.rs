@@ -15,5 +15,8 @@ mod agreement;
 mod clients;
 mod commands;
 mod copies;
+#[cfg(unix)]
+mod files;
 mod founding;
 mod lab;
+mod simulation;
