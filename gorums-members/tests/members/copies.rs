@@ -55,8 +55,10 @@ async fn grow_during_a_write(
     let grow = async {
         sleep(ms(100)).await;
         lab.block(&[&blocked[..], &[(1, KEYS)]].concat());
-        for id in [4, 5] {
+        // A copy can arrive just before a member is ready for it, so the operator tries again.
+        for id in [4, 5, 5] {
             let _ = lab.add(&operator, id).await;
+            sleep(ms(100)).await;
         }
 
         if ids(&operator.view().await?) != [1, 2, 3, 4, 5] {

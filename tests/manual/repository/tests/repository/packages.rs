@@ -4,9 +4,10 @@ use std::fs;
 
 use crate::root;
 
-pub(crate) const PUBLISHED: [&str; 8] = [
+pub(crate) const PUBLISHED: [&str; 9] = [
     "gorums-build",
     "gorums-faults",
+    "gorums-members",
     "gorums-openraft",
     "gorums-quorum",
     "gorums-quorums",
