@@ -6,13 +6,16 @@ mod search;
 mod unfounded;
 
 use std::fmt;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
-use gorums_runtime::errors::{QuorumCallError, QuorumCallErrorKind};
+use futures::FutureExt;
+use gorums_runtime::errors::{NodeError, QuorumCallError, QuorumCallErrorKind};
+use gorums_runtime::members::ErrorsSoFar;
 use gorums_runtime::tonic::Code;
 use gorums_runtime::{CallOptions, Configuration, Manager};
-use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::ticket::Purpose;
@@ -53,8 +56,8 @@ impl<H: Send + Sync + 'static> Views<H> {
         }
     }
 
-    /// Makes one quorum call in the newest known view, and repeats it in each newer view that the
-    /// client hears of meanwhile. Each attempt has its own timeout.
+    /// Makes one quorum call in the newest known view, and repeats it if a member refuses it with
+    /// a newer one, or it fails and the seeds know a newer one. Each attempt has its own timeout.
     ///
     /// Its quorum must be a majority of the handle's nodes, or more.
     ///
@@ -69,31 +72,36 @@ impl<H: Send + Sync + 'static> Views<H> {
     ///
     /// Dropping the future drops the current attempt.
     pub async fn call<C: Repeatable>(&self, call: impl Fn(&H) -> C) -> Result<C::Value, CallError> {
-        if let Some(route) = &self.pinned {
-            return call(&route.handle).await.map_err(|last| CallError::Call {
-                last,
-                earlier_may_be_handled: false,
-            });
-        }
-
-        let mut routes = self.known.subscribe();
-        let latest = routes.borrow_and_update().clone();
-        let mut route = match latest {
+        let mut route = match self.pinned.clone().or_else(|| self.known.route()) {
             Some(route) => route,
             None => self.known.shared_search().await?,
         };
 
         let mut earlier_may_be_handled = false;
         loop {
-            let attempt = call(&route.handle).into_future();
-            let last = tokio::select! {
-                biased;
-                outcome = attempt => match outcome {
-                    Ok(value) => return Ok(value),
-                    Err(error) => error,
-                },
+            let mut attempt = call(&route.handle).into_future();
+            let mut errors_seen = 0;
+            let outcome = poll_fn(|cx| {
+                if let Poll::Ready(outcome) = attempt.poll_unpin(cx) {
+                    return Poll::Ready(Attempt::Ended(outcome));
+                }
+
                 // Otherwise one refusal and one silent member would cost the whole timeout.
-                next = successor(&route, &mut routes) => {
+                let errors = attempt.errors_so_far();
+                let new_errors = errors.get(errors_seen..).unwrap_or_default();
+                errors_seen = errors.len();
+                match new_errors {
+                    [] => Poll::Pending,
+                    _ => self
+                        .route_after(&route, new_errors)
+                        .map_or(Poll::Pending, |next| Poll::Ready(Attempt::Overtaken(next))),
+                }
+            });
+
+            let last = match outcome.await {
+                Attempt::Ended(Ok(value)) => return Ok(value),
+                Attempt::Ended(Err(error)) => error,
+                Attempt::Overtaken(next) => {
                     route = next;
                     earlier_may_be_handled = true;
                     continue;
@@ -101,7 +109,7 @@ impl<H: Send + Sync + 'static> Views<H> {
             };
 
             // Boxed, so that the futures of successful calls stay small.
-            let Some(next) = Box::pin(self.route_after(&route, &last)).await else {
+            let Some(next) = Box::pin(self.route_after_failure(&route, &last)).await else {
                 return Err(CallError::Call {
                     last,
                     earlier_may_be_handled,
@@ -160,37 +168,37 @@ impl<H: Send + Sync + 'static> Views<H> {
         }
     }
 
-    /// Returns the route in which to repeat a call that has failed in `route`, if there is one.
-    async fn route_after(
+    /// Returns the route in which to repeat a call that has got `errors` in `route`, if one is known.
+    fn route_after(&self, route: &Route<H>, errors: &[NodeError]) -> Option<Arc<Route<H>>> {
+        let next = self.known.route_after(route, errors);
+        next.filter(|_| self.pinned.is_none())
+    }
+
+    /// Like [`route_after`](Self::route_after), but also asks the seeds if that may help.
+    async fn route_after_failure(
         &self,
         route: &Route<H>,
         error: &QuorumCallError,
     ) -> Option<Arc<Route<H>>> {
-        let next = || self.known.route().filter(|next| next.succeeds(route));
-        if next().is_none() && may_have_wrong_members(error) {
-            let search = self.known.shared_search();
-            // A call that has timed out has used up its caller's time.
-            if error.kind() == QuorumCallErrorKind::Incomplete {
-                let _ = timeout(MAX_SEARCH_WAIT, search).await;
-            }
+        let next = self.route_after(route, error.errors());
+        if next.is_some() || self.pinned.is_some() || !may_have_wrong_members(error) {
+            return next;
         }
-        next()
+
+        let search = self.known.shared_search();
+        // A call that has timed out has used up its caller's time.
+        if error.kind() == QuorumCallErrorKind::Incomplete {
+            let _ = timeout(MAX_SEARCH_WAIT, search).await;
+        }
+        self.route_after(route, &[])
     }
 }
 
-/// Waits for a route that succeeds `route`.
-async fn successor<H>(
-    route: &Route<H>,
-    routes: &mut watch::Receiver<Option<Arc<Route<H>>>>,
-) -> Arc<Route<H>> {
-    loop {
-        // The channel cannot close, because the caller borrows the sender.
-        let _ = routes.changed().await;
-        let latest = routes.borrow_and_update().clone();
-        if let Some(next) = latest.filter(|next| next.succeeds(route)) {
-            return next;
-        }
-    }
+/// The end of a call in one view.
+enum Attempt<T, H> {
+    Ended(Result<T, QuorumCallError>),
+    /// A member has refused the call, and the client has a newer view.
+    Overtaken(Arc<Route<H>>),
 }
 
 /// Returns whether a node was silent or has refused the call, as one that has left the cluster.

@@ -3,6 +3,7 @@
 use gorums_runtime::QuorumCall;
 use gorums_runtime::calls::{Decide, Decided, WithNodeIds};
 use gorums_runtime::errors::QuorumCallError;
+use gorums_runtime::members::ErrorsSoFar;
 
 /// One [`QuorumCall`] that has not started, with or without
 /// [`with_node_ids`](QuorumCall::with_node_ids). It yields nothing before its result.
@@ -14,20 +15,16 @@ use gorums_runtime::errors::QuorumCallError;
     note = "return a call with its ending, as in `|register| register.write(state.clone()).majority()`, \
             and make one `Views::call` for each phase; for other calls, use `Views::current`"
 )]
-pub trait Repeatable: IntoFuture<Output = Result<Self::Value, QuorumCallError>> + Sealed {
+pub trait Repeatable:
+    IntoFuture<Output = Result<Self::Value, QuorumCallError>, IntoFuture: ErrorsSoFar + Unpin>
+{
     /// The result of a successful call.
     type Value;
 }
 
-pub trait Sealed {}
-
-impl<M: Decide<Q>, Q> Sealed for QuorumCall<M, Q> {}
-
 impl<M: Decide<Q>, Q: Send + Sync + 'static> Repeatable for QuorumCall<M, Q> {
     type Value = M::Output;
 }
-
-impl<M: Decide<Q>, Q> Sealed for WithNodeIds<M, Q> {}
 
 impl<M: Decide<Q>, Q: Send + Sync + 'static> Repeatable for WithNodeIds<M, Q> {
     type Value = Decided<M::Output>;

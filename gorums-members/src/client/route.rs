@@ -1,14 +1,12 @@
 //! The newest view that a client has heard of, with its nodes and its handle.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, WeakShared};
-use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor, NodeOutcome};
-use gorums_runtime::tonic::Status;
+use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::metadata::MetadataMap;
 use gorums_runtime::{CallOptions, Configuration, Manager, members};
-use tokio::sync::watch;
 
 use crate::ticket::{Purpose, Ticket};
 use crate::{View, ViewError, refusal};
@@ -47,7 +45,7 @@ impl<H> Route<H> {
 pub(crate) struct Known<H> {
     pub(crate) manager: Manager,
     bind: Box<Bind<H>>,
-    route: watch::Sender<Option<Arc<Route<H>>>>,
+    route: RwLock<Option<Arc<Route<H>>>>,
     /// The running search, which all calls that need one share.
     search: Mutex<Option<WeakShared<Search<H>>>>,
 }
@@ -57,21 +55,34 @@ impl<H: Send + Sync + 'static> Known<H> {
         Arc::new(Self {
             manager,
             bind,
-            route: watch::Sender::new(None),
+            route: RwLock::default(),
             search: Mutex::default(),
         })
     }
 
     pub(crate) fn route(&self) -> Option<Arc<Route<H>>> {
-        self.route.borrow().clone()
+        let route = self.route.read();
+        route.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn subscribe(&self) -> watch::Receiver<Option<Arc<Route<H>>>> {
-        self.route.subscribe()
+    /// Learns the views in the refusals among `errors`. Returns the known route if a call in `route`
+    /// may be repeated there.
+    pub(super) fn route_after(
+        &self,
+        route: &Route<H>,
+        errors: &[NodeError],
+    ) -> Option<Arc<Route<H>>> {
+        for view in errors
+            .iter()
+            .filter_map(|error| refusal::view_in(error.status()))
+        {
+            self.learn(&view);
+        }
+        self.route().filter(|next| next.succeeds(route))
     }
 
     /// Moves on to `view` if it follows the known one. Only a search can change the epoch.
-    pub(crate) fn learn(self: &Arc<Self>, view: &View) {
+    pub(crate) fn learn(&self, view: &View) {
         let Some(known) = self.route() else {
             return;
         };
@@ -86,11 +97,7 @@ impl<H: Send + Sync + 'static> Known<H> {
 
     /// Moves on to a `view` that a majority of its `nodes` has confirmed, unless the known route is
     /// as good. Returns the better one.
-    pub(crate) fn adopt(
-        self: &Arc<Self>,
-        view: Option<View>,
-        nodes: Configuration,
-    ) -> Arc<Route<H>> {
+    pub(crate) fn adopt(&self, view: Option<View>, nodes: Configuration) -> Arc<Route<H>> {
         let route = self.bind(view, nodes, Purpose::Client);
         self.replace_if(&route, |known| match (&route.view, &known.view) {
             (Some(view), Some(known)) if view.epoch() != known.epoch() => true,
@@ -112,7 +119,7 @@ impl<H: Send + Sync + 'static> Known<H> {
     }
 
     pub(super) fn bind(
-        self: &Arc<Self>,
+        &self,
         view: Option<View>,
         nodes: Configuration,
         purpose: Purpose,
@@ -123,9 +130,7 @@ impl<H: Send + Sync + 'static> Known<H> {
             metadata.insert(members::TICKET, ticket.expect("a ticket is ASCII"));
         }
 
-        let options = CallOptions::inherit()
-            .with_metadata(metadata)
-            .with_interceptor(Refusals(Arc::downgrade(self)));
+        let options = CallOptions::inherit().with_metadata(metadata);
         let handle = (self.bind)(nodes.clone(), options);
         Arc::new(Route {
             view,
@@ -151,31 +156,13 @@ impl<H: Send + Sync + 'static> Known<H> {
     }
 
     fn replace_if(&self, route: &Arc<Route<H>>, is_better_than: impl FnOnce(&Route<H>) -> bool) {
-        self.route.send_if_modified(|known| {
-            let is_better = known.as_deref().is_none_or(is_better_than);
-            if is_better {
-                *known = Some(Arc::clone(route));
-            }
-            is_better
-        });
-    }
-}
+        let mut known = self.route.write().unwrap_or_else(PoisonError::into_inner);
+        if known.as_deref().is_none_or(is_better_than) {
+            let replaced = known.replace(Arc::clone(route));
 
-/// The interceptor that reads the views in refusals.
-struct Refusals<H>(Weak<Known<H>>);
-
-impl<H: Send + Sync + 'static> ClientInterceptor for Refusals<H> {
-    fn start(&self, _: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
-        Ok(Some(Box::new(Self(Weak::clone(&self.0)))))
-    }
-}
-
-impl<H: Send + Sync + 'static> CallWatch for Refusals<H> {
-    fn node(&mut self, outcome: &mut NodeOutcome<'_>) {
-        if let Some(view) = outcome.error().and_then(refusal::view_in)
-            && let Some(known) = self.0.upgrade()
-        {
-            known.learn(&view);
+            // The handle is the program's, so it is dropped without the lock.
+            drop(known);
+            drop(replaced);
         }
     }
 }

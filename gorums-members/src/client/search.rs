@@ -34,7 +34,7 @@ struct Search {
 
 impl<H: Send + Sync + 'static> Known<H> {
     /// Searches for the current view, and returns its route.
-    pub(crate) async fn search(self: &Arc<Self>) -> Result<Arc<Route<H>>, ViewError> {
+    pub(crate) async fn search(&self) -> Result<Arc<Route<H>>, ViewError> {
         let mut search = Search::default();
         let seeds = self.manager.configuration();
         search.ask(&seeds);
@@ -68,7 +68,7 @@ impl<H: Send + Sync + 'static> Known<H> {
     }
 
     /// Asks the members of `view` too, if it is the newest of its epoch.
-    fn consider(self: &Arc<Self>, view: View, search: &mut Search) -> Result<(), ViewError> {
+    fn consider(&self, view: View, search: &mut Search) -> Result<(), ViewError> {
         let newest = search.newest.get(&view.epoch());
         let is_newest = newest.is_none_or(|(newest, _)| view.is_after(newest));
         if !is_newest || search.views_seen == MAX_VIEWS {

@@ -1,7 +1,5 @@
 //! The check of each guarded call, and the count of the handlers that have passed it.
 
-use std::collections::BTreeMap;
-
 use gorums_runtime::members::{Fence, WeakStream};
 use gorums_runtime::tonic::Status;
 
@@ -13,20 +11,35 @@ use crate::ticket::{Purpose, Ticket};
 /// The guarded calls that a member has admitted, by the numbers of their views.
 #[derive(Debug, Default)]
 pub(super) struct Admitted {
-    handlers: BTreeMap<u64, usize>,
+    /// The number of handlers in each view that has any. There is rarely more than one.
+    handlers: Vec<(u64, usize)>,
     /// The reply streams, which can outlive their handlers. Some may have ended.
     streams: Vec<(u64, WeakStream)>,
 }
 
 impl Admitted {
     pub(super) fn has_handler_before(&self, number: u64) -> bool {
-        self.handlers.range(..number).next().is_some()
+        self.handlers.iter().any(|(view, _)| *view < number)
     }
 
     /// Removes and returns the streams of the views before `number`.
     pub(super) fn take_streams_before(&mut self, number: u64) -> Vec<WeakStream> {
         let older = self.streams.extract_if(.., |(view, _)| *view < number);
         older.map(|(_, stream)| stream).collect()
+    }
+
+    fn add_handler(&mut self, number: u64) {
+        match self.handlers.iter_mut().find(|(view, _)| *view == number) {
+            Some((_, count)) => *count += 1,
+            None => self.handlers.push((number, 1)),
+        }
+    }
+
+    fn remove_handler(&mut self, number: u64) {
+        self.handlers.retain_mut(|(view, count)| {
+            *count -= usize::from(*view == number);
+            *count > 0
+        });
     }
 
     fn add_stream(&mut self, number: u64, stream: WeakStream) {
@@ -40,7 +53,7 @@ impl Admitted {
 }
 
 impl Fence for Shared {
-    fn enter(&self, ticket: Option<&str>, stream: Option<WeakStream>) -> Result<u64, Status> {
+    fn enter(&self, ticket: Option<&[u8]>, stream: Option<WeakStream>) -> Result<u64, Status> {
         let mut locked = self.lock();
         let number = match ticket {
             // Nearly all calls are in the stored view, and need no parsing.
@@ -51,7 +64,7 @@ impl Fence for Shared {
             None => locked.check_without_ticket()?,
         };
 
-        *locked.admitted.handlers.entry(number).or_default() += 1;
+        locked.admitted.add_handler(number);
         if let Some(stream) = stream {
             locked.admitted.add_stream(number, stream);
         }
@@ -60,11 +73,7 @@ impl Fence for Shared {
 
     fn leave(&self, view: u64) {
         let mut locked = self.lock();
-        let handlers = &mut locked.admitted.handlers;
-        match handlers.get_mut(&view) {
-            Some(count) if *count > 1 => *count -= 1,
-            _ => drop(handlers.remove(&view)),
-        }
+        locked.admitted.remove_handler(view);
 
         let is_older = view < locked.acceptor.number();
         drop(locked);
@@ -76,8 +85,8 @@ impl Fence for Shared {
 
 impl Locked {
     /// Returns the number of the view in a call's `ticket`, if the member serves that call.
-    fn check(&self, ticket: &str) -> Result<u64, Status> {
-        let Some(ticket) = Ticket::parse(ticket) else {
+    fn check(&self, ticket: &[u8]) -> Result<u64, Status> {
+        let Some(ticket) = str::from_utf8(ticket).ok().and_then(Ticket::parse) else {
             return Err(self.refuse("the call's view is malformed"));
         };
         let acceptor = &self.acceptor;

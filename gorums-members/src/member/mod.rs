@@ -55,7 +55,7 @@ struct Locked {
     /// The latest write of the acceptor's record.
     saved: future::Shared<BoxFuture<'static, Result<(), DiskFailed>>>,
     /// The ticket of a client in the stored view, if that lists the disk.
-    own_ticket: Option<String>,
+    own_ticket: Option<Vec<u8>>,
     /// The number of the latest view that is durable, and before which no handler runs.
     settled: u64,
     admitted: Admitted,
@@ -220,8 +220,8 @@ impl Locked {
     }
 }
 
-fn own_ticket(acceptor: &Acceptor) -> Option<String> {
+fn own_ticket(acceptor: &Acceptor) -> Option<Vec<u8>> {
     let view = acceptor.view.as_ref()?;
     let is_listed = view.lists(acceptor.id, acceptor.disk_id);
-    is_listed.then(|| Ticket::format(view, Purpose::Client))
+    is_listed.then(|| Ticket::format(view, Purpose::Client).into_bytes())
 }

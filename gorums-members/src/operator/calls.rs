@@ -107,7 +107,7 @@ impl<H: Send + Sync + 'static> Known<H> {
         Ok(nodes.expect("the member itself remains"))
     }
 
-    pub(super) fn learn_from(self: &Arc<Self>, state: &State) {
+    pub(super) fn learn_from(&self, state: &State) {
         if let Some(view) = View::received(state.view.as_ref()) {
             self.learn(&view);
         }

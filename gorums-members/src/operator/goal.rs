@@ -1,7 +1,5 @@
 //! The result that a command asks for, and the next view on the way to it.
 
-use std::sync::Arc;
-
 use gorums_runtime::NodeId;
 
 use crate::client::Known;
@@ -17,11 +15,7 @@ pub(super) enum Goal<'a> {
 impl<H: Send + Sync + 'static> Known<H> {
     /// Returns the successor of `view` on the way to `goal`. It differs by at most one member, so
     /// that the majorities of both intersect.
-    pub(super) async fn next_view(
-        self: &Arc<Self>,
-        view: &View,
-        goal: Goal<'_>,
-    ) -> Result<View, ChangeError> {
+    pub(super) async fn next_view(&self, view: &View, goal: Goal<'_>) -> Result<View, ChangeError> {
         let (Goal::Add(id, _) | Goal::Remove(id) | Goal::Replace(id, _)) = goal;
         let mut others = view.entries().to_vec();
         others.retain(|entry| entry.id != id.get());

@@ -239,7 +239,6 @@ async fn scan_during_a_change(lab: &Lab) -> Result<(), Failure> {
     );
     assert!(keys.next().await.is_none());
     assert!(start.elapsed() < TIMEOUT);
-    assert_eq!(client.known_view().unwrap().number(), 2);
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+pub use crate::client::call::ErrorsSoFar;
 use crate::errors::ManagerError;
 use crate::server::Router;
 pub use crate::server::peer::{Fence, FencedStream, TICKET, WeakStream};

@@ -16,7 +16,7 @@ pub trait Fence: Debug + Send + Sync {
     /// # Errors
     ///
     /// The status fails the call, and the handler does not start.
-    fn enter(&self, ticket: Option<&str>, stream: Option<WeakStream>) -> Result<u64, Status>;
+    fn enter(&self, ticket: Option<&[u8]>, stream: Option<WeakStream>) -> Result<u64, Status>;
 
     /// Counts the end of a handler for which `enter` has returned `view`.
     fn leave(&self, view: u64);
@@ -34,7 +34,7 @@ impl FencedServices {
     pub(crate) fn enter(
         &self,
         service: &str,
-        ticket: Option<&str>,
+        ticket: Option<&[u8]>,
         stream: Option<WeakStream>,
     ) -> Result<Option<Pass<'_>>, Status> {
         if self.names.contains(&service) {
