@@ -136,6 +136,13 @@ where
                 Err(error) => error,
             };
 
+            // A download with the tonic client runs no interceptor, so its refusal teaches no view.
+            if matches!(error, ChangeError::Copy(_))
+                && self.views.known_view().as_ref() == Some(&view)
+            {
+                let _ = self.views.view().await;
+            }
+
             // Any step fails once another command has replaced the view.
             match self.views.known_view() {
                 Some(newer) if newer.is_after(&view) => view = newer,
