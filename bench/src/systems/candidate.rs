@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use gorums_runtime::Configuration;
+use gorums_runtime::Manager;
 
 use super::rounds::Rounds;
 use crate::args::{Serves, State};
@@ -60,8 +60,8 @@ pub(super) trait Candidate {
         0.0
     }
 
-    /// Creates a client. Ids are unique and start at 1.
-    fn client(&self, id: u64, replicas: Configuration) -> Box<dyn Client>;
+    /// Creates a client of the manager's nodes. Ids are unique and start at 1.
+    fn client(&self, id: u64, manager: &Manager) -> Box<dyn Client>;
 }
 
 /// A client that runs one command at a time.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use gorums_runtime::Configuration;
+use gorums_runtime::Manager;
 use harness::peer::Peer;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
@@ -122,7 +122,8 @@ impl Candidate for Puts {
         raft::Puts.rounds(n)
     }
 
-    fn client(&self, id: u64, leader: Configuration) -> Box<dyn Client> {
+    fn client(&self, id: u64, manager: &Manager) -> Box<dyn Client> {
+        let leader = manager.configuration();
         let mut shared = self.channel.borrow_mut();
         if id == 1 {
             *shared = leader.nodes().next().map(|it| channel(&it.address()));

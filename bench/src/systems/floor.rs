@@ -4,7 +4,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use gorums_runtime::errors::{NodeError, QuorumCallError};
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{CallOptions, Configuration, Context, Server, System};
+use gorums_runtime::{CallOptions, Context, Manager, Server, System};
 
 use super::candidate::{CALL_TIMEOUT, Candidate, Client};
 use super::rounds::Rounds;
@@ -81,7 +81,8 @@ impl Candidate for Floor {
         self.0
     }
 
-    fn client(&self, id: u64, replicas: Configuration) -> Box<dyn Client> {
+    fn client(&self, id: u64, manager: &Manager) -> Box<dyn Client> {
+        let replicas = manager.configuration();
         let leaders = match self.0 {
             Rounds::Led { leaders, .. } => leaders,
             Rounds::Query | Rounds::QueryAndStore => 1,

@@ -146,7 +146,7 @@ async fn clients(
     };
 
     let sessions = (1..).zip(tallies).map(|(id, tally)| Session {
-        client: candidate.client(id, manager.configuration()),
+        client: candidate.client(id, &manager),
         conflicts: candidate.conflicts(),
         keys: setting.keys,
         own_key: format!("client {id}"),
@@ -190,7 +190,7 @@ async fn fill(
     let value = "v".repeat(setting.payload);
     let fill_from = async |first: u64| {
         let id = u64::from(setting.clients) + 1 + first;
-        let client = candidate.client(id, manager.configuration());
+        let client = candidate.client(id, manager);
         for number in (first..keys).step_by(FILLING_CLIENTS as usize) {
             client.execute(&key(number), &value).await?;
         }

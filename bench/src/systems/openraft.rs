@@ -6,7 +6,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use gorums_openraft::Encoding;
 use gorums_runtime::server::Groups;
-use gorums_runtime::{CallOptions, Configuration, Node, Server, System};
+use gorums_runtime::{CallOptions, Manager, Node, Server, System};
 use openraft_kv::proto::store::Pair;
 use openraft_kv::proto::store::store_gorums::StoreNode;
 use tonic::transport::Channel;
@@ -77,7 +77,8 @@ impl Candidate for Puts {
         rounds(n, 1)
     }
 
-    fn client(&self, _: u64, replicas: Configuration) -> Box<dyn Client> {
+    fn client(&self, _: u64, manager: &Manager) -> Box<dyn Client> {
+        let replicas = manager.configuration();
         // The first node initializes the cluster and becomes its first leader.
         let leader = replicas.nodes().next().cloned();
         let leader = leader.unwrap_or_else(|| unreachable!("there is at least one replica"));

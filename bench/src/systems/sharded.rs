@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures::future::BoxFuture;
-use gorums_runtime::Configuration;
+use gorums_runtime::Manager;
 
 use super::candidate::{Candidate, Client, Role};
 use super::groups::{Sharding, leader};
@@ -64,7 +64,8 @@ impl Candidate for ShardedPuts {
         openraft::rounds(n, n.min(self.sharding.groups as usize))
     }
 
-    fn client(&self, id: u64, replicas: Configuration) -> Box<dyn Client> {
+    fn client(&self, id: u64, manager: &Manager) -> Box<dyn Client> {
+        let replicas = manager.configuration();
         let nodes: Vec<_> = replicas.nodes().cloned().collect();
         let groups = self.sharding.groups_of_client(id, self.clients);
         let writers =

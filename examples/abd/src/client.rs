@@ -2,28 +2,34 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use gorums_runtime::errors::QuorumCallError;
-use gorums_runtime::quorum::{Quorums, ReadWrite};
-use gorums_runtime::{NodeId, Replies};
+use gorums_members::{CallError, Views};
+use gorums_runtime::{Manager, Replies};
 
 use crate::flaw::Flaw;
 use crate::proto::registers_gorums::RegistersConfiguration;
 use crate::proto::{QueryRequest, StoreRequest, Stored, Tag};
 
+/// The replicas of the current view. A call through it follows the changes of members.
+pub type Replicas = Views<RegistersConfiguration>;
+
+/// Returns the replicas of a cluster. The nodes of `manager` are only the seeds, from which a
+/// client learns the view.
+pub fn connect(manager: Manager) -> Replicas {
+    Views::new(manager, |nodes, options| {
+        RegistersConfiguration::new(nodes).with_options(options)
+    })
+}
+
 /// A client of replicated registers.
 ///
 /// ```no_run
 /// use abd::Client;
-/// use abd::proto::registers_gorums::RegistersConfiguration;
 /// use gorums_runtime::Manager;
-/// use gorums_runtime::quorum::ReadWrite;
 ///
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-/// let addresses = ["10.0.0.1:4000", "10.0.0.2:4000", "10.0.0.3:4000"];
-/// let manager = Manager::builder().addresses(addresses).connect_lazy().await?;
-/// let replicas = manager.configuration();
-/// let quorums = ReadWrite::of_writes(replicas.majority());
-/// let client = Client::new(7, RegistersConfiguration::new(replicas), quorums);
+/// let seeds = ["10.0.0.1:4000", "10.0.0.2:4000"];
+/// let manager = Manager::builder().addresses(seeds).cluster("demo").connect_lazy().await?;
+/// let client = Client::new(7, abd::connect(manager));
 /// client.write("greeting", "hello").await?;
 /// assert_eq!(client.read("greeting").await?.as_deref(), Some("hello"));
 /// # Ok(())
@@ -33,21 +39,18 @@ use crate::proto::{QueryRequest, StoreRequest, Stored, Tag};
 pub struct Client {
     /// Distinguishes this client's writes from those of all others.
     id: u64,
-    replicas: RegistersConfiguration,
-    quorums: ReadWrite<NodeId>,
+    replicas: Replicas,
     /// The highest tag number this client has issued. Keeps the tags of concurrent writes distinct.
     last_number: AtomicU64,
-    /// The quorums of phase 1: the read quorums, unless a flaw replaces them.
-    queried: Quorums<NodeId>,
     flaw: Option<Flaw>,
 }
 
 /// An error from a read or a write.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// No quorum replied in time. A write may still take effect, now or later.
+    /// No majority replied in time. A write may still take effect, now or later.
     #[error(transparent)]
-    Call(#[from] QuorumCallError),
+    Call(#[from] CallError),
     /// The maximum tag is already in use.
     #[error("the register {key:?} can no longer be written: its tag has reached the maximum")]
     NoGreaterTag {
@@ -57,13 +60,11 @@ pub enum ClientError {
 }
 
 impl Client {
-    /// Creates a client of all replicas. No other client, past or present, may have the same `id`.
-    pub fn new(id: u64, replicas: RegistersConfiguration, quorums: ReadWrite<NodeId>) -> Self {
+    /// Creates a client. No other client, past or present, may write with the same `id`.
+    pub fn new(id: u64, replicas: Replicas) -> Self {
         Self {
             id,
             replicas,
-            queried: quorums.reads().clone(),
-            quorums,
             last_number: AtomicU64::new(0),
             flaw: None,
         }
@@ -71,21 +72,7 @@ impl Client {
 
     /// Injects a protocol bug, for tests.
     pub fn with_flaw(self, flaw: Option<Flaw>) -> Self {
-        let mut queried = self.quorums.reads().clone();
-        if flaw == Some(Flaw::SmallQuorum) {
-            queried = Quorums::any(self.replicas.configuration().node_ids());
-        }
-
-        Self {
-            queried,
-            flaw,
-            ..self
-        }
-    }
-
-    /// Returns the quorums of the two phases.
-    pub fn quorums(&self) -> &ReadWrite<NodeId> {
-        &self.quorums
+        Self { flaw, ..self }
     }
 
     /// Reads a register. `None` if it was never written.
@@ -99,9 +86,9 @@ impl Client {
     /// A read has no effect if its future is dropped.
     pub async fn read(&self, key: &str) -> Result<Option<String>, ClientError> {
         let replies = self.query(key).await?;
-        let (newest, holders) = newest(&replies);
+        let newest = newest(&replies);
 
-        let mut agreed = self.quorums.writes().is_quorum_of(&holders);
+        let mut agreed = majority_has(&replies, &newest);
         if self.flaw == Some(Flaw::NoWriteBack) {
             agreed = true;
         }
@@ -126,7 +113,7 @@ impl Client {
             return self.write_after(0, key, value).await;
         }
 
-        let (newest, _) = newest(&self.query(key).await?);
+        let newest = newest(&self.query(key).await?);
         let (seen, _) = newest.order();
         self.write_after(seen, key, value).await
     }
@@ -150,22 +137,35 @@ impl Client {
         Ok(())
     }
 
-    /// Phase 1: queries a read quorum.
-    async fn query(&self, key: &str) -> Result<Replies<Stored>, QuorumCallError> {
-        let query = self.replicas.query(QueryRequest {
+    /// Phase 1: queries a majority.
+    async fn query(&self, key: &str) -> Result<Replies<Stored>, CallError> {
+        let request = || QueryRequest {
             key: key.to_owned(),
-        });
-        query.quorum_of(&self.queried).await
+        };
+        if self.flaw == Some(Flaw::SmallQuorum) {
+            return self
+                .replicas
+                .call(|all| all.query(request()).threshold(1))
+                .await;
+        }
+
+        self.replicas
+            .call(|all| all.query(request()).majority())
+            .await
     }
 
-    /// Phase 2: stores a value at a write quorum.
-    async fn store(&self, key: &str, stored: Stored) -> Result<(), QuorumCallError> {
-        let request = StoreRequest {
+    /// Phase 2: stores a value at a majority.
+    ///
+    /// A change of members repeats only this call, with the same tag. A repeat of the whole write
+    /// would choose a new tag, and could take effect twice.
+    async fn store(&self, key: &str, stored: Stored) -> Result<(), CallError> {
+        let request = || StoreRequest {
             key: key.to_owned(),
-            stored: Some(stored),
+            stored: Some(stored.clone()),
         };
-        let store = self.replicas.store(request);
-        store.quorum_of(self.quorums.writes()).await?;
+        self.replicas
+            .call(|all| all.store(request()).majority())
+            .await?;
         Ok(())
     }
 
@@ -180,15 +180,17 @@ impl Client {
     }
 }
 
-/// Returns the value with the greatest tag, and the replicas that have it.
-fn newest(replies: &Replies<Stored>) -> (Stored, Vec<NodeId>) {
+/// Returns the value with the greatest tag.
+fn newest(replies: &Replies<Stored>) -> Stored {
     let newest = replies.messages().max_by_key(|stored| stored.order());
-    let newest = newest.cloned().unwrap_or_default();
-    let holders = replies
-        .iter()
-        .filter(|(_, stored)| stored.order() == newest.order());
-    let holders = holders.map(|(node, _)| node).collect();
-    (newest, holders)
+    newest.cloned().unwrap_or_default()
+}
+
+/// Returns whether a majority of the call's view has replied with the tag of `value`.
+fn majority_has(replies: &Replies<Stored>, value: &Stored) -> bool {
+    replies.form_with(&replies.majority(), |stored| {
+        stored.order() == value.order()
+    })
 }
 
 #[cfg(test)]
@@ -212,15 +214,22 @@ mod tests {
             stored(2, 3, "c"),
             stored(2, 3, "c"),
         ];
-        let (newest, holders) = newest(&replies(5, values));
-        assert_eq!(newest, stored(2, 3, "c"));
-        assert_eq!(holders, [3, 4].map(NodeId::new));
+        assert_eq!(newest(&replies(5, values)), stored(2, 3, "c"));
+    }
+
+    #[test]
+    fn majority_counts_the_silent_replicas() {
+        let new = stored(2, 3, "c");
+        let values = [stored(2, 1, "b"), new.clone(), new.clone()];
+        assert!(majority_has(&replies(3, values.clone()), &new));
+        assert!(!majority_has(&replies(5, values), &new));
     }
 
     #[test]
     fn replicas_agree_that_a_register_was_never_written() {
-        let (newest, holders) = newest(&replies(3, [Stored::default(), Stored::default()]));
+        let replies = replies(3, [Stored::default(), Stored::default()]);
+        let newest = newest(&replies);
         assert_eq!(newest.tag, None);
-        assert_eq!(holders.len(), 2);
+        assert!(majority_has(&replies, &newest));
     }
 }

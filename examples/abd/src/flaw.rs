@@ -10,7 +10,7 @@
 pub enum Flaw {
     /// Reads skip the write-back phase.
     NoWriteBack,
-    /// Phase 1 queries one replica fewer than a majority.
+    /// Phase 1 waits for one replica instead of a majority.
     SmallQuorum,
     /// Writers skip the query phase and number their writes locally.
     NoQuery,

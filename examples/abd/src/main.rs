@@ -4,18 +4,16 @@ mod prompt;
 
 use std::process::ExitCode;
 
-use abd::Replica;
-use abd::proto::registers_gorums::RegistersReplicaServer;
+use abd::proto::registers_gorums::{RegistersConfiguration, RegistersReplicaServer};
+use abd::{Replica, Replicas};
 use clap::Parser;
-use harness::program::Program;
+use gorums_runtime::Manager;
+use gorums_runtime::server::Router;
+use gorums_store::Disk;
+use harness::prompt::PromptError;
 use harness::serve::Protocol;
-
-const PROTOCOL: Protocol = Protocol {
-    name: "abd",
-    has_founders: false,
-    replacement: "stop all clients, read every register with the full --peers list while this member is down, and then \
-                  replace this member in every --peers list with one that has a new id",
-};
+use harness::views::{BoxError, Example, Program, Progress};
+use tokio::runtime::Runtime;
 
 /// Replicated atomic registers: the multi-writer algorithm of Attiya, Bar-Noy and Dolev.
 ///
@@ -29,10 +27,34 @@ struct Args {
     program: Program,
 }
 
+struct Abd;
+
+impl Example for Abd {
+    type Handle = RegistersConfiguration;
+
+    const PROTOCOL: Protocol = Protocol {
+        name: "abd",
+        has_founders: false,
+        replacement: "start it with an empty directory, and run `abd members replace` with its id",
+    };
+
+    fn replica(disk: Disk) -> Result<Router, BoxError> {
+        Ok(RegistersReplicaServer::new(Replica::new(disk)?).into())
+    }
+
+    fn connect(manager: Manager) -> Replicas {
+        abd::connect(manager)
+    }
+
+    async fn copy(replicas: Replicas, progress: &Progress) -> Result<(), BoxError> {
+        Ok(abd::copy(replicas, |copied, total| progress.set(copied, total)).await?)
+    }
+
+    fn prompt(runtime: &Runtime, manager: &Manager) -> Result<ExitCode, PromptError> {
+        prompt::run(runtime, manager)
+    }
+}
+
 fn main() -> ExitCode {
-    Args::parse().program.run(
-        PROTOCOL,
-        |_, disk, _| Replica::new(disk).map(RegistersReplicaServer::new),
-        prompt::run,
-    )
+    Args::parse().program.run::<Abd>()
 }

@@ -44,6 +44,9 @@ pub struct DurabilityChecks<'a> {
     pub read: &'a str,
     /// The name that earlier releases derived for a cluster of the members 1 to 3, if any.
     pub derived_name: Option<&'a str>,
+    /// Whether the program has views. The checks that expect a new file to be rejected or to wait
+    /// do not apply to such a program.
+    pub has_views: bool,
 }
 
 type Outcome = Result<(), Box<dyn Error>>;
@@ -289,8 +292,10 @@ impl DurabilityChecks<'_> {
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
         self.write_once(dir.path(), members.first(3))?;
 
-        let founder = Watched::spawn(members.command(MEMBER_1, &["--found-alone"]))?;
-        contains_all(&founder.refusal()?, &["start without --found-alone"])?;
+        if !self.has_views {
+            let founder = Watched::spawn(members.command(MEMBER_1, &["--found-alone"]))?;
+            contains_all(&founder.refusal()?, &["start without --found-alone"])?;
+        }
 
         let mut first = members.watch(MEMBER_1)?;
         contains_all(first.waiting()?, &["start_waits"])?;
@@ -309,12 +314,16 @@ impl DurabilityChecks<'_> {
         let copies = tempfile::tempdir()?;
         let copy = |name: &str| fs::copy(dir.path().join(name), copies.path().join(name));
         let restore = |flags: &[&str]| {
-            let arguments = [&["restore", "1.redb", "2.redb", "3.redb"], flags].concat();
+            let mut arguments = [&["restore", "1.redb", "2.redb", "3.redb"], flags].concat();
+            if self.has_views {
+                arguments.push("--peers=1=unix:1.sock,2=unix:2.sock,3=unix:3.sock");
+            }
             let output = run_in(copies.path(), self.binary, &arguments, "")?;
             Ok::<_, Box<dyn Error>>(String::from_utf8(output.stderr)?)
         };
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
         members.restart_all()?;
+        self.found(&members)?;
 
         // A copy that overlaps a write can be damaged, unlike a snapshot of the volume.
         eventually("restore refuses the files of running members", || {
@@ -324,15 +333,20 @@ impl DurabilityChecks<'_> {
             Ok(restore(&[])?.contains("--accept-unclosed"))
         })?;
 
+        // A restore that comes too early succeeds, and changes its files.
+        let snapshot = copies.path().join("snapshot");
+        fs::rename(copies.path().join("3.redb"), &snapshot)?;
+
         self.client(dir.path(), &members, self.write, "")?;
         eventually("a witness has recorded the write of member 3", || {
+            fs::copy(&snapshot, copies.path().join("3.redb"))?;
             copy("1.redb")?;
             copy("2.redb")?;
             Ok(restore(&["--accept-unclosed"])?.contains("a later state of member 3"))
         })?;
 
         members.kill(MEMBER_3)?;
-        fs::copy(copies.path().join("3.redb"), dir.path().join("3.redb"))?;
+        fs::copy(&snapshot, dir.path().join("3.redb"))?;
         contains_all(&members.refusal(MEMBER_3)?, &[LOST])
     }
 
@@ -363,6 +377,7 @@ impl DurabilityChecks<'_> {
         };
 
         let running = start_all()?;
+        self.found(&members)?;
         self.client(root.path(), &members, self.write, "")?;
         // The rename keeps the removal from racing with the members' copies.
         fs::rename(&dir, root.path().join("deleted"))?;
@@ -381,7 +396,17 @@ impl DurabilityChecks<'_> {
     /// Starts `members`, writes the value, and kills them.
     fn write_once(&self, dir: &Path, mut members: Processes) -> Outcome {
         members.restart_all()?;
+        self.found(&members)?;
         self.client(dir, &members, self.write, "")
+    }
+
+    /// Makes the first view of the running `members`, if the program has views.
+    fn found(&self, members: &Processes) -> io::Result<()> {
+        if self.has_views {
+            members.init()
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the value that `write` writes.
@@ -443,13 +468,18 @@ impl DurabilityChecks<'_> {
             child.kill()?;
             child.wait()?;
 
-            members.start_with(MEMBER_1, &["--found-alone"])?;
+            let alone = if self.has_views {
+                "--start-alone"
+            } else {
+                "--found-alone"
+            };
+            members.start_with(MEMBER_1, &[alone])?;
         }
         Ok(())
     }
 
     /// Checks that a member with a missing, outdated or damaged file is rejected while the others
-    /// keep serving. Each message must contain `remedy`.
+    /// keep serving. Each message must contain `remedy`. With views, a missing file is no error.
     ///
     /// # Errors
     ///
@@ -459,6 +489,7 @@ impl DurabilityChecks<'_> {
         let file = |name: &str| dir.path().join(name);
         let mut members = Processes::on_sockets(self.binary, dir.path(), 3);
         members.restart_all()?;
+        self.found(&members)?;
         self.client(dir.path(), &members, self.write, "")?;
 
         members.kill(MEMBER_3)?;
@@ -468,8 +499,10 @@ impl DurabilityChecks<'_> {
         fs::copy(file("3.redb"), file("latest"))?;
 
         let lost = [LOST, remedy];
-        fs::remove_file(file("3.redb"))?;
-        contains_all(&members.refusal(MEMBER_3)?, &lost)?;
+        if !self.has_views {
+            fs::remove_file(file("3.redb"))?;
+            contains_all(&members.refusal(MEMBER_3)?, &lost)?;
+        }
         fs::copy(file("old"), file("3.redb"))?;
         // Retrying must not erase the evidence.
         for _ in 0..3 {

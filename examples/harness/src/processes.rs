@@ -5,7 +5,7 @@ use std::io;
 use std::net::TcpListener;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 use std::time::Duration;
 
 use gorums_faults::processes::{Process, start_all, unrest};
@@ -14,6 +14,7 @@ use gorums_runtime::errors::ManagerError;
 use gorums_runtime::{Backoff, Manager};
 
 use crate::peer::{self, Peer};
+use crate::run::run_in;
 use crate::watched::Watched;
 
 /// The time within which the members must serve all clients again after the last fault.
@@ -186,6 +187,43 @@ impl Processes {
     /// Fails if the process cannot be spawned, or if it serves.
     pub fn refusal(&self, at: usize) -> io::Result<String> {
         self.watch(at)?.refusal()
+    }
+
+    /// Runs the program with `arguments` and the members' `--peers` and `--cluster`, and waits for
+    /// it to exit.
+    ///
+    /// # Errors
+    ///
+    /// See [`run_in`].
+    pub fn run(&self, arguments: &[&str], script: &str) -> io::Result<Output> {
+        let peers = peer::argument(&self.peers);
+        let target = [
+            "--peers",
+            &peers,
+            "--cluster",
+            &self.cluster,
+            "--timeout",
+            "10000",
+        ];
+        run_in(
+            &self.dir,
+            &self.binary,
+            &[arguments, &target].concat(),
+            script,
+        )
+    }
+
+    /// Makes the first view of a program with views. All members must run.
+    ///
+    /// # Errors
+    ///
+    /// Fails with the command's standard error.
+    pub fn init(&self) -> io::Result<()> {
+        let output = self.run(&["members", "init"], "")?;
+        if !output.status.success() {
+            return Err(io::Error::other(String::from_utf8_lossy(&output.stderr)));
+        }
+        Ok(())
     }
 
     pub(crate) fn command(&self, at: usize, arguments: &[&str]) -> Command {

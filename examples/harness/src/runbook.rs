@@ -23,6 +23,9 @@ const DRILL_PEERS: &str = "1=unix:drill-1.sock,2=unix:drill-2.sock,3=unix:drill-
 
 const CLUSTER: &str = "prod";
 
+const INIT: &str =
+    r#""$PROGRAM" members init --peers "$PEERS" --cluster "$CLUSTER" --timeout 10000"#;
+
 /// A program under test, and the client commands that exercise its state.
 #[derive(Clone, Copy, Debug)]
 pub struct Runbook<'a> {
@@ -32,6 +35,8 @@ pub struct Runbook<'a> {
     pub write: &'a str,
     /// A command that prints that value.
     pub read: &'a str,
+    /// Whether the program has views, and so needs `members init` and `restore --peers`.
+    pub has_views: bool,
 }
 
 impl Runbook<'_> {
@@ -43,7 +48,7 @@ impl Runbook<'_> {
     /// Describes the step that failed.
     pub fn restores_a_backup(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
-        let members = site.start_all("old")?;
+        let members = site.found()?;
         site.write("saved")?;
         stop_all(members)?;
         for id in IDS {
@@ -93,7 +98,7 @@ impl Runbook<'_> {
     /// Describes the step that failed.
     pub fn drills_beside_the_original(self, store_addresses: Option<&str>) -> Result<(), Failure> {
         let site = Site::new(self)?;
-        let originals = site.start_all("old")?;
+        let originals = site.found()?;
         site.write("saved")?;
         if let Some(command) = store_addresses {
             site.client(&format!("{command}\n"))?;
@@ -160,7 +165,7 @@ impl Runbook<'_> {
     /// Describes the step that failed.
     pub fn refuses_an_incomplete_backup(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
-        let members = site.start_all("old")?;
+        let members = site.found()?;
         site.write("saved")?;
         stop_all(members)?;
         site.run(site.back_up, 1)?;
@@ -187,7 +192,7 @@ impl Runbook<'_> {
     /// Describes the step that failed.
     pub fn recovers_from_a_start_with_an_old_directory(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
-        let members = site.start_all("old")?;
+        let members = site.found()?;
         site.write("saved")?;
         stop_all(members)?;
         for id in IDS {
@@ -223,7 +228,7 @@ impl Runbook<'_> {
     /// Describes the step that failed.
     pub fn restores_copies_made_one_at_a_time(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
-        let mut members = site.start_all("old")?;
+        let mut members = site.found()?;
         // Member 1 misses the only write, so a register's first copy is empty.
         members[0].kill()?;
         site.write("saved")?;
@@ -244,6 +249,11 @@ impl Runbook<'_> {
 
         members[0].kill()?;
         for dir in ["empty", "backup dir/1"] {
+            // With views, an empty member starts, and counts for nothing.
+            if self.has_views && dir == "empty" {
+                continue;
+            }
+
             let mut member = site.shell(&format!("exec {}", site.serve), 1);
             member.env("NEW_DIR", dir);
             if Process::new(member).start().is_ok() {
@@ -261,7 +271,7 @@ impl Runbook<'_> {
     /// Describes the step that failed.
     pub fn repairs_registers_from_different_times(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
-        let mut members = site.start_all("old")?;
+        let mut members = site.found()?;
         for (id, member) in IDS.into_iter().zip(&mut members) {
             for _ in 0..3 {
                 site.write(&format!("before-copy-{id}"))?;
@@ -287,41 +297,6 @@ impl Runbook<'_> {
         site.expect("continued")
     }
 
-    /// Checks that one read lets a register replace a lost member, even if another member missed
-    /// the last write.
-    ///
-    /// # Errors
-    ///
-    /// Describes the step that failed.
-    pub fn reads_before_replacing_a_member(self) -> Result<(), Failure> {
-        let site = Site::new(self)?;
-        let mut members = site.start_all("old")?;
-        members[0].kill()?;
-        site.write("saved")?;
-        members[0].start()?;
-        members[2].kill()?;
-        site.expect("saved")?;
-
-        // The new member will be empty, so member 1 must have the value by now.
-        members[1].kill()?;
-        let alone = [
-            "client",
-            "--peers",
-            "1=unix:1.sock",
-            "--cluster",
-            CLUSTER,
-            "--timeout",
-            "10000",
-        ];
-        let output = run_in(
-            site.root.path(),
-            self.binary,
-            &alone,
-            &format!("{}\n", self.read),
-        )?;
-        contains(&stdout(output)?, "saved")
-    }
-
     /// Checks that a member exits with the cause when a write fails, and starts with the same file
     /// once the cause is gone.
     ///
@@ -331,7 +306,7 @@ impl Runbook<'_> {
     pub fn exits_after_a_failed_write(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
         // Member 3 stays down, so every write reaches member 1.
-        stop_all(site.start_all("old")?)?;
+        stop_all(site.found()?)?;
         let mut other = site.watch("", "old", 2)?;
         // 4 MiB, in blocks of 512 bytes. With the signal ignored, growing the file fails as on a
         // full disk.
@@ -442,7 +417,21 @@ impl<'a> Site<'a> {
 
     /// Runs the `restore` step with `flags` appended.
     fn restore(&self, flags: &str) -> Result<String, Failure> {
-        self.run(&format!("{} {flags}", self.restore), 1)
+        let peers = if self.runbook.has_views {
+            r#"--peers "$PEERS""#
+        } else {
+            ""
+        };
+        self.run(&format!("{} {peers} {flags}", self.restore), 1)
+    }
+
+    /// Starts a new cluster in the "old" directories.
+    fn found(&self) -> Result<[Process; 3], Failure> {
+        let members = self.start_all("old")?;
+        if self.runbook.has_views {
+            self.run(INIT, 1)?;
+        }
+        Ok(members)
     }
 
     fn start_all(&self, age: &str) -> io::Result<[Process; 3]> {

@@ -39,23 +39,27 @@ pub(crate) struct Serve {
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
 
+    /// At a later start, do not wait for another member; can serve an outdated file
+    #[arg(long)]
+    start_alone: bool,
+
+    /// Replace the stored cluster name with that of --cluster
+    #[arg(long)]
+    rename_cluster: bool,
+}
+
+/// The arguments of `serve` for a new file. With views, a new file needs neither.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(crate) struct FirstStart {
     /// At the first start, do not wait for the other members; loses data if this member's file was
     /// lost
     #[arg(long)]
     found_alone: bool,
 
-    /// At a later start, do not wait for another member; can serve an outdated file
-    #[arg(long)]
-    start_alone: bool,
-
     /// Start empty although other members remember this id; can lose data if a quorum ever included
     /// this member
     #[arg(long)]
     new: bool,
-
-    /// Replace the stored cluster name with that of --cluster
-    #[arg(long)]
-    rename_cluster: bool,
 }
 
 /// A replica that has loaded its state.
@@ -136,12 +140,13 @@ impl Serve {
     pub(crate) async fn run<S: Into<Loaded>, E: std::fmt::Display>(
         self,
         protocol: Protocol,
+        first_start: FirstStart,
         stop: impl Future<Output = ()>,
         load: impl FnOnce(&System, Disk, Origin) -> Result<S, E>,
     ) -> Result<(), ServeError> {
         log_warnings();
         let path = self.dir.join(format!("{}.redb", self.id));
-        let store = self.open(&path, protocol)?;
+        let store = self.open(&path, protocol, first_start)?;
         let (system, origin) = self.bind(&store).await?;
 
         let replica = load(&system, store.disk(), origin).map_err(|reason| ServeError::State {
@@ -170,7 +175,12 @@ impl Serve {
     }
 
     /// Opens or creates the member's file, and applies the operator's requests.
-    fn open(&self, path: &Path, protocol: Protocol) -> Result<Store, ServeError> {
+    fn open(
+        &self,
+        path: &Path,
+        protocol: Protocol,
+        first_start: FirstStart,
+    ) -> Result<Store, ServeError> {
         create_private_directory(&self.dir).map_err(|source| ServeError::Directory {
             path: self.dir.clone(),
             source,
@@ -188,10 +198,10 @@ impl Serve {
         };
         let store = Store::open(path, owner)?;
 
-        if self.new {
+        if first_start.new {
             store.declare_new()?;
         }
-        if self.found_alone {
+        if first_start.found_alone {
             store.found_alone()?;
         }
         if self.rename_cluster {

@@ -14,7 +14,8 @@ fn text(bytes: &[u8]) -> &str {
 
 #[test]
 fn a_script_runs_on_three_replicas_and_succeeds() {
-    let script = "# a comment\nread k\nwrite k 'hello world'\nread k\nquorums\nexit\nread k\n";
+    let script =
+        "# a comment\nread k\nwrite k 'hello world'\nread k\nkeys\nquorums\nexit\nread k\n";
     let output = run(ABD, &[], script).expect("it runs");
     assert_eq!(text(&output.stderr), "");
     let lines: Vec<&str> = text(&output.stdout).lines().collect();
@@ -24,6 +25,7 @@ fn a_script_runs_on_three_replicas_and_succeeds() {
             "k was never written",
             "written",
             "hello world",
+            "k",
             "reads   choose(2, [1, 2, 3])",
             "writes  choose(2, [1, 2, 3])",
         ]
@@ -54,6 +56,12 @@ fn errors_name_the_invalid_argument() {
         (&["client", "--peers", "1=unix:1;2=unix:2"], "with commas"),
         (&["serve", "--peers", "1=a:1 2=b:2"], "with commas"),
         (&["--replicas", "0"], "--replicas"),
+        (&["serve", "--new"], "--new"),
+        (&["serve", "--found-alone"], "--found-alone"),
+        (&["members", "init", "--cluster=test"], "--peers"),
+        (&["members", "--peers=1=unix:1"], "--cluster"),
+        (&["members", "add", "0"], "at least 1"),
+        (&["members", "replace", "4="], "ID=HOST:PORT"),
     ] {
         let output = run(ABD, arguments, "").expect("it runs");
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
@@ -66,10 +74,15 @@ fn help_lists_every_argument_and_subcommand() {
     for (arguments, names) in [
         (
             &["--help"][..],
-            &["--replicas", "--timeout", "serve", "client"][..],
+            &["--replicas", "--timeout", "serve", "client", "members"][..],
         ),
         (&["serve", "--help"], &["--id", "--peers", "--dir"]),
         (&["client", "--help"], &["--peers", "--timeout"]),
+        (
+            &["members", "--help"],
+            &["init", "add", "remove", "replace", "repair"],
+        ),
+        (&["restore", "--help"], &["--peers", "--accept-lost-writes"]),
     ] {
         let output = run(ABD, arguments, "").expect("it runs");
         assert!(output.status.success());
@@ -84,6 +97,7 @@ fn help_lists_every_argument_and_subcommand() {
 fn value_survives_a_restart_of_all_processes() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut replicas = Processes::start(ABD, dir.path(), 3).expect("they serve");
+    replicas.init().expect("all founders run");
     let peers = peer::argument(replicas.peers());
     let client = |script: &str| {
         run(
@@ -120,93 +134,22 @@ fn peer_lists_may_be_padded_and_repeated() {
         "--peers",
         "3=unix:3",
     ];
-    let _replicas = ["2", "3"].map(|id| {
+    let _replicas = ["1", "2", "3"].map(|id| {
         let mut serve = std::process::Command::new(ABD);
-        serve.args(["serve", "--id", id, "--dir", ".", "--found-alone"]);
+        serve.args(["serve", "--id", id, "--dir", "."]);
         serve.args(peers).current_dir(&dir);
         let mut replica = gorums_faults::processes::Process::new(serve);
         replica.start().expect("it serves");
         replica
     });
+    let init = [&["members", "init", "--timeout", "10000"][..], &peers].concat();
+    let founded = harness::run::run_in(dir.path(), ABD, &init, "").expect("it runs");
+    assert_eq!(
+        text(&founded.stdout),
+        "view 1: 1=unix:1,2=unix:2,3=unix:3\n"
+    );
+
     let arguments = [&["client", "--timeout", "10000"][..], &peers].concat();
     let output = harness::run::run_in(dir.path(), ABD, &arguments, "write k v\n");
     assert_eq!(text(&output.expect("it runs").stdout), "written\n");
-}
-
-#[cfg(unix)]
-#[test]
-fn client_warns_of_omitted_replicas_without_waiting_for_a_hung_one() {
-    use std::os::unix::net::UnixListener;
-    use std::time::{Duration, Instant};
-
-    let dir = tempfile::tempdir().expect("a directory");
-    let mut replicas = Processes::on_sockets(ABD, dir.path(), 3);
-    replicas.restart_all().expect("they serve");
-    let _hung = UnixListener::bind(dir.path().join("4.sock")).expect("a socket");
-
-    // Replica 4 hangs, and replica 5 is down.
-    for (ids, script, omitted) in [
-        (&[3, 1, 2][..], "write k v\n", None),
-        (&[5, 1, 2, 3], "write k v\n", None),
-        (&[1], "write k v\n", Some("2, 3")),
-        (&[2, 3], "", Some("1")),
-        (&[4, 5, 2], "quorums\n", Some("1, 3")),
-        (&[4, 5], "quorums\n", None),
-    ] {
-        let peers = ids.iter().map(|id| format!("{id}=unix:{id}.sock,"));
-        let peers: String = peers.collect();
-        let arguments = [
-            "client",
-            "--timeout",
-            "60000",
-            "--cluster=test",
-            "--peers",
-            &peers,
-        ];
-
-        let start = Instant::now();
-        let output = harness::run::run_in(dir.path(), ABD, &arguments, script).expect("it runs");
-        assert!(start.elapsed() < Duration::from_secs(30), "{ids:?}");
-
-        let errors = text(&output.stderr);
-        assert!(output.status.success(), "{ids:?}: {errors}");
-        match omitted {
-            Some(omitted) => {
-                let warning = format!("warning: --peers leaves out {omitted}, which");
-                assert!(errors.starts_with(&warning), "{ids:?}: {errors}");
-                assert_eq!(errors.lines().count(), 1, "{errors}");
-            }
-            None => assert_eq!(errors, "", "{ids:?}"),
-        }
-    }
-}
-
-#[cfg(unix)]
-#[test]
-fn client_warns_although_one_replica_shares_its_short_list() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let complete = Processes::on_sockets(ABD, dir.path(), 3);
-    let short = complete.first(2);
-    let _first = short.start_with(0, &["--found-alone"]).expect("it serves");
-    let _second = complete
-        .start_with(1, &["--found-alone"])
-        .expect("it serves");
-
-    // Either replica may answer first.
-    for _ in 0..10 {
-        let peers = "1=unix:1.sock,2=unix:2.sock";
-        let arguments = [
-            "client",
-            "--timeout",
-            "60000",
-            "--cluster=test",
-            "--peers",
-            peers,
-        ];
-        let output = harness::run::run_in(dir.path(), ABD, &arguments, "write k v\n");
-        let output = output.expect("it runs");
-
-        let errors = text(&output.stderr);
-        assert!(errors.contains("leaves out 3, which member 2"), "{errors}");
-    }
 }

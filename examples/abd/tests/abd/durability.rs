@@ -1,59 +1,18 @@
-//! Durable state: old file formats, crashes, and the detection of lost state.
+//! Durable state: crashes, and the detection of lost state.
 
 use std::error::Error;
-use std::path::{Path, PathBuf};
 
 use harness::durability::DurabilityChecks;
+
+use crate::stored_files::data;
 
 const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     binary: env!("CARGO_BIN_EXE_abd"),
     write: "write greeting bye\n",
     read: "read greeting\n",
     derived_name: None,
+    has_views: true,
 };
-
-/// Returns a directory of stored files. Commit 1741eba wrote `format-1`, and ab29a1e `format-2`.
-/// The others have the name of their release.
-fn data(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/data")
-        .join(name)
-}
-
-#[test]
-fn files_of_format_1_are_opened() -> Result<(), Box<dyn Error>> {
-    CHECKS.goes_on_with_format_1(&data("format-1"))
-}
-
-#[test]
-fn files_of_format_2_are_opened() -> Result<(), Box<dyn Error>> {
-    CHECKS.opens_format_2(&data("format-2"))
-}
-
-#[test]
-fn files_of_0_1_2_are_opened() -> Result<(), Box<dyn Error>> {
-    CHECKS.opens_format_2(&data("0.1.2"))
-}
-
-#[test]
-fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> {
-    CHECKS.accepts_unknown_members(&data("format-1"))
-}
-
-#[test]
-fn rollout_without_volumes_loses_no_write() -> Result<(), Box<dyn Error>> {
-    CHECKS.survives_a_rollout_without_volumes()
-}
-
-#[test]
-fn member_declared_new_is_accepted() -> Result<(), Box<dyn Error>> {
-    CHECKS.accepts_a_member_declared_new()
-}
-
-#[test]
-fn rejected_start_does_not_lock_out_the_latest_file() -> Result<(), Box<dyn Error>> {
-    CHECKS.forgets_a_rejected_start()
-}
 
 #[test]
 fn io_error_is_not_reported_as_damage() -> Result<(), Box<dyn Error>> {
@@ -67,12 +26,7 @@ fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>
 
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
-    CHECKS.notices_lost_state("with the full --peers list")
-}
-
-#[test]
-fn two_empty_members_serve_nothing() -> Result<(), Box<dyn Error>> {
-    CHECKS.keeps_an_empty_majority_out()
+    CHECKS.notices_lost_state("abd members replace")
 }
 
 #[test]

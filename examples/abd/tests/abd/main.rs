@@ -1,10 +1,22 @@
 //! Fault-injection and command-line tests.
 
+#[cfg(unix)]
+mod backup;
 mod command_line;
+mod copy;
 #[cfg(unix)]
 mod durability;
+#[cfg(unix)]
+mod many_keys;
+#[cfg(unix)]
+mod members;
 #[cfg(unix)]
 mod processes;
 mod ready;
 mod registers;
 mod simulation;
+#[cfg(unix)]
+mod site;
+#[cfg(unix)]
+mod stored_files;
+mod upgraded_disk;

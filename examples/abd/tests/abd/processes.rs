@@ -2,7 +2,6 @@
 
 use gorums_faults::Failure;
 use harness::processes::Processes;
-use harness::runbook::Runbook;
 use harness::workload::Workload;
 
 use crate::registers::Registers;
@@ -14,6 +13,7 @@ const SECONDS: u64 = 5;
 async fn the_registers_are_atomic_while_processes_are_killed_and_stopped() -> Result<(), Failure> {
     let dir = tempfile::tempdir()?;
     let mut replicas = Processes::start(env!("CARGO_BIN_EXE_abd"), dir.path(), 3)?;
+    replicas.init()?;
     let workload = Workload {
         keys: 20,
         ..Workload::default()
@@ -27,7 +27,7 @@ async fn trial_fails_if_a_member_exits_by_itself() -> Result<(), Failure> {
     // Each member runs `sh serve --id ID ...` in the directory.
     let dir = tempfile::tempdir()?;
     let script = format!(
-        r#"if [ "$2" = 1 ]; then echo serving; exit 3; fi; exec "{}" serve --found-alone "$@""#,
+        r#"if [ "$2" = 1 ]; then echo serving; exit 3; fi; exec "{}" serve "$@""#,
         env!("CARGO_BIN_EXE_abd")
     );
     std::fs::write(dir.path().join("serve"), script)?;
@@ -38,45 +38,4 @@ async fn trial_fails_if_a_member_exits_by_itself() -> Result<(), Failure> {
     let expected = "member 1 exited by itself (exit status: 3)";
     assert_eq!(failure.to_string(), expected);
     Ok(())
-}
-
-const RUNBOOK: Runbook<'_> = Runbook {
-    binary: env!("CARGO_BIN_EXE_abd"),
-    write: "write k",
-    read: "read k",
-};
-
-#[test]
-fn backup_is_restored_as_documented() -> Result<(), Failure> {
-    RUNBOOK.restores_a_backup()
-}
-
-#[test]
-fn member_exits_after_a_failed_write() -> Result<(), Failure> {
-    RUNBOOK.exits_after_a_failed_write()
-}
-
-#[test]
-fn copies_made_one_at_a_time_are_restored() -> Result<(), Failure> {
-    RUNBOOK.restores_copies_made_one_at_a_time()
-}
-
-#[test]
-fn incomplete_backup_is_refused() -> Result<(), Failure> {
-    RUNBOOK.refuses_an_incomplete_backup()
-}
-
-#[test]
-fn start_with_an_old_directory_is_remedied_as_documented() -> Result<(), Failure> {
-    RUNBOOK.recovers_from_a_start_with_an_old_directory()
-}
-
-#[test]
-fn reads_repair_copies_from_different_times() -> Result<(), Failure> {
-    RUNBOOK.repairs_registers_from_different_times()
-}
-
-#[test]
-fn a_read_prepares_the_replacement_of_a_member() -> Result<(), Failure> {
-    RUNBOOK.reads_before_replacing_a_member()
 }

@@ -4,26 +4,25 @@ use std::time::Duration;
 
 use abd::proto::registers_gorums::RegistersConfiguration;
 use abd::{Client, Flaw};
-use gorums_runtime::quorum::ReadWrite;
-use gorums_runtime::{CallOptions, Manager};
+use gorums_members::Views;
+use gorums_runtime::Manager;
 use harness::workload::{self, Operation, Outcome};
 
 /// The timeout of each phase.
-const TIMEOUT: Duration = Duration::from_millis(300);
+pub(crate) const TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A client of registers whose values are numbers.
 pub(crate) struct Registers(Client);
 
 impl Registers {
-    /// Creates a client of all replicas.
+    /// Creates a client whose seeds are the nodes of `manager`.
     pub(crate) fn new(manager: &Manager, flaw: Option<Flaw>) -> Self {
-        let replicas = manager.configuration();
-        let quorums = ReadWrite::of_writes(replicas.majority());
-        let options = CallOptions::inherit().with_timeout(TIMEOUT);
-        let replicas = RegistersConfiguration::new(replicas).with_options(options);
+        let replicas = Views::new(manager.clone(), |nodes, options| {
+            RegistersConfiguration::new(nodes).with_options(options.with_timeout(TIMEOUT))
+        });
         // A unique client id.
         let id = fastrand::u64(1..);
-        Self(Client::new(id, replicas, quorums).with_flaw(flaw))
+        Self(Client::new(id, replicas).with_flaw(flaw))
     }
 }
 

@@ -27,6 +27,7 @@ const RUNBOOK: Runbook<'_> = Runbook {
     binary: env!("CARGO_BIN_EXE_epaxos"),
     write: "put k",
     read: "get k",
+    has_views: false,
 };
 
 #[test]

@@ -16,6 +16,7 @@ const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     write: "put greeting bye\n",
     read: "get greeting\n",
     derived_name: Some("raft:1,2,3"),
+    has_views: false,
 };
 
 /// Returns a directory of stored files. Commit 1741eba wrote `format-1`, and ab29a1e `format-2`.

@@ -37,6 +37,7 @@ const RUNBOOK: Runbook<'_> = Runbook {
     binary: env!("CARGO_BIN_EXE_raft"),
     write: "put k",
     read: "get k",
+    has_views: false,
 };
 
 #[test]

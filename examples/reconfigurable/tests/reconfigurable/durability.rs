@@ -10,6 +10,7 @@ const CHECKS: DurabilityChecks<'_> = DurabilityChecks {
     write: "write bye\n",
     read: "read\n",
     derived_name: None,
+    has_views: false,
 };
 
 /// Returns a directory of stored files. Commit 1741eba wrote `format-1`, and ab29a1e `format-2`.
@@ -66,6 +67,11 @@ fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
     CHECKS.notices_lost_state("`change +NEW -OLD`")
+}
+
+#[test]
+fn rejected_start_does_not_lock_out_the_latest_file() -> Result<(), Box<dyn Error>> {
+    CHECKS.forgets_a_rejected_start()
 }
 
 #[test]

@@ -27,6 +27,7 @@ const RUNBOOK: Runbook<'_> = Runbook {
     binary: env!("CARGO_BIN_EXE_reconfigurable"),
     write: "write",
     read: "read",
+    has_views: false,
 };
 
 #[test]
