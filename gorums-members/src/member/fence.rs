@@ -60,7 +60,10 @@ impl Fence for Shared {
             Some(ticket) if locked.own_ticket.as_deref() == Some(ticket) => {
                 locked.acceptor.number()
             }
-            Some(ticket) => locked.check(ticket)?,
+            Some(ticket) => {
+                locked.has_seen_ticket = true;
+                locked.check(ticket)?
+            }
             None => locked.check_without_ticket()?,
         };
 

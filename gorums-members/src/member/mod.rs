@@ -61,6 +61,8 @@ struct Locked {
     admitted: Admitted,
     /// The view of the other members, while this one has none.
     heard: Option<View>,
+    /// Whether a call has named a view since the start.
+    has_seen_ticket: bool,
     /// The status entry of a member that does not count.
     problem: Option<Problem>,
 }
@@ -209,6 +211,7 @@ impl Locked {
             settled: acceptor.number(),
             admitted: Admitted::default(),
             heard: None,
+            has_seen_ticket: false,
             problem: None,
             acceptor,
         }

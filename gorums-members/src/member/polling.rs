@@ -7,7 +7,7 @@ use futures::future::join_all;
 use gorums_runtime::{Configuration, Node, System, members};
 use tokio::time::{Instant, sleep_until};
 
-use super::Shared;
+use super::{DISK_WITHOUT_VIEWS, Shared};
 use crate::View;
 use crate::proto::views_gorums::ViewsNode;
 use crate::proto::{GetRequest, State};
@@ -21,6 +21,11 @@ pub(super) async fn poll_views(member: Weak<Shared>) {
     let mut seeds = None;
     while let Some(system) = member.upgrade().map(|member| member.system.clone()) {
         let next_poll = Instant::now() + INTERVAL;
+        if member.upgrade().is_some_and(|member| member.awaits_views()) {
+            sleep_until(next_poll).await;
+            continue;
+        }
+
         let mut states = ask(connected_members(&system)).await;
 
         // All members that this one knows may have been replaced while it was down.
@@ -62,6 +67,16 @@ async fn ask(nodes: Vec<Node>) -> Vec<State> {
 }
 
 impl Shared {
+    /// Returns whether the file has served without views, and the member has no sign of `init`.
+    /// The others may then lack the service, and the status would show each poll as a failure.
+    fn awaits_views(&self) -> bool {
+        let locked = self.lock();
+        let acceptor = &locked.acceptor;
+        let has_sign_of_init =
+            acceptor.view.is_some() || acceptor.ballots.promised > 0 || locked.has_seen_ticket;
+        acceptor.disk_id == DISK_WITHOUT_VIEWS && !has_sign_of_init
+    }
+
     fn is_confirmed_by(&self, states: &[State]) -> bool {
         let view = self.lock().acceptor.view.clone();
         view.is_some_and(|view| view.has_majority(states.iter()))
