@@ -1,9 +1,10 @@
 //! The command line.
 
 use std::path::{Path, PathBuf};
+use std::str::FromStr;
 
 use clap::{Parser, Subcommand};
-use gorums_store::PeerList;
+use gorums_store::{Peer, PeerList};
 
 /// The peers of a cluster on this machine, which needs no options.
 const LOCAL_PEERS: [(u32, &str); 3] = [
@@ -26,8 +27,8 @@ pub struct Arguments {
 /// The options of both peers and clients.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Comma-separated ids and addresses of all peers; needs --cluster [default: 1, 2 and 3 at the
-    /// ports 4001 to 4003 of 127.0.0.1]
+    /// Comma-separated ids and addresses of peers, from which a client learns the members; needs
+    /// --cluster [default: 1, 2 and 3 at the ports 4001 to 4003 of 127.0.0.1]
     #[arg(
         long,
         global = true,
@@ -107,19 +108,9 @@ pub struct ServeOptions {
     #[arg(long, group = "peer", requires = "dir", value_name = "NAME")]
     pub host: Option<String>,
 
-    /// At the first start, do not wait for the other peers; loses writes if this peer's file was
-    /// lost
-    #[arg(long, requires = "peer")]
-    pub found_alone: bool,
-
     /// At a later start, do not wait for another peer; can serve an outdated file
     #[arg(long, requires = "peer")]
     pub start_alone: bool,
-
-    /// Start empty although other peers remember this id; can lose writes that this peer
-    /// acknowledged
-    #[arg(long, requires = "peer")]
-    pub new: bool,
 
     /// Listen on this address instead of the peer's address in --peers
     #[arg(long, requires = "peer", value_name = "HOST:PORT")]
@@ -144,6 +135,10 @@ pub struct ServeOptions {
 }
 
 impl ServeOptions {
+    pub fn runs_all_peers(&self) -> bool {
+        self.id.is_none() && self.host.is_none()
+    }
+
     pub fn dir(&self) -> &Path {
         self.dir.as_deref().unwrap_or(Path::new("state"))
     }
@@ -157,31 +152,92 @@ pub enum Command {
     Read,
     /// Replace the value
     Write { value: String },
-    /// Ask all peers for their state, and exit with 1 if there is a problem
+    /// Ask all members for their state, and exit with 1 if there is a problem
     Status {
         /// Also print each peer's version, latencies, queues and last errors
         #[arg(long)]
         verbose: bool,
     },
-    /// Make the files of a backup accept each other; this changes them, so run it on a copy of the
-    /// backup
-    Restore {
-        /// The files of all peers
-        #[arg(value_name = "FILE", required = true)]
-        files: Vec<PathBuf>,
-
-        /// Restore without the file of this removed or lost peer, which must never start again
-        #[arg(long, value_name = "ID")]
-        without: Vec<u32>,
-
-        /// Accept copies that were made at different times; this can lose writes, even later ones
-        #[arg(long)]
-        accept_outdated: bool,
-
-        /// Accept the files of running or killed peers; safe if all were down together
-        #[arg(long)]
-        accept_unclosed: bool,
+    /// Print the members, or change them
+    Members {
+        #[command(subcommand)]
+        change: Option<Change>,
     },
+    /// Prepare the files of a backup for a start at the addresses in --peers; this changes them, so
+    /// run it on a copy of the backup
+    Restore(RestoreOptions),
+}
+
+/// An operator's command. If it fails or is killed, repeat it.
+#[derive(Subcommand)]
+pub enum Change {
+    /// Found the cluster, once all peers in --peers run; never let a supervisor run this
+    Init,
+    /// Add a running peer, and copy the value to it
+    Add {
+        /// The peer [default address: that in --peers, or else in the view]
+        #[arg(value_name = "ID[=ADDRESS]")]
+        peer: Target,
+    },
+    /// Remove a member, which you can then stop
+    Remove { id: u32 },
+    /// Admit a member that runs on a new disk or at a new address, and copy the value to it
+    Replace {
+        /// The member [default address: that in --peers, or else in the view]
+        #[arg(value_name = "ID[=ADDRESS]")]
+        peer: Target,
+    },
+    /// Copy the value to a member that has been down
+    Repair { id: u32 },
+}
+
+/// The peer that a command names.
+#[derive(Clone)]
+pub struct Target {
+    pub id: u32,
+    pub address: Option<String>,
+}
+
+impl FromStr for Target {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if let Ok(id @ 1..) = text.parse() {
+            return Ok(Self { id, address: None });
+        }
+
+        let peer: Peer = text.parse()?;
+        Ok(Self {
+            id: peer.id,
+            address: Some(peer.address),
+        })
+    }
+}
+
+/// The options of a restore.
+#[derive(clap::Args)]
+pub struct RestoreOptions {
+    /// The files of a majority of the members; before `members init`, those of all peers
+    #[arg(value_name = "FILE", required = true)]
+    pub files: Vec<PathBuf>,
+
+    /// Make a cluster of the given files although they are no majority; this loses the writes that
+    /// only the others had
+    #[arg(long)]
+    pub accept_lost_writes: bool,
+
+    /// Restore files from before `members init` without that of this removed or lost peer, which
+    /// must never start again
+    #[arg(long, value_name = "ID")]
+    pub without: Vec<u32>,
+
+    /// Accept copies that were made at different times; this can lose writes, even later ones
+    #[arg(long)]
+    pub accept_outdated: bool,
+
+    /// Accept the files of running or killed peers; safe if all were down together
+    #[arg(long)]
+    pub accept_unclosed: bool,
 }
 
 #[cfg(test)]

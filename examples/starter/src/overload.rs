@@ -4,13 +4,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future::join_all;
-use gorums_runtime::testing::{Link, Servers};
-use gorums_store::{Backend, Batch, Completion, Disk, DiskError, Pair};
+use gorums_store::{Backend, Batch, Completion, Disk, DiskError, Pair, StoredViews, ViewRecord};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::client::Client;
-use crate::register::register_gorums::RegisterReplicaServer;
-use crate::replica::Replica;
+use crate::test_cluster::TestCluster;
 
 const WRITE_TIME: Duration = Duration::from_millis(5);
 
@@ -35,16 +33,24 @@ impl Backend for SlowDisk {
             completion.succeed();
         });
     }
+
+    fn open_views(&self) -> Result<StoredViews, DiskError> {
+        Ok(StoredViews {
+            disk_id: 1,
+            record: Vec::new(),
+        })
+    }
+
+    fn commit_views(&self, _: ViewRecord, completion: Completion) {
+        completion.succeed();
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn overloaded_disks_still_complete_writes() {
-    let servers = Servers::start((0..3).map(|_| {
-        let disk = Disk::new(Arc::new(SlowDisk(Mutex::new(Instant::now()))));
-        let replica = RegisterReplicaServer::new(Replica::open(disk).unwrap());
-        (replica, Link::new())
-    }));
-    let managers = join_all((0..200).map(|_| servers.client().connect())).await;
+    let slow_disk = || Disk::new(Arc::new(SlowDisk(Mutex::new(Instant::now()))));
+    let cluster = TestCluster::found(slow_disk).await.unwrap();
+    let managers = join_all((0..200).map(|_| cluster.connect())).await;
     let managers: Vec<_> = managers.into_iter().map(Result::unwrap).collect();
 
     // Twice the capacity, for 12 seconds.

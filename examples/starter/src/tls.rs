@@ -41,6 +41,21 @@ impl Files {
         })
     }
 
+    /// Reads the files of the first of the peers `ids` that has a certificate in `dir`, or else a
+    /// Secret's files.
+    pub fn read_any_peer(dir: &Path, ids: impl Iterator<Item = u32>) -> Result<Self, String> {
+        let mut names = ids.map(|id| format!("node-{id}.pem"));
+        if let Some(own) = names.find(|name| dir.join(name).exists()) {
+            return Self::read(dir, &own);
+        }
+
+        Self::read_secret(dir).map_err(|error| {
+            format!(
+                "an operator needs the node-ID.pem of a peer in --peers, or the peers' Secret: {error}"
+            )
+        })
+    }
+
     fn read_secret(dir: &Path) -> Result<Self, String> {
         Ok(Self {
             certificate: read(&dir.join("tls.crt"))?,

@@ -1,0 +1,46 @@
+//! Peers for tests, without files or sockets.
+
+use std::error::Error;
+
+use gorums_members::{Member, Operator, Operators};
+use gorums_runtime::errors::ManagerError;
+use gorums_runtime::server::Router;
+use gorums_runtime::testing::{Systems, systems};
+use gorums_runtime::{Manager, NodeId, System};
+use gorums_store::Disk;
+
+use crate::{client, members, peer};
+
+/// The clients' host in the network of the test.
+const CLIENT_HOST: NodeId = NodeId::new(101);
+
+/// Three peers, which stop when this is dropped.
+pub struct TestCluster(Systems);
+
+impl TestCluster {
+    /// Starts each peer on a disk from `new_disk`, and runs `init`.
+    pub async fn found(new_disk: fn() -> Disk) -> Result<Self, Box<dyn Error>> {
+        let cluster = Self(systems(3, move |system| services(system, new_disk())).await?);
+
+        let register = client::register(cluster.connect().await?);
+        Operator::new(register, members::copy).init().await?;
+        Ok(cluster)
+    }
+
+    pub fn kill(&self, id: u32) {
+        self.0.kill(NodeId::new(id));
+    }
+
+    /// Returns a client's manager, with connections of its own.
+    pub async fn connect(&self) -> Result<Manager, ManagerError> {
+        let builder = self.0.client(CLIENT_HOST);
+        builder.default_timeout(client::TIMEOUT).connect().await
+    }
+}
+
+/// Returns the services of a peer that takes every caller for an operator.
+pub fn services(system: &System, disk: Disk) -> Router {
+    let member = Member::open(system, disk.clone(), Operators::anyone());
+    let member = member.expect("the stored view is valid");
+    peer::services(system, &member, disk).expect("the stored state is valid")
+}
