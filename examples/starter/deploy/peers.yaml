@@ -1,4 +1,4 @@
-# The members, for peers and clients alike. Pods read the list at their start, so a change restarts none.
+# The founders, from which peers and clients learn the members. Only `starter members` changes those.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -13,7 +13,7 @@ metadata:
 spec:
   # Each name must lead to one peer, and never to a load balancer.
   clusterIP: None
-  # Peers must find each other before they can be ready.
+  # Peers and operators must reach a peer before it can be ready.
   publishNotReadyAddresses: true
   selector:
     app: orders
@@ -31,7 +31,7 @@ spec:
   replicas: 3
   ordinals:
     start: 1
-  # New peers wait for each other, and one broken pod must not keep another from being recreated.
+  # `init` needs all peers, and one broken pod must not keep another from being recreated.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -69,7 +69,7 @@ spec:
           image: starter:1
           args:
             - serve
-            # The id comes from the list, so a replacement can keep the pod's name.
+            # The id comes from the list, so all pods share these arguments.
             - --host=$(POD)
             - --dir=/var/lib/orders
             # On an IPv6-only network, write [::] instead of each 0.0.0.0.
@@ -99,7 +99,7 @@ spec:
               containerPort: 4000
             - name: metrics
               containerPort: 9100
-          # A peer is ready only after its check, so a wrong cluster name stops a rollout at the first pod.
+          # A peer is ready only in the view and after its check, so a wrong volume or cluster name stops a rollout at the first pod.
           readinessProbe:
             grpc:
               port: 4001

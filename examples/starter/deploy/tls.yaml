@@ -7,6 +7,7 @@ data:
   STARTER_TLS: /etc/orders/tls
 ---
 # All pods of a StatefulSet mount the same Secret, so the peers can pose as each other. Clients cannot.
+# The peers' certificate also lets `kubectl exec` change the members.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
