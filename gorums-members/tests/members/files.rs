@@ -371,7 +371,7 @@ async fn only_a_members_certificate_without_an_id_makes_an_operator() -> Result<
     operator.remove(2).await?;
     let system = System::builder(2, site.peers.clone())
         .cluster(CLUSTER)
-        .listen(&format!("unix:{}/other.sock", site.dir.path().display()));
+        .listen(format!("unix:{}/other.sock", site.dir.path().display()));
     let system = system
         .tls(site.credentials("gorums://node/2").unwrap())
         .bind()

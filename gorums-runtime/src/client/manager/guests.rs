@@ -5,8 +5,7 @@
 
 use std::sync::Arc;
 
-use super::Manager;
-use super::dialer::{check_distinct, node_address};
+use super::dialer::{Dialer, check_distinct, node_address};
 use super::error::ManagerError;
 use crate::client::configuration::Configuration;
 use crate::client::node::Node;
@@ -18,24 +17,18 @@ use crate::util::Mutex;
 pub(super) struct Guests(Arc<Mutex<Vec<Node>>>);
 
 impl Guests {
-    fn add(&self, node: &Node) {
-        let mut nodes = self.0.lock();
-        nodes.retain(|node| !node.tasks().is_closed());
-        nodes.push(node.without_guard());
-    }
-
     pub(super) fn nodes(&self) -> Vec<Node> {
         self.0.lock().clone()
     }
-}
 
-impl Manager {
-    /// Returns a configuration of `nodes`. Each is the manager's node with that id and address, or
+    /// Returns a configuration of `nodes`. Each is the node of `pool` with that id and address, or
     /// else that of `reusable`, or else a new guest.
-    pub(crate) fn configuration_with_guests<'a>(
+    pub(super) fn configuration<'a>(
         &self,
         nodes: impl IntoIterator<Item = (NodeId, &'a str)>,
+        pool: &Configuration,
         reusable: Option<&Configuration>,
+        dialer: &Dialer,
     ) -> Result<Configuration, ManagerError> {
         let addresses = nodes
             .into_iter()
@@ -43,22 +36,22 @@ impl Manager {
             .collect::<Result<Vec<_>, _>>()?;
         check_distinct(&addresses)?;
 
-        let pool = self.configuration();
         let nodes = addresses.into_iter().map(|address| {
-            let existing = find(&pool, &address).or_else(|| find(reusable?, &address));
-            existing.map_or_else(|| self.add_guest(address), Ok)
+            let existing = find(pool, &address).or_else(|| find(reusable?, &address));
+            existing.map_or_else(|| self.add(address, dialer.clone()), Ok)
         });
         let nodes = nodes.collect::<Result<_, _>>()?;
-        Ok(Configuration::of_manager(nodes, self.dialer.tasks.clone()))
+        Ok(Configuration::of_manager(nodes, dialer.tasks.clone()))
     }
 
-    fn add_guest(&self, address: NodeAddress) -> Result<Node, ManagerError> {
+    fn add(&self, address: NodeAddress, mut dialer: Dialer) -> Result<Node, ManagerError> {
         // A seed may lead to the same server under another id. The guest's own id is checked.
-        let mut dialer = self.dialer.clone();
         dialer.shared.aliases = None;
-
         let node = dialer.connect_lazy(dialer.new_destination(address)?);
-        self.guests.add(&node);
+
+        let mut nodes = self.0.lock();
+        nodes.retain(|node| !node.tasks().is_closed());
+        nodes.push(node.without_guard());
         Ok(node)
     }
 }
