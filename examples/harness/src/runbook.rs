@@ -110,7 +110,7 @@ impl Runbook<'_> {
 
         let mut originals = site.start_all("old")?;
         site.run(site.copy, 1)?;
-        site.restore("")?;
+        site.restore_at(DRILL_PEERS, "")?;
         let start_copy = format!("exec {}", site.drill);
         let mut copies = Vec::new();
         for id in IDS {
@@ -417,10 +417,15 @@ impl<'a> Site<'a> {
 
     /// Runs the `restore` step with `flags` appended.
     fn restore(&self, flags: &str) -> Result<String, Failure> {
+        self.restore_at(PEERS, flags)
+    }
+
+    /// Like [`restore`](Self::restore), for members that will run at `peers`.
+    fn restore_at(&self, peers: &str, flags: &str) -> Result<String, Failure> {
         let peers = if self.runbook.has_views {
-            r#"--peers "$PEERS""#
+            format!("--peers {peers}")
         } else {
-            ""
+            String::new()
         };
         self.run(&format!("{} {peers} {flags}", self.restore), 1)
     }

@@ -22,6 +22,16 @@ fn backup_is_restored_as_documented() -> Result<(), Failure> {
 }
 
 #[test]
+fn drill_leaves_the_original_alone() -> Result<(), Failure> {
+    RUNBOOK.drills_beside_the_original(None)
+}
+
+#[test]
+fn start_with_an_old_directory_is_corrected() -> Result<(), Failure> {
+    RUNBOOK.recovers_from_a_start_with_an_old_directory()
+}
+
+#[test]
 fn member_exits_after_a_failed_write() -> Result<(), Failure> {
     RUNBOOK.exits_after_a_failed_write()
 }
