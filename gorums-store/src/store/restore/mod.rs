@@ -14,6 +14,7 @@ use redb::backends::{FileBackend, InMemoryBackend};
 use super::StoreError;
 use super::file::{self, File, IfMissing};
 use super::guard::was_closed;
+use super::label::NO_DISK_ID;
 use super::proto::Label;
 use crate::{BoxError, ViewRecord};
 pub use error::RestoreError;
@@ -356,9 +357,12 @@ fn conflict(first: &Label, second: &Label) -> Option<String> {
 /// Fails if `witness` rejects `copy`, and `copy` may stem from a start without the member's file.
 ///
 /// Such a start can write data, and can meet members that do not know better. But it never records
-/// a member that rejects it.
+/// a member that rejects it. With views, it draws another disk id, so its witness has no record of it.
 fn require_history(copy: &Backup, witness: &Backup) -> Result<(), RestoreError> {
-    if witness.label.rejects(&copy.label) && !copy.label.has_met(&witness.label) {
+    if copy.label.disk_id == NO_DISK_ID
+        && witness.label.rejects(&copy.label)
+        && !copy.label.has_met(&witness.label)
+    {
         return Err(copy.not_a_backup(witness.label.member));
     }
     Ok(())
