@@ -44,9 +44,9 @@ pub struct State {
     /// The view that other members have, if this one has stored none.
     #[prost(message, optional, tag = "4")]
     pub heard: ::core::option::Option<View>,
-    /// The ids of the list with which the member was started.
-    #[prost(uint32, repeated, tag = "5")]
-    pub founders: ::gorums_runtime::prost::alloc::vec::Vec<u32>,
+    /// The list with which the member was started, without disk ids. It has the member's own address.
+    #[prost(message, repeated, tag = "5")]
+    pub seeds: ::gorums_runtime::prost::alloc::vec::Vec<Entry>,
 }
 
 #[allow(missing_docs)]

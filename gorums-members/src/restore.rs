@@ -41,7 +41,8 @@ pub fn restore(
 /// The operator's choices in a [`restore`].
 #[derive(Clone, Debug, Default)]
 pub struct RestoreOptions {
-    /// The address of each member after the restore. Errors refer to it as `--peers`.
+    /// The address of each member after the restore. If it is empty, the members keep their
+    /// addresses. Errors refer to it as `--peers`.
     pub peers: Vec<Peer>,
     /// Whether to make a view of the given files, if they are no majority. **That loses the writes
     /// that only the other members had.** Errors refer to it as `--accept-lost-writes`.
@@ -102,6 +103,9 @@ impl fmt::Display for Restored {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(renewal) = &self.renewal {
             writeln!(f, "the cluster starts in {}", renewal.view)?;
+            if renewal.view.members().len() == 1 {
+                writeln!(f, "start its member with only itself in --peers")?;
+            }
             for id in &renewal.missing {
                 writeln!(
                     f,
@@ -163,7 +167,9 @@ impl Renewal {
         }
 
         for entry in &mut members {
-            entry.address = address_of(entry, &options.peers)?;
+            if !options.peers.is_empty() {
+                entry.address = address_of(entry, &options.peers)?;
+            }
             // The member's own file has gone on since the backup, and may never have stored a view.
             if !has_file(entry.id) {
                 entry.disk_id = fastrand::u64(1..);

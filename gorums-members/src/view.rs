@@ -139,6 +139,14 @@ impl fmt::Display for View {
     }
 }
 
+impl State {
+    /// Returns the address at which the member lists itself.
+    pub(crate) fn address(&self) -> &str {
+        let own = self.seeds.iter().find(|seed| seed.id == self.id);
+        own.map_or("", |own| &own.address)
+    }
+}
+
 /// Draws the epoch of a view with these `members`. Their random disk ids keep it from repeating in
 /// a program that seeds `fastrand`.
 pub(crate) fn draw_epoch(members: &[Entry]) -> u64 {

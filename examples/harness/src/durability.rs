@@ -314,10 +314,7 @@ impl DurabilityChecks<'_> {
         let copies = tempfile::tempdir()?;
         let copy = |name: &str| fs::copy(dir.path().join(name), copies.path().join(name));
         let restore = |flags: &[&str]| {
-            let mut arguments = [&["restore", "1.redb", "2.redb", "3.redb"], flags].concat();
-            if self.has_views {
-                arguments.push("--peers=1=unix:1.sock,2=unix:2.sock,3=unix:3.sock");
-            }
+            let arguments = [&["restore", "1.redb", "2.redb", "3.redb"], flags].concat();
             let output = run_in(copies.path(), self.binary, &arguments, "")?;
             Ok::<_, Box<dyn Error>>(String::from_utf8(output.stderr)?)
         };
@@ -360,11 +357,15 @@ impl DurabilityChecks<'_> {
         let root = tempfile::tempdir()?;
         let dir = root.path().join("state");
         let members = Processes::on_sockets(self.binary, root.path(), 3);
-        let start_all = || {
+        let start_all = |awaits_init: bool| {
             let spawn = |at| Watched::spawn(members.command_in(&dir, at, &[]));
             let mut running = [spawn(MEMBER_1)?, spawn(MEMBER_2)?, spawn(MEMBER_3)?];
             for member in &mut running {
-                member.serving()?;
+                if awaits_init {
+                    member.wait_for("does not count yet")?;
+                } else {
+                    member.serving()?;
+                }
             }
 
             for (path, expected) in [(dir.clone(), 0o700), (dir.join("1.redb"), 0o600)] {
@@ -376,7 +377,7 @@ impl DurabilityChecks<'_> {
             Ok::<_, Box<dyn Error>>(running)
         };
 
-        let running = start_all()?;
+        let running = start_all(self.has_views)?;
         self.found(&members)?;
         self.client(root.path(), &members, self.write, "")?;
         // The rename keeps the removal from racing with the members' copies.
@@ -389,7 +390,7 @@ impl DurabilityChecks<'_> {
             )?;
         }
 
-        let _running = start_all()?;
+        let _running = start_all(false)?;
         self.client(root.path(), &members, self.read, self.value())
     }
 

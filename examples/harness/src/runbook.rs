@@ -35,7 +35,7 @@ pub struct Runbook<'a> {
     pub write: &'a str,
     /// A command that prints that value.
     pub read: &'a str,
-    /// Whether the program has views, and so needs `members init` and `restore --peers`.
+    /// Whether the program has views, and so needs `members init`.
     pub has_views: bool,
 }
 
@@ -110,7 +110,11 @@ impl Runbook<'_> {
 
         let mut originals = site.start_all("old")?;
         site.run(site.copy, 1)?;
-        site.restore_at(DRILL_PEERS, "")?;
+        site.restore(if self.has_views {
+            r#"--peers "$DRILL_PEERS""#
+        } else {
+            ""
+        })?;
         let start_copy = format!("exec {}", site.drill);
         let mut copies = Vec::new();
         for id in IDS {
@@ -417,17 +421,7 @@ impl<'a> Site<'a> {
 
     /// Runs the `restore` step with `flags` appended.
     fn restore(&self, flags: &str) -> Result<String, Failure> {
-        self.restore_at(PEERS, flags)
-    }
-
-    /// Like [`restore`](Self::restore), for members that will run at `peers`.
-    fn restore_at(&self, peers: &str, flags: &str) -> Result<String, Failure> {
-        let peers = if self.runbook.has_views {
-            format!("--peers {peers}")
-        } else {
-            String::new()
-        };
-        self.run(&format!("{} {peers} {flags}", self.restore), 1)
+        self.run(&format!("{} {flags}", self.restore), 1)
     }
 
     /// Starts a new cluster in the "old" directories.

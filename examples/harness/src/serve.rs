@@ -1,9 +1,12 @@
 //! The `serve` subcommand: one member with its state on disk.
 
+use std::convert::Infallible;
 use std::fs::DirBuilder;
+use std::future::pending;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use gorums_members::Member;
 use gorums_runtime::System;
 use gorums_runtime::errors::SystemError;
 use gorums_runtime::server::Router;
@@ -69,6 +72,8 @@ pub struct Loaded {
     pub router: Router,
     /// Whether the state shows that this member is the only voter. It then waits for no other.
     pub is_only_voter: bool,
+    /// The guard of the services, if the replica has views.
+    pub member: Option<Member>,
 }
 
 impl<S: Into<Router>> From<S> for Loaded {
@@ -76,6 +81,7 @@ impl<S: Into<Router>> From<S> for Loaded {
         Self {
             router: services.into(),
             is_only_voter: false,
+            member: None,
         }
     }
 }
@@ -163,15 +169,34 @@ impl Serve {
         let serving = async {
             member.ready().await?;
             let address = self.address(&system);
+            if let Some(guard) = &replica.member {
+                self.wait_until_listed(guard, &address).await;
+            }
+
             output::inform(format_args!("member {} is serving on {address}", self.id));
-            Err(member.failed().await)
+            pending().await
         };
         tokio::select! {
             () = stop => {}
-            failed = serving => failed?,
+            error = member.failed() => return Err(error.into()),
+            Err::<Infallible, StoreError>(error) = serving => return Err(error.into()),
         }
 
         Ok(member.stop().await?)
+    }
+
+    /// Waits until `member` counts in quorums, and says so if it has to wait.
+    async fn wait_until_listed(&self, member: &Member, address: &str) {
+        tokio::select! {
+            () = member.listed() => return,
+            () = member.unlisted() => {}
+        }
+
+        let id = self.id;
+        output::inform(format_args!(
+            "member {id} listens on {address}, but does not count yet"
+        ));
+        member.listed().await;
     }
 
     /// Opens or creates the member's file, and applies the operator's requests.

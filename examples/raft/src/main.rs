@@ -46,6 +46,7 @@ fn main() -> ExitCode {
         };
         replica.map(|replica| Loaded {
             is_only_voter: replica.is_only_voter(),
+            member: None,
             router: replica.services(),
         })
     };

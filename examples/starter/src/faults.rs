@@ -80,15 +80,12 @@ enum Disks {
 
 /// Founds the cluster, and replaces each lost disk. Repeats a command until it succeeds.
 async fn operate(manager: Manager, disks: Rc<Cell<Disks>>) -> Result<(), Failure> {
-    let operator = Operator::new(client::register(manager.clone()), members::copy);
+    let operator = Operator::new(client::register(manager), members::copy);
     loop {
         let has_succeeded = match disks.get() {
             Disks::Unfounded => operator.init().await.is_ok(),
             Disks::Complete => false,
-            Disks::Lost(id) => {
-                let node = manager.node(id).expect("the manager has all replicas");
-                operator.replace(id, &node.address()).await.is_ok()
-            }
+            Disks::Lost(id) => operator.replace(id, None).await.is_ok(),
         };
         if has_succeeded {
             disks.set(Disks::Complete);

@@ -7,7 +7,7 @@ use gorums_members::{CallError, Operator, View};
 
 use crate::client::{self, Register};
 use crate::connect;
-use crate::options::{Change, Options, Target};
+use crate::options::{Change, Options};
 
 /// The timeout of each step of a command. A step waits for the clients' calls in older views, and
 /// for a restarted peer's check of its file.
@@ -22,20 +22,13 @@ pub async fn view(options: &Options) -> Result<View, Box<dyn Error>> {
 /// Runs an operator's command, and returns the resulting view.
 pub async fn change(change: Change, options: &Options) -> Result<View, Box<dyn Error>> {
     let manager = connect::as_operator(options, STEP_TIMEOUT).await?;
-    let register = client::register(manager);
-    let operator = Operator::new(register.clone(), copy);
+    let operator = Operator::new(client::register(manager), copy);
 
     let view = match change {
         Change::Init => operator.init().await?,
-        Change::Add { peer } => {
-            let address = address_of(&peer, options, &register).await?;
-            operator.add(peer.id, &address).await?
-        }
+        Change::Add { peer } => operator.add(peer.id, peer.address.as_deref()).await?,
         Change::Remove { id } => operator.remove(id).await?,
-        Change::Replace { peer } => {
-            let address = address_of(&peer, options, &register).await?;
-            operator.replace(peer.id, &address).await?
-        }
+        Change::Replace { peer } => operator.replace(peer.id, peer.address.as_deref()).await?,
         Change::Repair { id } => operator.repair(id).await?,
     };
     Ok(view)
@@ -46,27 +39,4 @@ pub async fn change(change: Change, options: &Options) -> Result<View, Box<dyn E
 pub async fn copy(register: Register) -> Result<(), CallError> {
     client::read(&register).await?;
     Ok(())
-}
-
-/// Returns the address of `peer`: that in the command, in `--peers`, or in the view.
-async fn address_of(
-    peer: &Target,
-    options: &Options,
-    register: &Register,
-) -> Result<String, Box<dyn Error>> {
-    if let Some(address) = &peer.address {
-        return Ok(address.clone());
-    }
-
-    let id = peer.id;
-    let mut listed = options.peers().into_iter();
-    if let Some((_, address)) = listed.find(|(other, _)| *other == id) {
-        return Ok(address);
-    }
-
-    let view = register.view().await?;
-    match view.members().find(|(other, _)| other.get() == id) {
-        Some((_, address)) => Ok(address.to_owned()),
-        None => Err(format!("neither --peers nor the view lists {id}; write {id}=ADDRESS").into()),
-    }
 }

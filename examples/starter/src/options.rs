@@ -55,8 +55,13 @@ impl Options {
             return LOCAL_PEERS.map(|(id, address)| (id, address.into())).into();
         }
 
-        let peers = self.peers.iter().cloned().flatten();
+        let peers = self.given_peers();
         peers.map(|peer| (peer.id, peer.address)).collect()
+    }
+
+    /// Returns the peers in `--peers`, without a default.
+    pub fn given_peers(&self) -> impl Iterator<Item = Peer> {
+        self.peers.iter().cloned().flatten()
     }
 
     /// Returns the cluster's name. A list of peers has no default name, because two deployments with
@@ -163,8 +168,8 @@ pub enum Command {
         #[command(subcommand)]
         change: Option<Change>,
     },
-    /// Prepare the files of a backup for a start at the addresses in --peers; this changes them, so
-    /// run it on a copy of the backup
+    /// Prepare the files of a backup for a start, at the addresses in --peers if that is given; this
+    /// changes them, so run it on a copy of the backup
     Restore(RestoreOptions),
 }
 
@@ -175,7 +180,7 @@ pub enum Change {
     Init,
     /// Add a running peer, and copy the value to it
     Add {
-        /// The peer [default address: that in --peers, or else in the view]
+        /// The peer [default address: that in the view, or else in --peers]
         #[arg(value_name = "ID[=ADDRESS]")]
         peer: Target,
     },
@@ -183,7 +188,7 @@ pub enum Change {
     Remove { id: u32 },
     /// Admit a member that runs on a new disk or at a new address, and copy the value to it
     Replace {
-        /// The member [default address: that in --peers, or else in the view]
+        /// The member [default address: that in the view, or else in --peers]
         #[arg(value_name = "ID[=ADDRESS]")]
         peer: Target,
     },

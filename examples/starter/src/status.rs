@@ -17,10 +17,11 @@ pub async fn query(options: &Options) -> Result<ClusterStatus, Box<dyn Error>> {
     let manager = connect::as_client(options, TIMEOUT).await?;
 
     // The status matters most when no majority answers, so an unconfirmed view is good enough.
-    let search = client::register(manager.clone()).view().await;
-    if let Ok(view) | Err(ViewError::NoMajority { view, .. }) = search {
-        manager.set_nodes(view.members())?;
-    }
+    let register = client::register(manager.clone());
+    let members = match register.view().await {
+        Ok(view) | Err(ViewError::NoMajority { view, .. }) => register.nodes_of(&view)?,
+        Err(_) => manager.configuration(),
+    };
 
-    Ok(ClusterStatus::query(&manager.configuration(), TIMEOUT).await)
+    Ok(ClusterStatus::query(&members, TIMEOUT).await)
 }

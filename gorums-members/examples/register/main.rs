@@ -53,7 +53,7 @@ async fn main() -> Result<(), BoxError> {
 
     // A later member lists itself, and some members from which it can learn the view.
     members.push(serve(4, &all, dir.path()).await?);
-    println!("{}", operator.add(4, &all[3].1).await?);
+    println!("{}", operator.add(4, Some(&all[3].1)).await?);
     println!("{}", operator.remove(1).await?);
     members.remove(0).stop().await?;
     println!(

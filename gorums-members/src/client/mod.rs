@@ -1,5 +1,6 @@
 //! A client that follows the views.
 
+mod aliases;
 mod repeatable;
 mod route;
 mod search;
@@ -42,6 +43,9 @@ impl<H: Send + Sync + 'static> Views<H> {
     /// `bind` makes the service's handle for the nodes of a view. It must give the handle the
     /// options, which name the view. The client reaches the members with the manager's settings,
     /// but does not change the manager's nodes.
+    ///
+    /// A seed may reach its member under another address than the view's, as through NAT. The client
+    /// then keeps the seed's address for that member, and its search for the view waits for all seeds.
     ///
     /// The first call asks the seeds for the view. That can take the manager's
     /// [`default_timeout`](gorums_runtime::ManagerBuilder::default_timeout) in addition to the
@@ -158,6 +162,16 @@ impl<H: Send + Sync + 'static> Views<H> {
     /// Returns the newest view that the client has heard of, without a call.
     pub fn known_view(&self) -> Option<View> {
         self.known.route()?.view.clone()
+    }
+
+    /// Returns the members of `view` as this client reaches them, for services that are not guarded,
+    /// such as the status.
+    ///
+    /// # Errors
+    ///
+    /// If the manager is closed, or does not accept an address.
+    pub fn nodes_of(&self, view: &View) -> Result<Configuration, ViewError> {
+        self.known.nodes_of(view)
     }
 
     /// Returns a client for a copy in `view`, which calls only `nodes`.

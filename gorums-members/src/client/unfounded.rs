@@ -28,8 +28,8 @@ pub(super) async fn check_list(
     states: &[State],
     errors: &[NodeError],
 ) -> Result<(), ViewError> {
-    let founders = with_earlier_data(states).flat_map(|state| &state.founders);
-    let mut members: BTreeSet<NodeId> = founders.copied().map(NodeId::new).collect();
+    let founders = with_earlier_data(states).flat_map(|state| &state.seeds);
+    let mut members: BTreeSet<NodeId> = founders.map(|seed| NodeId::new(seed.id)).collect();
 
     // A member without the service for views shows its list only in its status.
     let unserved: Vec<NodeId> = without_service(errors).collect();

@@ -4,7 +4,7 @@ use gorums_runtime::prost::Message;
 use gorums_store::{StoredViews, ViewRecord};
 
 use crate::View;
-use crate::proto::{Ballots, Record, State};
+use crate::proto::{Ballots, Entry, Record, State};
 
 /// The disk id of a file that has served without views.
 pub(crate) const DISK_WITHOUT_VIEWS: u64 = 0;
@@ -14,8 +14,8 @@ pub(crate) const DISK_WITHOUT_VIEWS: u64 = 0;
 pub(super) struct Acceptor {
     pub(super) id: u32,
     pub(super) disk_id: u64,
-    /// The ids of the list with which the member was started, in order.
-    pub(super) founders: Vec<u32>,
+    /// The list with which the member was started, ordered by id.
+    pub(super) seeds: Vec<Entry>,
     /// `None` until a view has listed the disk.
     pub(super) view: Option<View>,
     pub(super) ballots: Ballots,
@@ -26,12 +26,12 @@ pub(super) struct Acceptor {
 pub(super) struct OtherEpoch;
 
 impl Acceptor {
-    pub(super) fn load(id: u32, founders: Vec<u32>, stored: &StoredViews) -> Result<Self, String> {
+    pub(super) fn load(id: u32, seeds: Vec<Entry>, stored: &StoredViews) -> Result<Self, String> {
         let record = Record::decode(stored.record.as_slice()).map_err(|error| error.to_string())?;
         Ok(Self {
             id,
             disk_id: stored.disk_id,
-            founders,
+            seeds,
             view: record.view.map(View::try_from).transpose()?,
             ballots: record.ballots.unwrap_or_default(),
         })
@@ -55,7 +55,7 @@ impl Acceptor {
             disk_id: self.disk_id,
             view: self.view.as_ref().map(View::to_proto),
             heard: None,
-            founders: self.founders.clone(),
+            seeds: self.seeds.clone(),
         }
     }
 
@@ -113,8 +113,8 @@ impl Acceptor {
 
     fn votes_in(&self, voters: &View) -> bool {
         // Two lists of founders could found two clusters.
-        let has_own_founders =
-            voters.number() > 0 || voters.ids().eq(self.founders.iter().copied());
+        let founders = self.seeds.iter().map(|seed| seed.id);
+        let has_own_founders = voters.number() > 0 || voters.ids().eq(founders);
         has_own_founders && voters.number() == self.number() && voters.lists(self.id, self.disk_id)
     }
 

@@ -7,7 +7,7 @@ mod polling;
 mod service;
 mod standing;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use futures::FutureExt;
 use futures::future::{self, BoxFuture};
@@ -16,9 +16,10 @@ use gorums_runtime::server::{Router, Servable};
 use gorums_runtime::status::Problem;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{NodeId, System, members};
-use gorums_store::{Disk, DiskFailed};
+use gorums_store::{Disk, DiskFailed, Durable};
 use tokio::sync::{Notify, watch};
 
+use crate::proto::Entry;
 use crate::proto::views_gorums::ViewsReplicaServer;
 use crate::ticket::{Purpose, Ticket};
 use crate::{OpenError, View};
@@ -32,6 +33,9 @@ use standing::Standing;
 ///
 /// The member's [`System`] follows the view: once the member has one, that replaces the list with
 /// which the system was started. The members poll each other once a second for missed views.
+///
+/// A member that is alone in its view keeps that list until its disk is [ready](Disk::ready),
+/// because its file may be a copy from before the cluster grew.
 #[derive(Clone, Debug)]
 pub struct Member(Arc<Shared>);
 
@@ -63,6 +67,8 @@ struct Locked {
     heard: Option<View>,
     /// Whether a call has named a view since the start.
     has_seen_ticket: bool,
+    /// Whether the disk has passed its check for lost state.
+    is_checked: bool,
     /// The status entry of a member that does not count.
     problem: Option<Problem>,
 }
@@ -89,10 +95,14 @@ impl Member {
             .collect();
         seeds.sort_unstable();
 
-        let founders = seeds.iter().map(|(id, _)| id.get()).collect();
+        let entries = seeds.iter().map(|(id, address)| Entry {
+            id: id.get(),
+            disk_id: 0,
+            address: address.clone(),
+        });
         let stored = disk.open_views()?;
-        let acceptor =
-            Acceptor::load(system.id().get(), founders, &stored).map_err(OpenError::Damaged)?;
+        let acceptor = Acceptor::load(system.id().get(), entries.collect(), &stored)
+            .map_err(OpenError::Damaged)?;
 
         let shared = Arc::new(Shared {
             system: system.clone(),
@@ -107,6 +117,8 @@ impl Member {
         shared.update_standing(&mut shared.lock());
         shared.follow_view()?;
 
+        let checked = shared.disk.ready();
+        tokio::spawn(follow_view_after(checked, Arc::downgrade(&shared)));
         tokio::spawn(polling::poll_views(Arc::downgrade(&shared)));
         Ok(Self(shared))
     }
@@ -138,21 +150,34 @@ impl Member {
         self.0.lock().acceptor.view.clone()
     }
 
-    /// Waits until the member counts in quorums: its view lists its disk, or its file has served
-    /// without views. Await this before you report the member as ready, so that a rollout does not
-    /// stop a second member meanwhile.
+    /// Waits until the member counts in quorums: its view lists its disk at its address, or its file
+    /// has served without views. Await this before you report the member as ready, so that a rollout
+    /// does not stop a second member meanwhile.
     ///
-    /// While the member does not count, its [status](System::report_problem) says why.
+    /// While the member does not count, its [status](System::report_problem) says why, and so does
+    /// the warning `member_unlisted`.
     ///
     /// # Cancel safety
     ///
     /// This method is cancel safe.
     pub async fn listed(&self) {
-        let mut standings = self.0.standing.subscribe();
-        // The channel cannot close, because the member has the sender.
-        let _ = standings
-            .wait_for(|standing| *standing == Standing::Counts)
-            .await;
+        // The disk may have been replaced while the member was down. Its check has reached a member
+        // that would know.
+        if self.view().is_some() && self.0.disk.ready().await.is_ok() {
+            self.0.poll_members().await;
+        }
+
+        self.0.wait_until_counts(true).await;
+    }
+
+    /// Waits until the member does not count in quorums, for example because it has been removed.
+    /// Then report it as not ready, until it is [`listed`](Self::listed) again.
+    ///
+    /// # Cancel safety
+    ///
+    /// This method is cancel safe.
+    pub async fn unlisted(&self) {
+        self.0.wait_until_counts(false).await;
     }
 }
 
@@ -192,9 +217,24 @@ impl Shared {
         }
     }
 
+    async fn wait_until_counts(&self, counts: bool) {
+        let mut standings = self.standing.subscribe();
+        // The channel cannot close, because the member has the sender.
+        let _ = standings
+            .wait_for(|standing| (*standing == Standing::Counts) == counts)
+            .await;
+    }
+
     fn follow_view(&self) -> Result<(), ManagerError> {
         let _following = self.following.lock();
-        let view = self.lock().acceptor.view.clone();
+        let locked = self.lock();
+        let is_checked = locked.is_checked;
+        let view = locked.acceptor.view.clone();
+        drop(locked);
+
+        // A system without other members would need no witness for its file.
+        let is_alone = |view: &View| view.ids().eq([self.system.id().get()]);
+        let view = view.filter(|view| is_checked || !is_alone(view));
         view.map_or(Ok(()), |view| self.system.set_members(view.members()))
     }
 
@@ -212,6 +252,7 @@ impl Locked {
             admitted: Admitted::default(),
             heard: None,
             has_seen_ticket: false,
+            is_checked: false,
             problem: None,
             acceptor,
         }
@@ -220,6 +261,17 @@ impl Locked {
     /// Starts to write the acceptor's record.
     fn save(&mut self, disk: &Disk) {
         self.saved = disk.commit_views(self.acceptor.record()).boxed().shared();
+    }
+}
+
+/// Lets the system follow any view once the disk has been `checked`.
+async fn follow_view_after(checked: Durable, member: Weak<Shared>) {
+    if checked.await.is_ok()
+        && let Some(member) = member.upgrade()
+    {
+        member.lock().is_checked = true;
+        // The view is valid, so this fails only for a system that has stopped.
+        let _ = member.follow_view();
     }
 }
 

@@ -22,7 +22,7 @@ impl Operators {
     }
 
     /// Admits a caller that claims no id, and whose certificate would prove the id of a member:
-    /// one of the stored view, or of the list with which the system was started.
+    /// one of its view, or of the list with which the system was started.
     ///
     /// A system without TLS then has no operators.
     pub fn with_member_certificates() -> Self {

@@ -7,6 +7,7 @@ use futures::future::join_all;
 use gorums_runtime::{Configuration, Node, System, members};
 use tokio::time::{Instant, sleep_until};
 
+use super::standing::Standing;
 use super::{DISK_WITHOUT_VIEWS, Shared};
 use crate::View;
 use crate::proto::views_gorums::ViewsNode;
@@ -19,6 +20,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// member's file open.
 pub(super) async fn poll_views(member: Weak<Shared>) {
     let mut seeds = None;
+    // The first poll finds no connection yet, and so causes no warning.
+    let mut warned_of = None;
     while let Some(system) = member.upgrade().map(|member| member.system.clone()) {
         let next_poll = Instant::now() + INTERVAL;
         if member.upgrade().is_some_and(|member| member.awaits_views()) {
@@ -44,6 +47,16 @@ pub(super) async fn poll_views(member: Weak<Shared>) {
 
         if let Some(member) = member.upgrade() {
             member.learn_from(&states);
+
+            let standing = *member.standing.borrow();
+            match warned_of {
+                None => warned_of = Some(Standing::Counts),
+                Some(earlier) if earlier == standing => {}
+                Some(_) => {
+                    standing.warn(system.id());
+                    warned_of = Some(standing);
+                }
+            }
         }
         sleep_until(next_poll).await;
     }
@@ -67,6 +80,11 @@ async fn ask(nodes: Vec<Node>) -> Vec<State> {
 }
 
 impl Shared {
+    /// Asks the connected members once, apart from the periodic polls.
+    pub(super) async fn poll_members(&self) {
+        self.learn_from(&ask(connected_members(&self.system)).await);
+    }
+
     /// Returns whether the file has served without views, and the member has no sign of `init`.
     /// The others may then lack the service, and the status would show each poll as a failure.
     fn awaits_views(&self) -> bool {
@@ -82,11 +100,12 @@ impl Shared {
         view.is_some_and(|view| view.has_majority(states.iter()))
     }
 
-    /// Returns the nodes of the system's first list whose ids it no longer has.
+    /// Returns the nodes of the system's first list that it no longer has at those addresses.
     fn unlisted_seeds(&self, reusable: Option<&Configuration>) -> Option<Configuration> {
         let listed = self.system.configuration();
         let seeds = self.seeds.iter().map(|(id, address)| (*id, &**address));
-        let unlisted = seeds.filter(|(id, _)| !listed.contains(*id));
+        let is_listed = |id, address| listed.node(id).is_ok_and(|node| node.address() == address);
+        let unlisted = seeds.filter(|&(id, address)| !is_listed(id, address));
         members::configuration(self.system.manager(), unlisted, reusable).ok()
     }
 

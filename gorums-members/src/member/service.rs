@@ -54,7 +54,10 @@ impl ViewsReplica for Shared {
 
 impl Shared {
     fn authorize(&self, context: &Context) -> Result<(), Status> {
-        let view = self.lock().acceptor.view.clone();
+        let locked = self.lock();
+        let view = locked.acceptor.view.clone().or(locked.heard.clone());
+        drop(locked);
+
         let seeds = self.seeds.iter().map(|(id, address)| (*id, &**address));
         let members = view.iter().flat_map(View::members).chain(seeds);
 

@@ -1,7 +1,9 @@
 //! Whether a member counts in quorums, and the report of one that does not.
 
-use gorums_runtime::System;
+use std::panic::catch_unwind;
+
 use gorums_runtime::status::Problem;
+use gorums_runtime::{NodeId, System};
 
 use super::Locked;
 use super::acceptor::DISK_WITHOUT_VIEWS;
@@ -15,6 +17,8 @@ pub(super) enum Standing {
     AwaitsInit,
     /// The view has this member's id with another disk.
     AwaitsReplacement,
+    /// The view has this member's disk at another address.
+    Moved,
     /// The view lacks this member's id.
     Outside,
 }
@@ -29,23 +33,45 @@ impl Standing {
             return Self::AwaitsInit;
         };
 
+        let own = acceptor.seeds.iter().find(|seed| seed.id == acceptor.id);
         match view.entry(acceptor.id) {
-            Some(entry) if entry.disk_id == acceptor.disk_id => Self::Counts,
-            Some(_) => Self::AwaitsReplacement,
+            Some(entry) if entry.disk_id != acceptor.disk_id => Self::AwaitsReplacement,
+            Some(entry) if own.is_some_and(|own| own.address != entry.address) => Self::Moved,
+            Some(_) => Self::Counts,
             None => Self::Outside,
         }
     }
 
     /// Shows the standing in the status of `system`, unless the member counts.
     pub(super) fn report(self, system: &System) -> Option<Problem> {
-        let description = match self {
+        Some(system.report_problem(self.description()?))
+    }
+
+    /// Logs the standing of the member `id`, unless it counts.
+    pub(super) fn warn(self, id: NodeId) {
+        let Some(description) = self.description() else {
+            return;
+        };
+
+        // `tracing_subscriber::fmt` panics if stderr is a closed pipe or on a full disk.
+        let _ = catch_unwind(|| {
+            tracing::warn!(name: "member_unlisted", "member {id} does not count: {description}");
+        });
+    }
+
+    fn description(self) -> Option<&'static str> {
+        Some(match self {
             Self::Counts => return None,
             Self::AwaitsInit => "it knows no view; if the cluster is new, run `init` once",
             Self::AwaitsReplacement => {
                 "the view lists another disk for it; check its directory, or run `replace`"
             }
+            Self::Moved => {
+                "the view lists it at another address; run `replace` with the new one. If the other \
+                 members are no majority at their addresses, stop all, and run `restore` on their \
+                 files with the new list"
+            }
             Self::Outside => "the view does not list it; run `add`, or stop it",
-        };
-        Some(system.report_problem(description))
+        })
     }
 }

@@ -10,6 +10,26 @@ use crate::proto::{Entry, GetRequest, State};
 use crate::{ChangeError, View, ViewError};
 
 impl<H: Send + Sync + 'static> Known<H> {
+    /// Returns the `given` address of the member `id`, or else that in `view`, or else its seed's.
+    pub(super) fn address_of(
+        &self,
+        id: NodeId,
+        given: Option<&str>,
+        view: &View,
+    ) -> Result<String, ChangeError> {
+        let listed = view.entry(id.get()).map(|entry| entry.address.as_str());
+        if let Some(address) = given.or(listed) {
+            return Ok(address.to_owned());
+        }
+
+        let seed = || Some(self.manager.node(id).ok()?.address());
+        self.aliases.own_address(id).or_else(seed).ok_or_else(|| {
+            ChangeError::Invalid(format!(
+                "member {id} is neither a seed nor in {view}; give its address"
+            ))
+        })
+    }
+
     /// Returns the entry for the member that runs at `address`, if it can join `view`.
     pub(super) async fn identify(
         &self,
@@ -17,15 +37,26 @@ impl<H: Send + Sync + 'static> Known<H> {
         address: &str,
         view: &View,
     ) -> Result<Entry, ChangeError> {
-        let nodes = members::configuration(&self.manager, [(id, address)], None);
+        let dialed = self.aliases.dialed(id, address);
+        let nodes = members::configuration(&self.manager, [(id, dialed.as_str())], None);
         let nodes = nodes.map_err(|error| ChangeError::Invalid(error.to_string()))?;
         let node = nodes.node(id).expect("the configuration has that node");
-        let address = node.address();
 
         let state = ViewsNode::new(node).get(GetRequest {}).never_shed().await;
         let state = state.map_err(|error| {
-            ChangeError::Unreachable(format!("{error}; start that member first"))
+            ChangeError::Unreachable(format!(
+                "{error}; start that member first, or give its new address"
+            ))
         })?;
+
+        // The operator's way to the member, such as a tunnel, need not be that of the others.
+        let own = state.address();
+        if own != address {
+            return Err(ChangeError::Invalid(format!(
+                "member {id} lists itself at {own:?}, not at {address:?}; give that address, or \
+                 correct the member's list"
+            )));
+        }
 
         if state
             .view
@@ -40,7 +71,7 @@ impl<H: Send + Sync + 'static> Known<H> {
         Ok(Entry {
             id: id.get(),
             disk_id: state.disk_id,
-            address,
+            address: address.to_owned(),
         })
     }
 

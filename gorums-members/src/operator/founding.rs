@@ -17,9 +17,19 @@ use crate::{ChangeError, View};
 impl<H: Send + Sync + 'static> Known<H> {
     /// Agrees on the first view, unless there is one, and stores it at a majority.
     pub(super) async fn found(self: &Arc<Self>) -> Result<View, ChangeError> {
-        let founders = try_join_all(self.manager.nodes().map(ask_founder)).await?;
-        let (entries, states): (Vec<Entry>, Vec<State>) = founders.into_iter().unzip();
-        let voters = View::new(0, 0, entries).map_err(ChangeError::Invalid)?;
+        let states = self.manager.nodes().map(|node| self.ask_founder(node));
+        let states = try_join_all(states).await?;
+
+        let entries = states.iter().map(|state| Entry {
+            id: state.id,
+            disk_id: state.disk_id,
+            address: state.address().to_owned(),
+        });
+        let voters = View::new(0, 0, entries.collect()).map_err(|reason| {
+            ChangeError::Invalid(format!(
+                "the founders list themselves at unusable addresses: {reason}"
+            ))
+        })?;
 
         let view = self.first_or_current_view(&voters, &states).await?;
         // An earlier `init` may have died before it had stored its view at a majority.
@@ -51,37 +61,44 @@ impl<H: Send + Sync + 'static> Known<H> {
         let route = self.search().await?;
         route.view.clone().ok_or(ChangeError::Contended)
     }
-}
 
-async fn ask_founder(node: Node) -> Result<(Entry, State), ChangeError> {
-    let address = node.address();
-    let state = ViewsNode::new(node).get(GetRequest {}).never_shed().await;
-    let state = state.map_err(|error| {
-        ChangeError::Unreachable(format!(
-            "`init` needs every founder to run with views: {error}"
-        ))
-    })?;
+    async fn ask_founder(&self, node: Node) -> Result<State, ChangeError> {
+        let address = node.address();
+        let state = ViewsNode::new(node).get(GetRequest {}).never_shed().await;
+        let state = state.map_err(|error| {
+            ChangeError::Unreachable(format!(
+                "`init` needs every founder to run with views: {error}"
+            ))
+        })?;
 
-    let entry = Entry {
-        id: state.id,
-        disk_id: state.disk_id,
-        address,
-    };
-    Ok((entry, state))
-}
-
-/// Explains the refusal that a founder with another list would give.
-fn require_same_list(voters: &View, states: &[State]) -> Result<(), ChangeError> {
-    let differs = |state: &&State| !voters.ids().eq(state.founders.iter().copied());
-    match states.iter().find(differs) {
-        Some(state) => Err(ChangeError::Invalid(format!(
-            "member {} was started with the members {}, but `init` has {}; give all the same list",
-            state.id,
-            list(&state.founders),
-            list(voters.ids())
-        ))),
-        None => Ok(()),
+        self.aliases.learn(&address, &state);
+        Ok(state)
     }
+}
+
+/// Fails unless each founder lists the `voters`. It would refuse to vote for other ids, and might
+/// not reach other addresses.
+fn require_same_list(voters: &View, states: &[State]) -> Result<(), ChangeError> {
+    let describe = |entries: &[Entry]| {
+        let members = entries.iter().map(|entry| {
+            let address = entry.address.escape_debug();
+            format!("{}={address}", entry.id)
+        });
+        list(members)
+    };
+
+    let wanted = describe(voters.entries());
+    for state in states {
+        let own = describe(&state.seeds);
+        if own != wanted {
+            return Err(ChangeError::Invalid(format!(
+                "member {} was started with the members {own}, but `init` has found {wanted}; give \
+                 all the same list",
+                state.id
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn first_view(voters: &View) -> Result<View, ChangeError> {

@@ -54,7 +54,7 @@ where
     }
 
     /// Makes the first view, from the nodes of the manager. All of them must run, and must have
-    /// been started with a list of the same ids. Members and clients will use these addresses.
+    /// been started with the same list, whose addresses the view takes.
     ///
     /// **Never let a supervisor run this**: after the loss of all disks, it founds an empty cluster.
     /// If the cluster has a view of these nodes already, this returns that view.
@@ -67,13 +67,23 @@ where
         self.views.known.found().await
     }
 
-    /// Adds the running member `id` at `address`, and copies the data to it.
+    /// Adds the running member `id`, and copies the data to it.
+    ///
+    /// `address` must be the one at which the member lists itself. It defaults to that in the view,
+    /// and then to that of the seed with this id.
     ///
     /// # Errors
     ///
     /// See [`ChangeError`]. Fails if the view has that id with another disk or address.
-    pub async fn add(&self, id: impl Into<NodeId>, address: &str) -> Result<View, ChangeError> {
-        self.change(Goal::Add(id.into(), address)).await
+    pub async fn add(
+        &self,
+        id: impl Into<NodeId>,
+        address: Option<&str>,
+    ) -> Result<View, ChangeError> {
+        let id = id.into();
+        let view = self.views.view().await?;
+        let address = self.views.known.address_of(id, address, &view)?;
+        self.change(view, Goal::Add(id, &address)).await
     }
 
     /// Removes the member `id`, whether or not it runs. It may be stopped once this has returned.
@@ -82,19 +92,28 @@ where
     ///
     /// See [`ChangeError`].
     pub async fn remove(&self, id: impl Into<NodeId>) -> Result<View, ChangeError> {
-        self.change(Goal::Remove(id.into())).await
+        let view = self.views.view().await?;
+        self.change(view, Goal::Remove(id.into())).await
     }
 
-    /// Replaces the member `id` with the one that now runs at `address`, on a new disk or at a new
-    /// address, and copies the data to it. This removes the member, and adds it again.
+    /// Replaces the member `id` with the one that now runs on a new disk or at a new `address`, and
+    /// copies the data to it. This removes the member, and [adds](Self::add) it again.
     ///
-    /// The other members must be a majority, so a cluster of two cannot replace a lost disk.
+    /// The other members must be a majority, so a cluster of two needs a third member first, and
+    /// cannot replace a lost disk.
     ///
     /// # Errors
     ///
     /// See [`ChangeError`].
-    pub async fn replace(&self, id: impl Into<NodeId>, address: &str) -> Result<View, ChangeError> {
-        self.change(Goal::Replace(id.into(), address)).await
+    pub async fn replace(
+        &self,
+        id: impl Into<NodeId>,
+        address: Option<&str>,
+    ) -> Result<View, ChangeError> {
+        let id = id.into();
+        let view = self.views.view().await?;
+        let address = self.views.known.address_of(id, address, &view)?;
+        self.change(view, Goal::Replace(id, &address)).await
     }
 
     /// Copies the data to the member `id`, for example after it has been down. The view stays.
@@ -108,10 +127,8 @@ where
         Ok(view)
     }
 
-    /// Takes rounds until this command has agreed on a view that meets `goal`.
-    async fn change(&self, goal: Goal<'_>) -> Result<View, ChangeError> {
-        let mut view = self.views.view().await?;
-
+    /// Takes rounds from `view` on, until this command has agreed on a view that meets `goal`.
+    async fn change(&self, mut view: View, goal: Goal<'_>) -> Result<View, ChangeError> {
         // Even a command with nothing to change agrees on a view. Otherwise the proposal of a dead
         // operator could take effect later.
         let mut has_agreed = false;
@@ -136,7 +153,7 @@ where
                 Err(error) => error,
             };
 
-            // A download with the tonic client runs no interceptor, so its refusal teaches no view.
+            // The refusal of a scan does not pass through `Views::call`, and so teaches no view.
             if matches!(error, ChangeError::Copy(_))
                 && self.views.known_view().as_ref() == Some(&view)
             {

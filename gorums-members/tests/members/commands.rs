@@ -51,7 +51,7 @@ fn replacement_keeps_a_write_that_the_old_disk_takes_after_the_first_copy() {
             Ok::<_, Failure>(())
         };
         let operator = Operator::new(lab.client(1).await, copy);
-        assert!(operator.replace(2, lab.address(2)).await.is_err());
+        assert!(operator.replace(2, Some(lab.address(2))).await.is_err());
 
         lab.isolate(&[1]);
         assert!(lab.read(&lab.client(3).await).await.is_err());
@@ -106,10 +106,13 @@ fn wrong_arguments_change_nothing() {
         lab.cluster.kill(NodeId::new(3));
 
         assert_fails(operator.remove(1).await, "at least one member");
-        assert_fails(operator.add(2, "no address").await, "no address");
-        assert_fails(operator.add(2, lab.address(4)).await, "node 4 answers");
+        assert_fails(operator.add(2, Some("no address")).await, "no address");
         assert_fails(
-            operator.add(3, lab.address(3)).await,
+            operator.add(2, Some(lab.address(4))).await,
+            "node 4 answers",
+        );
+        assert_fails(
+            operator.add(3, Some(lab.address(3))).await,
             "start that member first",
         );
         assert_eq!(client.view().await?.number(), 1);
@@ -125,6 +128,22 @@ fn cluster_of_two_cannot_replace_a_lost_disk() {
             lab.replace(&lab.client(1).await, 2).await,
             "no majority answers",
         );
+        Ok(())
+    });
+}
+
+#[test]
+fn error_names_a_restore_only_if_no_majority_of_the_disks_is_left() {
+    founded(Abd, 3, async |lab| {
+        let client = lab.client(1).await;
+        lab.wipe(2).await;
+        lab.isolate(&[3]);
+        let error = lab.replace(&client, 2).await.unwrap_err();
+        assert!(!error.to_string().contains("restore"), "{error}");
+
+        lab.isolate(&[]);
+        lab.wipe(3).await;
+        assert_fails(lab.replace(&client, 2).await, "restore a backup");
         Ok(())
     });
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -46,6 +47,13 @@ fn owner(id: u32) -> Owner {
         founders: Vec::new(),
         replacement: "run `replace`",
     }
+}
+
+fn addresses(view: &View) -> Vec<(u32, String)> {
+    let members = view.members();
+    members
+        .map(|(id, address)| (id.get(), address.to_owned()))
+        .collect()
 }
 
 impl Site {
@@ -154,7 +162,7 @@ impl Site {
 
     async fn replace(&self, id: u32) -> Result<View, ChangeError> {
         let operator = Operator::new(self.client().await.unwrap(), abd::copy);
-        operator.replace(id, &self.peers[id as usize - 1].1).await
+        operator.replace(id, None).await
     }
 
     async fn read(&self) -> Result<u64, Failure> {
@@ -230,7 +238,11 @@ async fn minority_is_restored_only_on_request() -> Result<(), Failure> {
     );
     assert!(fs::read(site.path(2))? == file);
 
-    assert_eq!(ids(site.restore(&[2], true)?.view().unwrap()), [2]);
+    let restored = site.restore(&[2], true)?;
+    assert_eq!(ids(restored.view().unwrap()), [2]);
+    assert!(restored.to_string().contains("only itself"), "{restored}");
+
+    site.peers.retain(|(id, _)| *id == 2);
     site.start([2]).await?;
     site.listed().await;
     assert_eq!(site.read().await?, 1);
@@ -305,6 +317,35 @@ async fn copy_of_a_file_from_before_its_first_view_is_caught() -> Result<(), Fai
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn outdated_file_of_a_lone_member_waits_for_the_members_in_its_list() -> Result<(), Failure> {
+    let mut site = Site::new(2);
+    let both = site.peers.clone();
+    site.peers.truncate(1);
+    site.start([1]).await?;
+    site.init().await?;
+    site.stop([1]).await;
+    let snapshot = fs::read(site.path(1))?;
+
+    site.start([1]).await?;
+    site.peers = both;
+    site.start([2]).await?;
+    site.replace(2).await?;
+    site.stop([1]).await;
+    site.start([1]).await?;
+    site.listed().await;
+    site.stop([1, 2]).await;
+
+    fs::write(site.path(1), snapshot)?;
+    site.start([1]).await?;
+    assert_fails(site.read().await, "waits for other members");
+
+    site.start([2]).await?;
+    let error = site.members[&1].running.ready().await.unwrap_err();
+    assert!(matches!(error, StoreError::Lost { .. }), "{error}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn member_whose_view_is_gone_checks_its_file_with_the_new_members() -> Result<(), Failure> {
     let mut site = Site::new(4);
     let all = site.peers.clone();
@@ -322,6 +363,101 @@ async fn member_whose_view_is_gone_checks_its_file_with_the_new_members() -> Res
     site.start([1]).await?;
     site.listed().await;
     assert_eq!(ids(&site.members[&1].member.view().unwrap()), [1, 2, 3, 4]);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replaced_disk_that_returns_is_not_listed() -> Result<(), Failure> {
+    let mut site = Site::founded(3).await?;
+    site.stop([2]).await;
+    let original = fs::read(site.path(2))?;
+    fs::remove_file(site.path(2))?;
+    site.start([2]).await?;
+    site.replace(2).await?;
+    site.listed().await;
+
+    site.stop([2]).await;
+    fs::write(site.path(2), original)?;
+    site.start([2]).await?;
+    let member = &site.members[&2].member;
+    tokio::select! {
+        biased;
+        () = member.listed() => Err("the replaced disk is listed".into()),
+        () = member.unlisted() => Ok(()),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn operator_and_client_keep_their_own_addresses_for_members() -> Result<(), Failure> {
+    let mut site = Site::new(3);
+    site.start(1..=3).await?;
+    let mut tunnels = Vec::new();
+    for id in 1..=3 {
+        let tunnel = site.dir.path().join(format!("tunnel-{id}.sock"));
+        symlink(format!("{id}.sock"), &tunnel)?;
+        tunnels.push((id, format!("unix:{}", tunnel.display())));
+    }
+    let manager = Manager::builder().nodes(tunnels.clone()).cluster(CLUSTER);
+    let manager = manager.default_timeout(TIMEOUT).connect_lazy().await?;
+    let operator = || Operator::new(proposer::connect(manager.clone()), abd::copy);
+
+    assert_eq!(addresses(&operator().init().await?), site.peers);
+    site.listed().await;
+    site.stop([2]).await;
+    fs::remove_file(site.path(2))?;
+    site.start([2]).await?;
+    let through_tunnel = operator().replace(2, Some(&tunnels[1].1)).await;
+    assert_fails(through_tunnel, "member 2 lists itself at");
+    operator().remove(2).await?;
+    assert_eq!(addresses(&operator().add(2, None).await?), site.peers);
+
+    let client = proposer::connect(manager.clone());
+    let nodes = client.nodes_of(&client.view().await?)?;
+    let dialed = nodes.nodes().map(|node| (node.id().get(), node.address()));
+    assert_eq!(dialed.collect::<Vec<_>>(), tunnels);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn moved_member_counts_after_replace_and_keeps_its_new_address() -> Result<(), Failure> {
+    let mut site = Site::founded(3).await?;
+    let old_list = site.manager().connect_lazy().await?;
+    let operator = Operator::new(proposer::connect(old_list), abd::copy);
+    site.stop([2]).await;
+    site.peers[1].1 += ".moved";
+    site.start([2]).await?;
+
+    site.members[&2].member.unlisted().await;
+    assert_fails(operator.replace(2, None).await, "give its new address");
+    operator.replace(2, Some(&site.peers[1].1)).await?;
+    site.listed().await;
+
+    site.stop([2]).await;
+    fs::remove_file(site.path(2))?;
+    site.start([2]).await?;
+    assert_eq!(addresses(&operator.replace(2, None).await?), site.peers);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_without_a_list_keeps_the_addresses() -> Result<(), Failure> {
+    let mut site = Site::founded(3).await?;
+    site.stop(1..=3).await;
+
+    let paths = [1, 2, 3].map(|id| site.path(id));
+    let restored = gorums_members::restore(SYSTEM, paths, &RestoreOptions::default())?;
+    assert_eq!(addresses(restored.view().unwrap()), site.peers);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn init_refuses_founders_with_different_addresses() -> Result<(), Failure> {
+    let mut site = Site::new(2);
+    site.start([1]).await?;
+    site.peers[1].1 += ".other";
+    site.start([2]).await?;
+
+    assert_fails(site.init().await, "give all the same list");
     Ok(())
 }
 

@@ -124,9 +124,9 @@ impl Site {
         let run = async {
             match command {
                 Command::Init => operator.init().await,
-                Command::Add(id) => operator.add(id, &address(id)).await,
+                Command::Add(id) => operator.add(id, Some(&address(id))).await,
                 Command::Remove(id) => operator.remove(id).await,
-                Command::Replace(id) => operator.replace(id, &address(id)).await,
+                Command::Replace(id) => operator.replace(id, Some(&address(id))).await,
                 Command::Repair(id) => operator.repair(id).await,
             }
         };

@@ -14,8 +14,6 @@ const RUNBOOK: Runbook<'_> = Runbook {
     has_views: true,
 };
 
-const PEERS: &str = "--peers 1=unix:1.sock,2=unix:2.sock,3=unix:3.sock";
-
 #[test]
 fn backup_is_restored_as_documented() -> Result<(), Failure> {
     RUNBOOK.restores_a_backup()
@@ -60,11 +58,10 @@ fn two_files_of_three() -> Site {
 }
 
 #[test]
-fn files_of_a_majority_are_restored_with_peers() {
+fn files_of_a_majority_are_restored() {
     let mut site = two_files_of_three();
     let restore = "restore 1.redb 2.redb --accept-unclosed";
-    assert_fails(site.run(restore, ""), "--peers");
-    let restored = success(site.run(&format!("{restore} {PEERS}"), ""));
+    let restored = success(site.run(restore, ""));
     assert!(restored.contains("member 3 has no file"), "{restored}");
 
     site.replicas.restart_all().expect("they serve");
@@ -76,11 +73,11 @@ fn files_of_a_majority_are_restored_with_peers() {
 #[test]
 fn file_of_a_minority_is_restored_only_on_request() {
     let mut site = two_files_of_three();
-    let restore = format!("restore 1.redb --accept-unclosed {PEERS}");
-    assert_fails(site.run(&restore, ""), "--accept-lost-writes");
+    let restore = "restore 1.redb --accept-unclosed";
+    assert_fails(site.run(restore, ""), "--accept-lost-writes");
     success(site.run(&format!("{restore} --accept-lost-writes"), ""));
 
-    site.restart(1);
+    site.restart_alone();
     assert_eq!(success(site.members("")), "view 2: 1=unix:1.sock\n");
     assert_eq!(success(site.client("read k\n")), "saved\n");
 }

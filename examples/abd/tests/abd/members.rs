@@ -2,6 +2,7 @@
 
 use std::os::unix::net::UnixListener;
 use std::process::Output;
+use std::{fs, io};
 
 use harness::processes::Processes;
 
@@ -70,11 +71,11 @@ fn wiped_members_serve_nothing() {
 }
 
 #[test]
-fn address_comes_from_the_command_or_peers_or_the_view() {
+fn address_comes_from_the_command_or_the_view_or_peers() {
     let mut site = Site::found();
     let later = Processes::on_sockets(ABD, site.dir.path(), 5);
     let _joiners = [3, 4].map(|at| later.start_with(at, &[]).expect("it serves"));
-    assert_fails(site.members("add 4"), "give it as 4=HOST:PORT");
+    assert_fails(site.members("add 4"), "give its address");
 
     success(site.members("add 4=unix:4.sock"));
     // The flags may also precede the command.
@@ -120,6 +121,20 @@ fn repair_copies_a_missed_write_to_its_member() {
         "restore 1.redb --peers 1=unix:1.sock --accept-lost-writes --accept-unclosed",
         "",
     ));
-    site.restart(1);
+    site.restart_alone();
     assert_eq!(success(site.client("read k\n")), "v\n");
+}
+
+#[test]
+fn wiped_member_warns_and_reports_that_it_serves_only_after_replace() -> io::Result<()> {
+    let mut site = Site::found();
+    site.kill(2);
+    fs::remove_file(site.dir.path().join("2.redb"))?;
+
+    let mut wiped = site.replicas.watch(1)?;
+    let output = wiped.wait_for("member 2 does not count: the view lists another disk")?;
+    assert!(!output.contains("is serving"), "{output}");
+
+    success(site.members("replace 2"));
+    wiped.serving().map(drop)
 }

@@ -63,7 +63,7 @@ async fn change_members(manager: Manager) -> Result<(), Failure> {
         let _ = if fastrand::bool() {
             operator.remove(node.id()).await
         } else {
-            operator.add(node.id(), &node.address()).await
+            operator.add(node.id(), None).await
         };
         sleep(RETRY_PAUSE).await;
     }

@@ -37,6 +37,12 @@ impl Site {
         self.replicas.restart(id - 1).expect("it serves");
     }
 
+    /// Restarts replica 1 with a list of only itself.
+    pub(crate) fn restart_alone(&mut self) {
+        self.replicas = self.replicas.first(1);
+        self.restart(1);
+    }
+
     /// Restarts a replica without its file.
     pub(crate) fn wipe(&mut self, id: usize) {
         self.kill(id);

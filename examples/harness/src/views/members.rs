@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use clap::Subcommand;
 use clap::error::ErrorKind;
-use gorums_members::{ChangeError, Operator, View, Views};
+use gorums_members::{ChangeError, Operator, View};
 use gorums_runtime::Manager;
 
 use super::{Example, progress};
@@ -33,7 +33,7 @@ enum Command {
     Init,
     /// Add a running replica, and copy the data to it
     Add {
-        /// The replica; its address defaults to that in --peers, and then to the view's
+        /// The replica; its address defaults to the view's, and then to that in --peers
         #[arg(value_name = "ID[=ADDRESS]")]
         member: Named,
     },
@@ -45,7 +45,7 @@ enum Command {
     },
     /// Replace a member that runs on a new disk or at a new address, and copy the data to it
     Replace {
-        /// The member; its address defaults to that in --peers, and then to the view's
+        /// The member; its address defaults to the view's, and then to that in --peers
         #[arg(value_name = "ID[=ADDRESS]")]
         member: Named,
     },
@@ -64,7 +64,9 @@ impl Members {
     /// a global flag.
     pub(super) fn target(&self) -> Result<(Vec<Peer>, &str), clap::Error> {
         match &self.cluster {
-            Some(cluster) if !self.peers.is_empty() => Ok((self.seeds().collect(), cluster)),
+            Some(cluster) if !self.peers.is_empty() => {
+                Ok((self.peers.iter().cloned().flatten().collect(), cluster))
+            }
             _ => Err(clap::Error::raw(
                 ErrorKind::MissingRequiredArgument,
                 "`members` needs --peers <ID=HOST:PORT,...> and --cluster <NAME>\n",
@@ -81,44 +83,14 @@ impl Members {
             None => Ok(replicas.view().await?),
             Some(Command::Init) => operator.init().await,
             Some(Command::Add { member }) => {
-                let address = self.address_of(member, &replicas).await?;
-                operator.add(member.id, &address).await
+                operator.add(member.id, member.address.as_deref()).await
             }
             Some(Command::Remove { id }) => operator.remove(*id).await,
             Some(Command::Replace { member }) => {
-                let address = self.address_of(member, &replicas).await?;
-                operator.replace(member.id, &address).await
+                operator.replace(member.id, member.address.as_deref()).await
             }
             Some(Command::Repair { id }) => operator.repair(*id).await,
         }
-    }
-
-    /// Returns the member's address from the command, or else from `--peers`, or else from the view.
-    async fn address_of<H: Send + Sync + 'static>(
-        &self,
-        member: &Named,
-        replicas: &Views<H>,
-    ) -> Result<String, ChangeError> {
-        let id = member.id;
-        if let Some(address) = &member.address {
-            return Ok(address.clone());
-        }
-        if let Some(seed) = self.seeds().find(|seed| seed.id == id) {
-            return Ok(seed.address);
-        }
-
-        let view = replicas.view().await?;
-        let listed = view.members().find(|(listed, _)| listed.get() == id);
-        match listed {
-            Some((_, address)) => Ok(address.to_owned()),
-            None => Err(ChangeError::Invalid(format!(
-                "member {id} is neither in --peers nor in {view}; give it as {id}=HOST:PORT"
-            ))),
-        }
-    }
-
-    fn seeds(&self) -> impl Iterator<Item = Peer> {
-        self.peers.iter().cloned().flatten()
     }
 }
 

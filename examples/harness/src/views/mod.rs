@@ -19,7 +19,7 @@ use crate::member::{attentive, shutdown};
 use crate::peer::{self, Peer, PeerList};
 use crate::program::{Backup, ProgramError, Settings, print_outcome, stop_signal};
 use crate::prompt::PromptError;
-use crate::serve::{FirstStart, Protocol, Serve};
+use crate::serve::{FirstStart, Loaded, Protocol, Serve};
 use members::Members;
 pub use progress::Progress;
 
@@ -100,8 +100,8 @@ enum Mode {
         #[command(flatten)]
         backup: Backup,
 
-        /// Comma-separated ids and addresses of all members after the restore; required if the
-        /// files have a view
+        /// Comma-separated ids and addresses of all members after the restore [default: those in the
+        /// files' view]
         #[arg(long, value_name = "ID=HOST:PORT,...")]
         peers: Vec<PeerList>,
 
@@ -137,7 +137,9 @@ impl Program {
 
         match self.mode {
             None => {
-                let cluster = Cluster::start(self.settings.replicas, guarded_replica::<E>);
+                let cluster = Cluster::start(self.settings.replicas, |system, disk| {
+                    guarded_replica::<E>(system, disk).map(|replica| replica.router)
+                });
                 let cluster = runtime.block_on(cluster)?;
                 runtime.block_on(found::<E>(&cluster))?;
                 run_prompt::<E>(&runtime, &connect(cluster.peers(), Cluster::NAME)?)
@@ -179,10 +181,14 @@ impl Program {
     }
 }
 
-fn guarded_replica<E: Example>(system: &System, disk: Disk) -> Result<Router, BoxError> {
+fn guarded_replica<E: Example>(system: &System, disk: Disk) -> Result<Loaded, BoxError> {
     // Without TLS, a member cannot tell an operator from any other caller.
     let member = Member::open(system, disk.clone(), Operators::anyone())?;
-    Ok(member.guard(E::replica(disk)?))
+    Ok(Loaded {
+        router: member.guard(E::replica(disk)?),
+        is_only_voter: false,
+        member: Some(member),
+    })
 }
 
 /// Makes the first view of an in-process cluster. Its manager is not the prompt's, because

@@ -172,7 +172,7 @@ impl Lab {
 
     pub(crate) async fn add(&self, client: &Acceptors, id: u32) -> Result<View, ChangeError> {
         let operator = Operator::new(client.clone(), |client| self.protocol.copy(client));
-        operator.add(id, self.address(id)).await
+        operator.add(id, Some(self.address(id))).await
     }
 
     pub(crate) async fn remove(&self, client: &Acceptors, id: u32) -> Result<View, ChangeError> {
@@ -182,7 +182,7 @@ impl Lab {
 
     pub(crate) async fn replace(&self, client: &Acceptors, id: u32) -> Result<View, ChangeError> {
         let operator = Operator::new(client.clone(), |client| self.protocol.copy(client));
-        operator.replace(id, self.address(id)).await
+        operator.replace(id, Some(self.address(id))).await
     }
 
     pub(crate) async fn restart(&self, id: u32) {
