@@ -88,6 +88,14 @@ impl ViewError {
             absent: absent.join("; "),
         }
     }
+
+    /// Appends a sentence to the error of [`no_majority`](Self::no_majority).
+    pub(crate) fn with_advice(mut self, advice: &str) -> Self {
+        if let Self::NoMajority { absent, .. } = &mut self {
+            *absent = format!("{absent}. {advice}");
+        }
+        self
+    }
 }
 
 impl From<ManagerError> for ViewError {

@@ -104,7 +104,10 @@ impl fmt::Display for Restored {
         if let Some(renewal) = &self.renewal {
             writeln!(f, "the cluster starts in {}", renewal.view)?;
             if renewal.view.members().len() == 1 {
-                writeln!(f, "start its member with only itself in --peers")?;
+                writeln!(
+                    f,
+                    "start its member with --start-alone, until you add another"
+                )?;
             }
             for id in &renewal.missing {
                 writeln!(

@@ -120,7 +120,6 @@ pub enum ProgramError {
     #[error(transparent)]
     Manager(#[from] ManagerError),
     /// The in-process cluster got no first view.
-    #[cfg(feature = "views")]
     #[error("cannot found the cluster: {0}")]
     Init(#[from] gorums_members::ChangeError),
     /// Commands cannot be read.

@@ -114,7 +114,7 @@ pub struct ServeOptions {
     pub host: Option<String>,
 
     /// At a later start, do not wait for another peer; can serve an outdated file
-    #[arg(long, requires = "peer")]
+    #[arg(long)]
     pub start_alone: bool,
 
     /// Listen on this address instead of the peer's address in --peers

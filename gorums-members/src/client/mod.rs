@@ -1,6 +1,5 @@
 //! A client that follows the views.
 
-mod aliases;
 mod repeatable;
 mod route;
 mod search;
@@ -44,8 +43,8 @@ impl<H: Send + Sync + 'static> Views<H> {
     /// options, which name the view. The client reaches the members with the manager's settings,
     /// but does not change the manager's nodes.
     ///
-    /// A seed may reach its member under another address than the view's, as through NAT. The client
-    /// then keeps the seed's address for that member, and its search for the view waits for all seeds.
+    /// The client calls the members at the view's addresses, whichever addresses its seeds have.
+    /// If the manager is that of a member, a call can fail at the removal of that member.
     ///
     /// The first call asks the seeds for the view. That can take the manager's
     /// [`default_timeout`](gorums_runtime::ManagerBuilder::default_timeout) in addition to the
@@ -164,8 +163,7 @@ impl<H: Send + Sync + 'static> Views<H> {
         self.known.route()?.view.clone()
     }
 
-    /// Returns the members of `view` as this client reaches them, for services that are not guarded,
-    /// such as the status.
+    /// Returns the members of `view`, for services that are not guarded, such as the status.
     ///
     /// # Errors
     ///

@@ -6,9 +6,8 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, WeakShared};
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::metadata::MetadataMap;
-use gorums_runtime::{CallOptions, Configuration, Manager, NodeId, members};
+use gorums_runtime::{CallOptions, Configuration, Manager, members};
 
-use super::aliases::Aliases;
 use crate::ticket::{Purpose, Ticket};
 use crate::{View, ViewError, refusal};
 
@@ -29,22 +28,11 @@ impl<H> Route<H> {
     pub(super) fn succeeds(&self, earlier: &Self) -> bool {
         match (&self.view, &earlier.view) {
             (Some(view), Some(earlier_view)) if view == earlier_view => {
-                let has_reopened = earlier.has_closed_node() && !self.has_closed_node();
-                has_reopened || self.aliases() > earlier.aliases()
+                earlier.has_closed_node() && !self.has_closed_node()
             }
             (Some(view), Some(earlier_view)) => view.is_after(earlier_view),
             (view, _) => view.is_some(),
         }
-    }
-
-    /// Returns the number of members that the route dials at another address than the view's.
-    fn aliases(&self) -> usize {
-        let is_alias = |(id, address): &(NodeId, &str)| {
-            let node = self.nodes.node(*id);
-            node.is_ok_and(|node| node.address() != *address)
-        };
-        let members = self.view.iter().flat_map(View::members);
-        members.filter(is_alias).count()
     }
 
     /// Returns whether the program has removed one of the nodes from the manager.
@@ -56,7 +44,6 @@ impl<H> Route<H> {
 /// The state that the clones of a client share.
 pub(crate) struct Known<H> {
     pub(crate) manager: Manager,
-    pub(crate) aliases: Aliases,
     bind: Box<Bind<H>>,
     route: RwLock<Option<Arc<Route<H>>>>,
     /// The running search, which all calls that need one share.
@@ -67,7 +54,6 @@ impl<H: Send + Sync + 'static> Known<H> {
     pub(super) fn new(manager: Manager, bind: Box<Bind<H>>) -> Arc<Self> {
         Arc::new(Self {
             manager,
-            aliases: Aliases::default(),
             bind,
             route: RwLock::default(),
             search: Mutex::default(),
@@ -125,21 +111,11 @@ impl<H: Send + Sync + 'static> Known<H> {
     pub(crate) fn nodes_of(&self, view: &View) -> Result<Configuration, ViewError> {
         let known = self.route();
         let reusable = known.as_ref().map(|known| &known.nodes);
-        self.nodes_reusing(view, reusable)
-    }
-
-    /// Returns the nodes of `view`, and keeps the connections that `reusable` has to them.
-    pub(super) fn nodes_reusing(
-        &self,
-        view: &View,
-        reusable: Option<&Configuration>,
-    ) -> Result<Configuration, ViewError> {
-        let dialed: Vec<(NodeId, String)> = view
-            .members()
-            .map(|(id, address)| (id, self.aliases.dialed(id, address)))
-            .collect();
-        let nodes = dialed.iter().map(|(id, address)| (*id, address.as_str()));
-        Ok(members::configuration(&self.manager, nodes, reusable)?)
+        Ok(members::configuration(
+            &self.manager,
+            view.members(),
+            reusable,
+        )?)
     }
 
     pub(super) fn bind(

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::future::{BoxFuture, join, ready};
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use gorums_runtime::errors::NodeError;
@@ -27,7 +27,7 @@ struct Search {
     newest: BTreeMap<u64, (View, Configuration)>,
     views_seen: usize,
     asked: Vec<Node>,
-    pending: FuturesUnordered<BoxFuture<'static, (Node, Result<State, NodeError>)>>,
+    pending: FuturesUnordered<BoxFuture<'static, Result<State, NodeError>>>,
     states: Vec<State>,
     errors: Vec<NodeError>,
 }
@@ -42,15 +42,9 @@ impl<H: Send + Sync + 'static> Known<H> {
             self.consider(view, &mut search)?;
         }
 
-        let mut pending_seeds: Vec<Node> = seeds.nodes().cloned().collect();
-        while let Some((node, answer)) = search.pending.next().await {
-            let seed = pending_seeds.extract_if(.., |seed| is_same(seed, &node));
-            let is_seed = seed.count() > 0;
+        while let Some(answer) = search.pending.next().await {
             match answer {
                 Ok(state) => {
-                    if is_seed {
-                        self.aliases.learn(&node.address(), &state);
-                    }
                     if let Some(view) = View::received(state.view.as_ref().or(state.heard.as_ref()))
                     {
                         self.consider(view, &mut search)?;
@@ -60,11 +54,8 @@ impl<H: Send + Sync + 'static> Known<H> {
                 Err(error) => search.errors.push(error),
             }
 
-            // If one seed has an address of its own, the others may be the only way to their members.
-            let knows_addresses = self.aliases.is_empty() || pending_seeds.is_empty();
-            if let Some((view, nodes)) = search.confirmed().filter(|_| knows_addresses) {
-                let nodes = self.nodes_reusing(view, Some(nodes))?;
-                return Ok(self.adopt(Some(view.clone()), nodes));
+            if let Some((view, nodes)) = search.confirmed() {
+                return Ok(self.adopt(Some(view.clone()), nodes.clone()));
             }
             if search.newest.is_empty() && unfounded::serves(&seeds, &search.states, &search.errors)
             {
@@ -98,13 +89,15 @@ impl<H: Send + Sync + 'static> Known<H> {
 impl Search {
     fn ask(&mut self, nodes: &Configuration) {
         for node in nodes.nodes() {
-            if self.asked.iter().any(|asked| is_same(asked, node)) {
+            let is_same =
+                |asked: &Node| asked.id() == node.id() && asked.address() == node.address();
+            if self.asked.iter().any(is_same) {
                 continue;
             }
 
             let call = ViewsNode::new(node.clone()).get(GetRequest {});
-            let answer = call.independent().never_shed().into_future();
-            self.pending.push(join(ready(node.clone()), answer).boxed());
+            self.pending
+                .push(call.independent().never_shed().into_future().boxed());
             self.asked.push(node.clone());
         }
     }
@@ -136,22 +129,18 @@ impl Search {
     }
 
     fn without_majority_of(&self, view: &View) -> ViewError {
-        let mut error = ViewError::no_majority(view, self.states.iter(), &self.errors);
+        let error = ViewError::no_majority(view, self.states.iter(), &self.errors);
 
         let is_lost = |id: &u32| {
             let state = self.states.iter().find(|state| state.id == *id);
             state.is_some_and(|state| !view.counts(state))
         };
         let remaining = view.ids().filter(|id| !is_lost(id)).count();
-        if let ViewError::NoMajority { absent, .. } = &mut error
-            && remaining < view.majority()
-        {
-            *absent += ". `replace` needs a majority too, so bring back the listed disks, or restore a backup";
+        if remaining >= view.majority() {
+            return error;
         }
-        error
+        error.with_advice(
+            "`replace` needs a majority too, so bring back the listed disks, or restore a backup",
+        )
     }
-}
-
-fn is_same(left: &Node, right: &Node) -> bool {
-    left.id() == right.id() && left.address() == right.address()
 }

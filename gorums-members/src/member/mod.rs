@@ -7,7 +7,7 @@ mod polling;
 mod service;
 mod standing;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::FutureExt;
 use futures::future::{self, BoxFuture};
@@ -16,7 +16,7 @@ use gorums_runtime::server::{Router, Servable};
 use gorums_runtime::status::Problem;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{NodeId, System, members};
-use gorums_store::{Disk, DiskFailed, Durable};
+use gorums_store::{Disk, DiskFailed};
 use tokio::sync::{Notify, watch};
 
 use crate::proto::Entry;
@@ -33,9 +33,6 @@ use standing::Standing;
 ///
 /// The member's [`System`] follows the view: once the member has one, that replaces the list with
 /// which the system was started. The members poll each other once a second for missed views.
-///
-/// A member that is alone in its view keeps that list until its disk is [ready](Disk::ready),
-/// because its file may be a copy from before the cluster grew.
 #[derive(Clone, Debug)]
 pub struct Member(Arc<Shared>);
 
@@ -67,8 +64,8 @@ struct Locked {
     heard: Option<View>,
     /// Whether a call has named a view since the start.
     has_seen_ticket: bool,
-    /// Whether the disk has passed its check for lost state.
-    is_checked: bool,
+    /// Whether so many members have another epoch that the view has no majority.
+    is_outnumbered: bool,
     /// The status entry of a member that does not count.
     problem: Option<Problem>,
 }
@@ -117,8 +114,6 @@ impl Member {
         shared.update_standing(&mut shared.lock());
         shared.follow_view()?;
 
-        let checked = shared.disk.ready();
-        tokio::spawn(follow_view_after(checked, Arc::downgrade(&shared)));
         tokio::spawn(polling::poll_views(Arc::downgrade(&shared)));
         Ok(Self(shared))
     }
@@ -131,7 +126,8 @@ impl Member {
     /// repeats its call in a newer view.
     ///
     /// A change of members waits for the handlers of older views. It cancels their reply streams,
-    /// which then fail whatever the handlers return. It does not cancel an upload.
+    /// which then fail whatever the handlers return. So a handler that waits for events must also
+    /// await [`Context::cancelled`](gorums_runtime::Context::cancelled). An upload is not cancelled.
     ///
     /// The status service, and replicas that you add to the result, are not guarded. They refuse
     /// calls through `Views`. The server's interceptors must let the other members call
@@ -227,14 +223,7 @@ impl Shared {
 
     fn follow_view(&self) -> Result<(), ManagerError> {
         let _following = self.following.lock();
-        let locked = self.lock();
-        let is_checked = locked.is_checked;
-        let view = locked.acceptor.view.clone();
-        drop(locked);
-
-        // A system without other members would need no witness for its file.
-        let is_alone = |view: &View| view.ids().eq([self.system.id().get()]);
-        let view = view.filter(|view| is_checked || !is_alone(view));
+        let view = self.lock().acceptor.view.clone();
         view.map_or(Ok(()), |view| self.system.set_members(view.members()))
     }
 
@@ -252,7 +241,7 @@ impl Locked {
             admitted: Admitted::default(),
             heard: None,
             has_seen_ticket: false,
-            is_checked: false,
+            is_outnumbered: false,
             problem: None,
             acceptor,
         }
@@ -261,17 +250,6 @@ impl Locked {
     /// Starts to write the acceptor's record.
     fn save(&mut self, disk: &Disk) {
         self.saved = disk.commit_views(self.acceptor.record()).boxed().shared();
-    }
-}
-
-/// Lets the system follow any view once the disk has been `checked`.
-async fn follow_view_after(checked: Durable, member: Weak<Shared>) {
-    if checked.await.is_ok()
-        && let Some(member) = member.upgrade()
-    {
-        member.lock().is_checked = true;
-        // The view is valid, so this fails only for a system that has stopped.
-        let _ = member.follow_view();
     }
 }
 

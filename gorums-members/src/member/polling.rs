@@ -79,6 +79,16 @@ async fn ask(nodes: Vec<Node>) -> Vec<State> {
     join_all(calls).await.into_iter().flatten().collect()
 }
 
+/// Returns whether the members with files of another epoch leave `view` no majority.
+fn is_outnumbered(view: &View, states: &[State]) -> bool {
+    let has_other_epoch = |id: &u32| {
+        let states = states.iter().filter(|state| state.id == *id);
+        let mut stored = states.flat_map(|state| &state.view);
+        stored.any(|stored| stored.epoch != view.epoch())
+    };
+    view.ids().filter(|id| !has_other_epoch(id)).count() < view.majority()
+}
+
 impl Shared {
     /// Asks the connected members once, apart from the periodic polls.
     pub(super) async fn poll_members(&self) {
@@ -105,7 +115,8 @@ impl Shared {
         let listed = self.system.configuration();
         let seeds = self.seeds.iter().map(|(id, address)| (*id, &**address));
         let is_listed = |id, address| listed.node(id).is_ok_and(|node| node.address() == address);
-        let unlisted = seeds.filter(|&(id, address)| !is_listed(id, address));
+        let others = seeds.filter(|(id, _)| *id != self.system.id());
+        let unlisted = others.filter(|&(id, address)| !is_listed(id, address));
         members::configuration(self.system.manager(), unlisted, reusable).ok()
     }
 
@@ -123,6 +134,11 @@ impl Shared {
 
         let mut locked = self.lock();
         locked.heard = views.pop();
+        if let Some(view) = locked.acceptor.view.clone() {
+            // The verdict lasts while the others are silent.
+            locked.is_outnumbered &= !view.has_majority(states.iter());
+            locked.is_outnumbered |= is_outnumbered(&view, states);
+        }
         self.update_standing(&mut locked);
     }
 }

@@ -21,6 +21,8 @@ pub(super) enum Standing {
     Moved,
     /// The view lacks this member's id.
     Outside,
+    /// Most members of the view have files of another epoch.
+    Outnumbered,
 }
 
 impl Standing {
@@ -28,6 +30,9 @@ impl Standing {
         let acceptor = &locked.acceptor;
         if acceptor.view.is_none() && acceptor.disk_id == DISK_WITHOUT_VIEWS {
             return Self::Counts;
+        }
+        if locked.is_outnumbered {
+            return Self::Outnumbered;
         }
         let Some(view) = acceptor.view.as_ref().or(locked.heard.as_ref()) else {
             return Self::AwaitsInit;
@@ -72,6 +77,10 @@ impl Standing {
                  files with the new list"
             }
             Self::Outside => "the view does not list it; run `add`, or stop it",
+            Self::Outnumbered => {
+                "the other members have files of another `init` or `restore`; check all directories. \
+                 If a restore has left out this member, start it empty, and run `replace`"
+            }
         })
     }
 }

@@ -2,12 +2,17 @@
 
 use std::sync::Arc;
 
+use gorums_runtime::errors::NodeError;
+use gorums_runtime::tonic::Code;
 use gorums_runtime::{Configuration, NodeId, Replies, members};
 
 use crate::client::Known;
 use crate::proto::views_gorums::{ViewsConfiguration, ViewsNode};
 use crate::proto::{Entry, GetRequest, State};
 use crate::{ChangeError, View, ViewError};
+
+const WAITING_MEMBER: &str = "A member that runs may wait for its check for lost state, or for a \
+    handler of an older view. A handler that waits for events must also await `Context::cancelled`";
 
 impl<H: Send + Sync + 'static> Known<H> {
     /// Returns the `given` address of the member `id`, or else that in `view`, or else its seed's.
@@ -22,8 +27,8 @@ impl<H: Send + Sync + 'static> Known<H> {
             return Ok(address.to_owned());
         }
 
-        let seed = || Some(self.manager.node(id).ok()?.address());
-        self.aliases.own_address(id).or_else(seed).ok_or_else(|| {
+        let seed = self.manager.node(id);
+        seed.map(|seed| seed.address()).map_err(|_| {
             ChangeError::Invalid(format!(
                 "member {id} is neither a seed nor in {view}; give its address"
             ))
@@ -37,8 +42,7 @@ impl<H: Send + Sync + 'static> Known<H> {
         address: &str,
         view: &View,
     ) -> Result<Entry, ChangeError> {
-        let dialed = self.aliases.dialed(id, address);
-        let nodes = members::configuration(&self.manager, [(id, dialed.as_str())], None);
+        let nodes = members::configuration(&self.manager, [(id, address)], None);
         let nodes = nodes.map_err(|error| ChangeError::Invalid(error.to_string()))?;
         let node = nodes.node(id).expect("the configuration has that node");
 
@@ -104,7 +108,15 @@ impl<H: Send + Sync + 'static> Known<H> {
                 .into_iter()
                 .flat_map(Replies::messages)
                 .collect();
-            ViewError::no_majority(recipients, states.into_iter(), error.errors())
+            let failure = ViewError::no_majority(recipients, states.into_iter(), error.errors());
+
+            // The member's own explanation would arrive after the deadline.
+            let is_late = |error: &NodeError| error.code() == Code::DeadlineExceeded;
+            if error.errors().iter().any(is_late) {
+                failure.with_advice(WAITING_MEMBER)
+            } else {
+                failure
+            }
         })
     }
 

@@ -17,8 +17,7 @@ use crate::{ChangeError, View};
 impl<H: Send + Sync + 'static> Known<H> {
     /// Agrees on the first view, unless there is one, and stores it at a majority.
     pub(super) async fn found(self: &Arc<Self>) -> Result<View, ChangeError> {
-        let states = self.manager.nodes().map(|node| self.ask_founder(node));
-        let states = try_join_all(states).await?;
+        let states = try_join_all(self.manager.nodes().map(ask_founder)).await?;
 
         let entries = states.iter().map(|state| Entry {
             id: state.id,
@@ -61,19 +60,15 @@ impl<H: Send + Sync + 'static> Known<H> {
         let route = self.search().await?;
         route.view.clone().ok_or(ChangeError::Contended)
     }
+}
 
-    async fn ask_founder(&self, node: Node) -> Result<State, ChangeError> {
-        let address = node.address();
-        let state = ViewsNode::new(node).get(GetRequest {}).never_shed().await;
-        let state = state.map_err(|error| {
-            ChangeError::Unreachable(format!(
-                "`init` needs every founder to run with views: {error}"
-            ))
-        })?;
-
-        self.aliases.learn(&address, &state);
-        Ok(state)
-    }
+async fn ask_founder(node: Node) -> Result<State, ChangeError> {
+    let state = ViewsNode::new(node).get(GetRequest {}).never_shed().await;
+    state.map_err(|error| {
+        ChangeError::Unreachable(format!(
+            "`init` needs every founder to run with views: {error}"
+        ))
+    })
 }
 
 /// Fails unless each founder lists the `voters`. It would refuse to vote for other ids, and might

@@ -109,10 +109,10 @@ fn stuck_handlers_hold_up_the_operator_but_no_client() {
         assert!(lab.read(&client).await.is_err());
         lab.rules().slow.clear();
 
-        assert_fails(
-            lab.add(&lab.client(1).await, 4).await,
-            "needs that member and a majority",
-        );
+        let error = lab.add(&lab.client(1).await, 4).await.unwrap_err();
+        for part in ["needs that member and a majority", "`Context::cancelled`"] {
+            assert!(error.to_string().contains(part), "{error}");
+        }
         let start = Instant::now();
         lab.write(&client, 1).await?;
         assert!(start.elapsed() < ms(500));

@@ -11,11 +11,14 @@ use gorums_faults::Failure;
 use gorums_members::{
     ChangeError, Member, Operator, Operators, RestoreError, RestoreOptions, Restored, View,
 };
+use gorums_runtime::server::Router;
 use gorums_runtime::status::ClusterStatus;
+use gorums_runtime::tonic::metadata::MetadataMap;
 use gorums_runtime::{Credentials, Manager, ManagerBuilder, System};
-use gorums_store::{Owner, Peer, RunningMember, Store, StoreError};
+use gorums_store::{Disk, Owner, Peer, RunningMember, Store, StoreError};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
 use tempfile::TempDir;
+use tokio::time::timeout;
 
 use crate::abd;
 use crate::acceptor::Acceptor;
@@ -37,6 +40,7 @@ struct Site {
     dir: TempDir,
     peers: Vec<(u32, String)>,
     authority: Option<CertifiedIssuer<'static, KeyPair>>,
+    starts_alone: bool,
     members: BTreeMap<u32, Running>,
 }
 
@@ -64,6 +68,7 @@ impl Site {
             peers: (1..=size).map(|id| (id, address(id))).collect(),
             dir,
             authority: None,
+            starts_alone: false,
             members: BTreeMap::new(),
         }
     }
@@ -101,6 +106,9 @@ impl Site {
     async fn start(&mut self, ids: impl IntoIterator<Item = u32>) -> Result<(), Failure> {
         for id in ids {
             let store = Store::open(self.path(id), owner(id))?;
+            if self.starts_alone {
+                store.start_alone();
+            }
 
             let builder = System::builder(id, self.peers.clone()).cluster(CLUSTER);
             let (builder, operators) = match self.credentials(&format!("gorums://node/{id}")) {
@@ -226,6 +234,18 @@ async fn three_files_of_five_are_restored_and_the_others_replaced() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn member_that_a_restore_has_left_out_is_not_listed() -> Result<(), Failure> {
+    let mut site = Site::founded(3).await?;
+    site.stop(1..=3).await;
+    site.restore(&[1, 3], false)?;
+
+    site.start(1..=3).await?;
+    timeout(TIMEOUT, site.members[&2].member.unlisted()).await?;
+    timeout(TIMEOUT, site.members[&1].member.listed()).await?;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn minority_is_restored_only_on_request() -> Result<(), Failure> {
     let mut site = Site::founded(3).await?;
     site.replace(2).await?;
@@ -240,9 +260,9 @@ async fn minority_is_restored_only_on_request() -> Result<(), Failure> {
 
     let restored = site.restore(&[2], true)?;
     assert_eq!(ids(restored.view().unwrap()), [2]);
-    assert!(restored.to_string().contains("only itself"), "{restored}");
+    assert!(restored.to_string().contains("--start-alone"), "{restored}");
 
-    site.peers.retain(|(id, _)| *id == 2);
+    site.starts_alone = true;
     site.start([2]).await?;
     site.listed().await;
     assert_eq!(site.read().await?, 1);
@@ -317,7 +337,7 @@ async fn copy_of_a_file_from_before_its_first_view_is_caught() -> Result<(), Fai
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn outdated_file_of_a_lone_member_waits_for_the_members_in_its_list() -> Result<(), Failure> {
+async fn copy_from_before_a_lone_member_grew_does_not_serve() -> Result<(), Failure> {
     let mut site = Site::new(2);
     let both = site.peers.clone();
     site.peers.truncate(1);
@@ -326,8 +346,10 @@ async fn outdated_file_of_a_lone_member_waits_for_the_members_in_its_list() -> R
     site.stop([1]).await;
     let snapshot = fs::read(site.path(1))?;
 
+    site.starts_alone = true;
     site.start([1]).await?;
-    site.peers = both;
+    site.starts_alone = false;
+    site.peers = both.clone();
     site.start([2]).await?;
     site.replace(2).await?;
     site.stop([1]).await;
@@ -336,9 +358,12 @@ async fn outdated_file_of_a_lone_member_waits_for_the_members_in_its_list() -> R
     site.stop([1, 2]).await;
 
     fs::write(site.path(1), snapshot)?;
+    site.peers.truncate(1);
     site.start([1]).await?;
     assert_fails(site.read().await, "waits for other members");
 
+    // Member 1 does not know member 2, which greets it.
+    site.peers = both;
     site.start([2]).await?;
     let error = site.members[&1].running.ready().await.unwrap_err();
     assert!(matches!(error, StoreError::Lost { .. }), "{error}");
@@ -388,7 +413,7 @@ async fn replaced_disk_that_returns_is_not_listed() -> Result<(), Failure> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operator_and_client_keep_their_own_addresses_for_members() -> Result<(), Failure> {
+async fn view_never_gets_the_address_of_an_operators_tunnel() -> Result<(), Failure> {
     let mut site = Site::new(3);
     site.start(1..=3).await?;
     let mut tunnels = Vec::new();
@@ -397,24 +422,23 @@ async fn operator_and_client_keep_their_own_addresses_for_members() -> Result<()
         symlink(format!("{id}.sock"), &tunnel)?;
         tunnels.push((id, format!("unix:{}", tunnel.display())));
     }
-    let manager = Manager::builder().nodes(tunnels.clone()).cluster(CLUSTER);
-    let manager = manager.default_timeout(TIMEOUT).connect_lazy().await?;
-    let operator = || Operator::new(proposer::connect(manager.clone()), abd::copy);
+    let operator = async || {
+        let manager = Manager::builder().nodes(tunnels.clone()).cluster(CLUSTER);
+        let manager = manager.default_timeout(TIMEOUT).connect_lazy().await;
+        Operator::new(proposer::connect(manager.unwrap()), abd::copy)
+    };
 
-    assert_eq!(addresses(&operator().init().await?), site.peers);
+    assert_eq!(addresses(&operator().await.init().await?), site.peers);
     site.listed().await;
     site.stop([2]).await;
     fs::remove_file(site.path(2))?;
     site.start([2]).await?;
-    let through_tunnel = operator().replace(2, Some(&tunnels[1].1)).await;
+    let through_tunnel = operator().await.replace(2, Some(&tunnels[1].1)).await;
     assert_fails(through_tunnel, "member 2 lists itself at");
-    operator().remove(2).await?;
-    assert_eq!(addresses(&operator().add(2, None).await?), site.peers);
-
-    let client = proposer::connect(manager.clone());
-    let nodes = client.nodes_of(&client.view().await?)?;
-    let dialed = nodes.nodes().map(|node| (node.id().get(), node.address()));
-    assert_eq!(dialed.collect::<Vec<_>>(), tunnels);
+    assert_eq!(
+        addresses(&operator().await.replace(2, None).await?),
+        site.peers
+    );
     Ok(())
 }
 
@@ -427,7 +451,7 @@ async fn moved_member_counts_after_replace_and_keeps_its_new_address() -> Result
     site.peers[1].1 += ".moved";
     site.start([2]).await?;
 
-    site.members[&2].member.unlisted().await;
+    timeout(TIMEOUT, site.members[&2].member.unlisted()).await?;
     assert_fails(operator.replace(2, None).await, "give its new address");
     operator.replace(2, Some(&site.peers[1].1)).await?;
     site.listed().await;
@@ -475,6 +499,24 @@ async fn status_shows_a_member_that_does_not_count() -> Result<(), Failure> {
 
     site.init().await?;
     assert!(!status().await.contains("`init`"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn programs_own_rule_decides_who_is_an_operator() -> Result<(), Failure> {
+    let site = Site::new(1);
+    let system = System::builder(1, site.peers.clone()).cluster(CLUSTER);
+    let system = system.bind().await?;
+    let operators = Operators::matching(|context| context.metadata().contains_key("operator"));
+    let member = Member::open(&system, Disk::in_memory(), operators)?;
+    let _running = system.serve(member.guard(Router::new()))?;
+    assert_fails(site.init().await, "only an operator");
+
+    let mut metadata = MetadataMap::new();
+    metadata.insert("operator", "yes".parse()?);
+    let manager = site.manager().metadata(metadata).connect_lazy().await?;
+    let operator = Operator::new(proposer::connect(manager), abd::copy);
+    assert_eq!(operator.init().await?.number(), 1);
     Ok(())
 }
 

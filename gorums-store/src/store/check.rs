@@ -42,7 +42,12 @@ impl Run {
             self.require(Requirement::Majority(Answer::Accepted)).await;
         }
         if needs_acceptance {
-            self.require(Requirement::AnyAcceptance).await;
+            let requirement = if self.store.label().uses_views() {
+                Requirement::AcceptanceEvenAlone
+            } else {
+                Requirement::AnyAcceptance
+            };
+            self.require(requirement).await;
         }
 
         if self.store.label().awaits_view() {
@@ -127,13 +132,19 @@ impl Run {
                 "new_file_waits: {path} {missing}. Start those members, or correct their refusals. If this member has served \
                  before, check its directory and volume"
             ),
-            Requirement::AnyAcceptance if awaits_view => emit!(
+            _ if self.others().is_empty() => emit!(
+                warn,
+                name: "start_waits",
+                "start_waits: {path} {missing}. If the cluster has only this member, start it with --start-alone \
+                 (Store::start_alone), and remove that once you have added another. Otherwise check its directory and volume"
+            ),
+            _ if awaits_view => emit!(
                 warn,
                 name: "start_waits",
                 "start_waits: {path} {missing}. Only a member in a view can accept it. If the cluster is new, run its \
                  `init`. Otherwise start one of those members, or correct its refusal"
             ),
-            Requirement::AnyAcceptance => emit!(
+            _ => emit!(
                 warn,
                 name: "start_waits",
                 "start_waits: {path} {missing}. Start one of those members, or correct its refusal"

@@ -31,6 +31,9 @@ pub(super) enum Requirement {
     Majority(Answer),
     /// One other member has accepted the file.
     AnyAcceptance,
+    /// The same, for a file that a view can list. Clients would believe the view of a lone member's
+    /// copy from before the cluster grew, so that member waits too.
+    AcceptanceEvenAlone,
 }
 
 /// The outcomes of the greetings in the current run.
@@ -89,14 +92,17 @@ impl Witnesses {
     /// Describes the answers that the file lacks from the `others`, as the rest of a sentence about
     /// the file. Returns `None` if `requirement` is met.
     pub(super) fn missing(&self, requirement: Requirement, others: &[NodeId]) -> Option<String> {
-        // A lone member has no witness to wait for.
         if others.is_empty() {
-            return None;
+            // Without views, a lone member has no witness to wait for.
+            let waits =
+                matches!(requirement, Requirement::AcceptanceEvenAlone) && !self.is_accepted;
+            return waits
+                .then(|| "may be outdated, and has no other member to accept it".to_owned());
         }
 
         let needed = match requirement {
             Requirement::Majority(answer) => answer,
-            Requirement::AnyAcceptance => Answer::Unlisted,
+            Requirement::AnyAcceptance | Requirement::AcceptanceEvenAlone => Answer::Unlisted,
         };
         let missing: Vec<String> = others
             .iter()
@@ -117,9 +123,13 @@ impl Witnesses {
                     format!("is new, and has {answered} of {required} required witnesses; missing members: {missing}")
                 })
             }
-            Requirement::AnyAcceptance => (answered == 0 && !self.is_accepted).then(|| {
-                format!("may be outdated, until one of these members has accepted it: {missing}")
-            }),
+            Requirement::AnyAcceptance | Requirement::AcceptanceEvenAlone => {
+                (answered == 0 && !self.is_accepted).then(|| {
+                    format!(
+                        "may be outdated, until one of these members has accepted it: {missing}"
+                    )
+                })
+            }
         }
     }
 

@@ -72,12 +72,12 @@ fn files_of_a_majority_are_restored() {
 
 #[test]
 fn file_of_a_minority_is_restored_only_on_request() {
-    let mut site = two_files_of_three();
+    let site = two_files_of_three();
     let restore = "restore 1.redb --accept-unclosed";
     assert_fails(site.run(restore, ""), "--accept-lost-writes");
     success(site.run(&format!("{restore} --accept-lost-writes"), ""));
 
-    site.restart_alone();
+    let _member = site.start_alone();
     assert_eq!(success(site.members("")), "view 2: 1=unix:1.sock\n");
     assert_eq!(success(site.client("read k\n")), "saved\n");
 }

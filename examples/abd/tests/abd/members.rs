@@ -121,7 +121,7 @@ fn repair_copies_a_missed_write_to_its_member() {
         "restore 1.redb --peers 1=unix:1.sock --accept-lost-writes --accept-unclosed",
         "",
     ));
-    site.restart_alone();
+    let _member = site.start_alone();
     assert_eq!(success(site.client("read k\n")), "v\n");
 }
 

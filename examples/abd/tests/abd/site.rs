@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Output;
 
+use gorums_faults::processes::Process;
 use harness::processes::Processes;
 use tempfile::TempDir;
 
@@ -37,10 +38,10 @@ impl Site {
         self.replicas.restart(id - 1).expect("it serves");
     }
 
-    /// Restarts replica 1 with a list of only itself.
-    pub(crate) fn restart_alone(&mut self) {
-        self.replicas = self.replicas.first(1);
-        self.restart(1);
+    /// Starts replica 1 as the only member. Dropping the result kills it.
+    pub(crate) fn start_alone(&self) -> Process {
+        let started = self.replicas.start_with(0, &["--start-alone"]);
+        started.expect("it serves")
     }
 
     /// Restarts a replica without its file.

@@ -146,7 +146,7 @@ fn restarted_founders_wait_until_they_are_listed() {
 }
 
 #[test]
-fn restarted_file_serves_alone_on_request_or_as_the_only_member() {
+fn restarted_file_serves_alone_on_request() {
     let cluster = Cluster::new(3);
     cluster.serving_with_views(&[1]);
     cluster.run(&[], async |members| {
@@ -154,11 +154,23 @@ fn restarted_file_serves_alone_on_request_or_as_the_only_member() {
         store.start_alone();
         members.serve(store).await.unwrap();
     });
+}
 
+/// The file could be a copy from before the cluster grew.
+#[test]
+fn only_member_restarts_only_on_request() {
+    let log = Log::of(&["start_waits"]);
     let lone = Cluster::new(1);
-    for _ in 0..2 {
-        assert_eq!(lone.serving_with_views(&[1]), [1]);
-    }
+    assert_eq!(lone.serving_with_views(&[1]), [1]);
+
+    assert_eq!(lone.serving_with_views(&[1]), []);
+    assert_eq!(log.count("--start-alone"), 1, "{}", log.text());
+
+    lone.run(&[], async |members| {
+        let store = lone.open_with_views(1);
+        store.start_alone();
+        members.serve(store).await.unwrap();
+    });
 }
 
 #[test]
