@@ -20,6 +20,8 @@ use crate::peer::{self, Peer, PeerList};
 
 /// The arguments of `serve`.
 #[derive(Debug, clap::Args)]
+// The subcommand that flattens this has a group of the same name.
+#[group(skip)]
 pub(crate) struct Serve {
     /// This member's id, at least 1
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u32).range(1..))]
