@@ -76,7 +76,9 @@ impl Standing {
                  members are no majority at their addresses, stop all, and run `restore` on their \
                  files with the new list"
             }
-            Self::Outside => "the view does not list it; run `add`, or stop it",
+            Self::Outside => {
+                "the view does not list it; unless a command is adding it, run `add`, or stop it"
+            }
             Self::Outnumbered => {
                 "the other members have files of another `init` or `restore`; check all directories. \
                  If a restore has left out this member, start it empty, and run `replace`"
