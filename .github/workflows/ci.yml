@@ -26,11 +26,11 @@ jobs:
     timeout-minutes: 150
     steps:
       - uses: actions/checkout@v6
-      # Pinned, because warnings are errors, and each release of clippy has new ones.
+      # The minimum version. It is pinned, because warnings are errors, and each release of clippy has new ones.
       - run: |
-          rustup toolchain install "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)" --profile minimal
-          rustup toolchain install 1.95 --profile default --target aarch64-apple-darwin,x86_64-pc-windows-msvc
-          rustup default 1.95
+          version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+          rustup toolchain install "$version" --profile default --target aarch64-apple-darwin,x86_64-pc-windows-msvc
+          rustup default "$version"
       # The step `proxies` installs these only as root in a container.
       - run: |
           sudo apt-get update

@@ -107,7 +107,7 @@ async fn disturbed<C: TypeConfig, M: RaftStateMachine<C>>(
 /// Reports a problem whenever this member's oldest append exceeds the append timeout.
 async fn report_hung_storage<D>(network: &Network<D>) -> Infallible {
     let Some(limit) = network.append_timeout else {
-        return pending().await;
+        pending::<!>().await
     };
 
     let mut problem = None;

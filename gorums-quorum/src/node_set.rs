@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 #[derive(Clone, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct NodeSet {
     /// One bit for each position. The last word is not 0, so that equal sets have equal words.
-    words: SmallVec<[u64; 4]>,
+    words: SmallVec<u64, 4>,
 }
 
 const WORD_BITS: usize = u64::BITS as usize;

@@ -175,7 +175,7 @@ impl Client {
         let next = |last: u64| last.max(seen).checked_add(1);
         let last = self
             .last_number
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, next);
         last.ok().and_then(next)
     }
 }

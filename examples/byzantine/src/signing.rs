@@ -28,7 +28,7 @@ impl Writer {
 
     pub(crate) fn sign(&self, state: &State) -> SignedState {
         let state = state.encode_to_vec();
-        let signature = self.0.sign(&state).to_vec();
+        let signature = self.0.sign(&state).to_bytes().to_vec();
         SignedState { state, signature }
     }
 }

@@ -1,6 +1,7 @@
 //! In-memory implementations of openraft's log and state machine.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::fmt::{self, Debug};
 use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -181,14 +182,14 @@ impl State {
         is_explicit || self.written_bytes >= self.snapshot_bytes() / 4
     }
 
-    fn encode(&mut self) -> postcard::Result<SnapshotOf<Types, Vec<u8>>> {
+    fn encode(&mut self) -> Result<SnapshotOf<Types, Vec<u8>>, EncodeError> {
         self.written_bytes = 0;
         Ok(Snapshot {
             meta: SnapshotMeta {
                 last_log_id: self.applied,
                 last_membership: self.membership.clone(),
             },
-            snapshot: postcard::to_stdvec(&self.values)?,
+            snapshot: postcard::to_vec(&self.values)?,
         })
     }
 
@@ -276,10 +277,12 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 }
 
+type EncodeError = postcard::SerializerError<Infallible, Infallible>;
+
 /// A snapshot of the state as of the builder's creation.
 #[derive(Debug)]
 pub struct Builder {
-    snapshot: postcard::Result<SnapshotOf<Types, Vec<u8>>>,
+    snapshot: Result<SnapshotOf<Types, Vec<u8>>, EncodeError>,
     machine: StateMachine,
 }
 

@@ -15,7 +15,7 @@ impl Order {
             amount,
             signature: Vec::new(),
         };
-        order.signature = owner.sign(&order.content()).to_vec();
+        order.signature = owner.sign(&order.content()).to_bytes().to_vec();
         order
     }
 
@@ -37,6 +37,7 @@ impl Vote {
     pub fn new(validator: &SigningKey, epoch: u64, order: &Order, balance: u64) -> Self {
         let signature = validator
             .sign(&vote_content(epoch, order, balance))
+            .to_bytes()
             .to_vec();
         Self { balance, signature }
     }

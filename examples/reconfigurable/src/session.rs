@@ -226,8 +226,8 @@ impl<A: Access> Session<A> {
         let next = |last: u64| last.max(seen).checked_add(1);
         let last = self
             .last_number
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
-        // `fetch_update` returns the previous number.
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, next);
+        // `try_update` returns the previous number.
         last.ok().and_then(next)
     }
 

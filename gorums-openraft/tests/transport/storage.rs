@@ -279,7 +279,7 @@ impl<C: Version> RaftSnapshotBuilder<C> for Storage {
         let mut state = self.state();
         let snapshot = Snapshot {
             meta: state.applied.clone(),
-            snapshot: postcard::to_stdvec(&state.records).map_err(io::Error::other)?,
+            snapshot: postcard::to_vec(&state.records).map_err(io::Error::other)?,
         };
         state.snapshot = Some(snapshot.clone());
         Ok(snapshot)

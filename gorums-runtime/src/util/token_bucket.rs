@@ -96,7 +96,7 @@ impl TokenBucket {
     /// Updates the token count and returns its previous value.
     fn update(&self, change: impl Fn(i64) -> i64) -> i64 {
         self.tokens
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |tokens| {
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |tokens| {
                 Some(change(tokens))
             })
             .unwrap_or_else(|unchanged| unchanged)

@@ -362,6 +362,10 @@ async fn timeout_from_max_concurrent_streams_names_the_limit() {
 #[tokio::test(start_paused = true)]
 async fn closed_manager_leaves_no_timer_running() {
     struct Task;
+    #[expect(
+        clippy::manual_noop_waker,
+        reason = "the test counts the waker's clones"
+    )]
     impl Wake for Task {
         fn wake(self: Arc<Self>) {}
     }

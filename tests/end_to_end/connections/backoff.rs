@@ -229,7 +229,7 @@ async fn connector_panic_fails_one_attempt_and_is_retried() {
                 .backoff(Backoff::new(SECOND, SECOND))
                 .connector(move |address| {
                     let panics = panics
-                        .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| {
+                        .try_update(Ordering::SeqCst, Ordering::SeqCst, |left| {
                             left.checked_sub(1)
                         })
                         .is_ok();

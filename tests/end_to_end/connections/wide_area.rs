@@ -276,7 +276,7 @@ async fn rolling_restart_fails_no_majority_call() {
         let mut cluster = numbered_replica::Cluster::start_on(transport, 3);
         let numbered = numbered_replica::connect(cluster.network.manager(3), Count(2)).await;
         let calls = async {
-            for number in 0.. {
+            for number in 0..=u64::MAX {
                 numbered
                     .quorum(request(number))
                     .await

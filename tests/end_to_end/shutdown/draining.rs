@@ -54,7 +54,7 @@ async fn large_reverse_replies_are_not_mixed_with_requests() {
     let (_manager, server) = connect(builder.serve(cluster.router(2))).await;
     let client = only_client(&clients).await;
     let sending = tokio::spawn(async move {
-        for number in 0.. {
+        for number in 0..=u64::MAX {
             server.unicast(request(number)).await.expect("it is sent");
             sleep(DELAY / 5).await;
         }

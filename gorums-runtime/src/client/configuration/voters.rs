@@ -16,7 +16,7 @@ const INLINE_IDS: usize = 8;
 /// Unlike the configuration, it keeps no node connected, so the results of calls can hold it.
 #[derive(Debug)]
 pub(crate) struct Voters {
-    nodes: SmallVec<[NodeId; INLINE_IDS]>,
+    nodes: SmallVec<NodeId, INLINE_IDS>,
     /// The nodes of the base that are not among `nodes`, in ascending order.
     absent: Vec<NodeId>,
     majority: OnceLock<Quorums<NodeId>>,

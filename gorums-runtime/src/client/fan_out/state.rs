@@ -13,6 +13,8 @@
 //! of `each` start in `UserFuture`, which ends in `Answered` or `Failed`. At the decision, an
 //! unanswered probe becomes `Abandoned`.
 
+use std::iter;
+
 use smallvec::SmallVec;
 use tokio::time::Instant;
 use tonic::Status;
@@ -84,7 +86,7 @@ impl RequestState {
 /// `Abandoned`.
 #[derive(Debug)]
 pub(super) struct CallState {
-    nodes: SmallVec<[RequestState; INLINE_NODES]>,
+    nodes: SmallVec<RequestState, INLINE_NODES>,
     /// The number of pending nodes, so that a poll need not count them.
     pending: usize,
     uncontacted: usize,
@@ -157,7 +159,7 @@ impl CallState {
         });
 
         Self {
-            nodes: SmallVec::from_elem(RequestState::NotContacted, nodes),
+            nodes: iter::repeat_n(RequestState::NotContacted, nodes).collect(),
             pending: 0,
             uncontacted: nodes,
             has_reply: false,

@@ -24,7 +24,7 @@ impl WaitingBytes {
     fn try_take(&self, bytes: usize) -> bool {
         let take = |available: usize| available.checked_sub(bytes);
         self.0
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, take)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, take)
             .is_ok()
     }
 }

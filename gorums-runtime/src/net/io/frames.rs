@@ -70,8 +70,9 @@ impl Setting {
     /// Returns the position of the value.
     fn offset(self, frame: &[u8]) -> Option<usize> {
         let parameters = frame.get(HEADER_BYTES..frame_len(frame)?)?;
+        let (parameters, _) = parameters.as_chunks::<SETTING_BYTES>();
         let index = parameters
-            .chunks_exact(SETTING_BYTES)
+            .iter()
             .position(|parameter| parameter.starts_with(&self.id()))?;
         Some(HEADER_BYTES + index * SETTING_BYTES + SETTING_ID_BYTES)
     }

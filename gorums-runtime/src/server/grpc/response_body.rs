@@ -79,13 +79,16 @@ pub(crate) fn limit_response(
     http::Response::from_parts(head, Body::new(body))
 }
 
-/// The frames of a response that is complete: at most a reply and the trailers.
-struct Frames(SmallVec<[Result<Frame<Bytes>, Status>; 2]>);
+/// A reply and the trailers.
+const MAX_FRAMES: usize = 2;
+
+/// The frames of a response that is complete.
+struct Frames(SmallVec<Result<Frame<Bytes>, Status>, MAX_FRAMES>);
 
 impl Frames {
     fn of(mut body: Body) -> Self {
         let mut frames = SmallVec::new();
-        while frames.len() < frames.inline_size() {
+        while frames.len() < MAX_FRAMES {
             // The body is ready, unless the handler has used up the task's budget.
             let next = unconstrained(poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)));
             let Some(Some(frame)) = next.now_or_never() else {

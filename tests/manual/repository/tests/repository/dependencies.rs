@@ -68,11 +68,7 @@ fn public_parts(item: &Item, types: &BTreeSet<String>) -> Vec<proc_macro2::Token
         Item::Impl(item) if is_type(&item.self_ty, types) => {
             parts.push(item.generics.to_token_stream());
             parts.push(item.generics.where_clause.to_token_stream());
-            parts.extend(
-                item.trait_
-                    .as_ref()
-                    .map(|(_, path, _)| path.to_token_stream()),
-            );
+            parts.extend(item.trait_.as_ref().map(|(path, _)| path.to_token_stream()));
             let is_trait = item.trait_.is_some();
             parts.extend(item.items.iter().filter_map(|item| match item {
                 ImplItem::Fn(item) if is_trait || is_shown(&item.vis, &item.attrs) => {

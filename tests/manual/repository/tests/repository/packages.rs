@@ -51,13 +51,8 @@ fn packaged_gorums_proto_matches_the_original() {
 
 #[test]
 fn documented_msrv_matches_the_manifests() {
-    let (libraries, harness) = (
-        env!("CARGO_PKG_RUST_VERSION"),
-        read("examples/harness/Cargo.toml"),
-    );
-    let (_, version) = harness.split_once("rust-version = \"").expect("a version");
-    let (version, _) = version.split_once('"').expect("an end");
-    let readme = format!("[Rust](https://rustup.rs) {version} or later, or {libraries} for");
+    let version = env!("CARGO_PKG_RUST_VERSION");
+    let readme = format!("[Rust](https://rustup.rs) {version} or later");
     assert!(read("README.md").contains(&readme), "{readme}");
     let contributing = format!("You need Rust {version} or later");
     assert!(read("CONTRIBUTING.md").contains(&contributing));
@@ -71,7 +66,8 @@ fn requirements_lock_file_and_changelog_have_the_current_version() {
     let workspace = read("Cargo.toml");
     for package in PUBLISHED {
         let requirement = format!("\n{package} = {{ path = \"{package}\", version = \"{version}\"");
-        assert!(workspace.contains(&requirement), "{package}");
+        let is_required = workspace.contains(&format!("\n{package} = "));
+        assert_eq!(workspace.contains(&requirement), is_required, "{package}");
     }
 
     let locked = format!("name = \"gorums-runtime\"\nversion = \"{version}\"\n");
