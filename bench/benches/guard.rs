@@ -8,7 +8,6 @@ mod proto {
     gorums_runtime::include_proto!("bench");
 }
 
-use std::convert::Infallible;
 use std::error::Error;
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
@@ -109,7 +108,7 @@ async fn main() -> Result<(), BoxError> {
     let views = Views::new(manager, |nodes, options| {
         JobsConfiguration::new(nodes).with_options(options)
     });
-    Operator::new(views.clone(), async |_| Ok::<_, Infallible>(()))
+    Operator::new(views.clone(), async |_| Ok::<_, !>(()))
         .init()
         .await?;
     let guarded = Client::Guarded(views);

@@ -1,7 +1,6 @@
 //! The task that keeps the system's member list and status in step with a group.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -105,7 +104,7 @@ async fn disturbed<C: TypeConfig, M: RaftStateMachine<C>>(
 }
 
 /// Reports a problem whenever this member's oldest append exceeds the append timeout.
-async fn report_hung_storage<D>(network: &Network<D>) -> Infallible {
+async fn report_hung_storage<D>(network: &Network<D>) -> ! {
     let Some(limit) = network.append_timeout else {
         pending::<!>().await
     };

@@ -1,6 +1,5 @@
 //! A service that answers each call with the same arbitrary response.
 
-use std::convert::Infallible;
 use std::future::{Ready, ready};
 use std::marker::PhantomData;
 use std::task::{Context, Poll};
@@ -97,10 +96,10 @@ impl<S: ServiceName> NamedService for RawService<S> {
 
 impl<S> Service<Request<Body>> for RawService<S> {
     type Response = Response<Body>;
-    type Error = Infallible;
-    type Future = Ready<Result<Response<Body>, Infallible>>;
+    type Error = !;
+    type Future = Ready<Result<Response<Body>, !>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

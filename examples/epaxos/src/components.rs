@@ -100,14 +100,13 @@ impl<N: Copy + Eq + Hash> Components<N> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-    use std::convert::Infallible;
 
     use super::*;
 
     fn components(root: usize, graph: &[Vec<usize>]) -> Vec<BTreeSet<usize>> {
         let mut components = Components::new();
         components.begin(root, graph[root].clone());
-        let edges = |node: usize| Ok::<_, Infallible>(graph[node].clone());
+        let edges = |node: usize| Ok::<_, !>(graph[node].clone());
         std::iter::from_fn(|| components.next(edges).expect("edges never fail"))
             .map(BTreeSet::from_iter)
             .collect()
@@ -162,8 +161,7 @@ mod tests {
         let last = 1_000_000;
         let mut components = Components::new();
         components.begin(0, vec![1]);
-        let edges =
-            |node: u32| Ok::<_, Infallible>(if node < last { vec![node + 1] } else { vec![] });
+        let edges = |node: u32| Ok::<_, !>(if node < last { vec![node + 1] } else { vec![] });
         let mut found = std::iter::from_fn(|| components.next(edges).expect("edges never fail"));
         assert_eq!(found.next(), Some(vec![last]));
         assert_eq!(found.count(), last as usize);

@@ -1,6 +1,5 @@
 //! The `serve` subcommand: one member with its state on disk.
 
-use std::convert::Infallible;
 use std::fs::DirBuilder;
 use std::future::pending;
 use std::io;
@@ -181,7 +180,7 @@ impl Serve {
         tokio::select! {
             () = stop => {}
             error = member.failed() => return Err(error.into()),
-            Err::<Infallible, StoreError>(error) = serving => return Err(error.into()),
+            Err::<!, StoreError>(error) = serving => return Err(error.into()),
         }
 
         Ok(member.stop().await?)

@@ -1,7 +1,6 @@
 //! The command-line interface.
 
 use std::cell::RefCell;
-use std::convert::Infallible;
 use std::error::Error;
 use std::io::{self, Write};
 use std::process::ExitCode;
@@ -75,7 +74,7 @@ async fn start(members: u32) -> Result<(Cluster, Manager), Box<dyn Error + Send 
         let groups = Groups::new();
         let services = openraft_kv::services(&groups);
         processes.borrow_mut().push((system.clone(), groups));
-        Ok::<_, Infallible>(services)
+        Ok::<_, !>(services)
     });
     let cluster = cluster.await?;
     for (system, groups) in processes.into_inner() {

@@ -1,7 +1,6 @@
 //! In-memory implementations of openraft's log and state machine.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::fmt::{self, Debug};
 use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -277,7 +276,7 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 }
 
-type EncodeError = postcard::SerializerError<Infallible, Infallible>;
+type EncodeError = postcard::SerializerError<!, !>;
 
 /// A snapshot of the state as of the builder's creation.
 #[derive(Debug)]

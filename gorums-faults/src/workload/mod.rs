@@ -5,7 +5,6 @@ mod recovery;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -231,11 +230,7 @@ impl<'a, C: Client> Workload<'a, C> {
 
     /// Performs random operations until an invariant fails. If the future is dropped, the operation
     /// in flight is lost.
-    async fn operate(
-        &self,
-        session: &mut Session<C>,
-        pacer: Option<&Pacer>,
-    ) -> Result<Infallible, Failure> {
+    async fn operate(&self, session: &mut Session<C>, pacer: Option<&Pacer>) -> Result<!, Failure> {
         let mut lost = 0;
         let mut outage_start = Duration::ZERO;
         loop {

@@ -1,6 +1,5 @@
 //! Background task groups, and the guards that bound their lifetime.
 
-use std::convert::Infallible;
 use std::future::{poll_fn, ready};
 use std::pin::pin;
 use std::sync::Arc;
@@ -176,7 +175,7 @@ impl Drop for GuardState {
 /// runtimes. Every user of the group holds a clone.
 #[derive(Clone, Debug)]
 pub(crate) struct RuntimeWatch(
-    #[expect(dead_code, reason = "it is held to be dropped")] Arc<oneshot::Sender<Infallible>>,
+    #[expect(dead_code, reason = "it is held to be dropped")] Arc<oneshot::Sender<!>>,
 );
 
 impl RuntimeWatch {

@@ -1,6 +1,5 @@
 //! The HTTP bodies that carry a stream's messages, including calls from a server to its client.
 
-use std::convert::Infallible;
 use std::fmt::Debug;
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
@@ -36,10 +35,7 @@ pub(crate) trait MessageSource: Debug + Send {
     fn poll_messages(&mut self, cx: &mut Context<'_>) -> Poll<Option<WholeMessages>>;
 
     /// Polls the source as an HTTP body.
-    fn poll_data(
-        &mut self,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    fn poll_data(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         let messages = ready!(self.poll_messages(cx));
         Poll::Ready(messages.map(|messages| Ok(Frame::data(messages.into_bytes()))))
     }
@@ -78,12 +74,12 @@ impl<Q: BatchSource> MessageSource for QueueBody<Q> {
 
 impl<Q: BatchSource> http_body::Body for QueueBody<Q> {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         self.poll_data(cx)
     }
 }
@@ -194,12 +190,12 @@ impl<Q: BatchSource> InterleavedBody<Q> {
 
 impl<Q: BatchSource> http_body::Body for InterleavedBody<Q> {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         self.poll_data(cx)
     }
 }

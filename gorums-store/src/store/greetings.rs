@@ -2,7 +2,6 @@
 //! delays no other.
 
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,7 +67,7 @@ impl Run {
     }
 
     /// Greets all other members, including those that are added later.
-    pub(super) async fn greet_members(&self) -> Infallible {
+    pub(super) async fn greet_members(&self) -> ! {
         let mut events = self.system.connectivity().events();
         let mut reconnections: HashMap<NodeId, Arc<Notify>> = HashMap::new();
         let mut loops = FuturesUnordered::new();

@@ -1,6 +1,5 @@
 //! The start and the stop of a durable member.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -286,14 +285,14 @@ impl Drop for Monitor {
 }
 
 /// Checks the member's state, keeps the other members informed, and reports the end of the run.
-async fn monitor(run: Arc<Run>) -> Infallible {
+async fn monitor(run: Arc<Run>) -> ! {
     let inner = &run.store.0;
     let serving = async {
         if run.check().await.is_ok() && run.announce_once_listed().await.is_ok() {
             run.count_changes().await;
         }
         // The other branches report the cause.
-        pending::<Infallible>().await
+        pending::<!>().await
     };
 
     let end = tokio::select! {

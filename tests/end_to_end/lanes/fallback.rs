@@ -1,6 +1,5 @@
 //! Lanes to servers that do not support them, or are not yet known to.
 
-use std::convert::Infallible;
 use std::future::{pending, ready};
 use std::io;
 use std::net::SocketAddr;
@@ -87,10 +86,10 @@ impl Versioned {
 
 impl Service<http::Request<Body>> for Versioned {
     type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+    type Error = !;
+    type Future = BoxFuture<'static, Result<Self::Response, !>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

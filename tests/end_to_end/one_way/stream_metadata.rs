@@ -1,7 +1,6 @@
 //! Over plain gRPC, a streaming multicast moves to a new call when its metadata changes. Each
 //! message runs under its own token, in order and at most once.
 
-use std::convert::Infallible;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::{self, Poll};
@@ -50,10 +49,10 @@ impl NamedService for Proxy {
 
 impl Service<http::Request<Body>> for Proxy {
     type Response = Response;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Response, Infallible>>;
+    type Error = !;
+    type Future = BoxFuture<'static, Result<Response, !>>;
 
-    fn poll_ready(&mut self, _: &mut task::Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut task::Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

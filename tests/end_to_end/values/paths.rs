@@ -1,7 +1,6 @@
 //! Each path from a caller to a handler, and a path through tonic alone.
 
 use std::any::Any;
-use std::convert::Infallible;
 use std::future::ready;
 use std::sync::{Arc, Mutex};
 
@@ -81,15 +80,15 @@ impl Tonic {
         let service = service_fn(move |request: http::Request<Body>| {
             let method = method.clone();
             let mut grpc = Grpc::new(ProstCodec::<Reply, Request>::default());
-            async move { grpc.unary(method, request).await }.map(Ok::<_, Infallible>)
+            async move { grpc.unary(method, request).await }.map(Ok::<_, !>)
         });
 
         let connector = service_fn(move |_| {
             let (client, server) = tokio::io::duplex(64 * 1024);
-            let incoming = stream::iter([Ok::<_, Infallible>(server)]).chain(stream::pending());
+            let incoming = stream::iter([Ok::<_, !>(server)]).chain(stream::pending());
             let server = tonic::transport::Server::builder();
             tokio::spawn(server.serve_with_incoming(service.clone(), incoming));
-            ready(Ok::<_, Infallible>(TokioIo::new(client)))
+            ready(Ok::<_, !>(TokioIo::new(client)))
         });
         let endpoint = Endpoint::from_static("http://numbered.test");
         let client = NumberedClient::new(endpoint.connect_with_connector_lazy(connector));

@@ -1,6 +1,5 @@
 //! Nodes that leave requests undecoded, and send arbitrary replies.
 
-use std::convert::Infallible;
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
@@ -137,10 +136,10 @@ impl NamedService for RawService {
 
 impl Service<http::Request<Body>> for RawService {
     type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+    type Error = !;
+    type Future = BoxFuture<'static, Result<Self::Response, !>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

@@ -1,7 +1,6 @@
 //! The scan and the copy, beside other calls and commands.
 
 use std::cell::Cell;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use abd::proto::ScanRequest;
@@ -30,7 +29,7 @@ async fn found(size: u32) -> Result<Cluster, Failure> {
     let replica = |system: &System, disk: Disk| {
         let member = Member::open(system, disk.clone(), Operators::anyone()).expect("it is empty");
         let replica = Replica::new(disk).expect("it is empty");
-        Ok::<_, Infallible>(member.guard(RegistersReplicaServer::new(replica)))
+        Ok::<_, !>(member.guard(RegistersReplicaServer::new(replica)))
     };
     let cluster = Cluster::start(size, replica).await?;
 

@@ -3,7 +3,6 @@
 //! tonic 0.14 reads every response as a message stream, through an 8 KiB buffer and boxed state.
 //! Most responses are a single frame, which this module decodes in place.
 
-use std::convert::Infallible;
 use std::future::{Ready, poll_fn, ready};
 use std::pin::pin;
 use std::task::{Context, Poll};
@@ -177,10 +176,10 @@ struct StoredResponse(Option<http::Response<Body>>);
 
 impl tower::Service<http::Request<Body>> for StoredResponse {
     type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = Ready<Result<http::Response<Body>, Infallible>>;
+    type Error = !;
+    type Future = Ready<Result<http::Response<Body>, !>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

@@ -1,7 +1,6 @@
 //! The messages that a stream accepts while it waits for its predecessor.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -126,12 +125,12 @@ pub(super) struct MessagesBody {
 
 impl Body for MessagesBody {
     type Data = Bytes;
-    type Error = Infallible;
+    type Error = !;
 
     fn poll_frame(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+    ) -> Poll<Option<Result<Frame<Bytes>, !>>> {
         if let Some(chunk) = self.first.as_mut().and_then(Buffer::pop) {
             return Poll::Ready(Some(Ok(Frame::data(chunk))));
         }

@@ -1,6 +1,5 @@
 //! Puts a tonic service behind the `admit` of a server's interceptors.
 
-use std::convert::Infallible;
 use std::future::{Ready, ready};
 use std::sync::Arc;
 use std::task::{self, Poll};
@@ -57,13 +56,13 @@ impl<S: NamedService> NamedService for Admitted<S> {
 
 impl<S> Service<Request<Body>> for Admitted<S>
 where
-    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
+    S: Service<Request<Body>, Response = Response<Body>, Error = !>,
 {
     type Response = Response<Body>;
-    type Error = Infallible;
-    type Future = Either<S::Future, Ready<Result<Self::Response, Infallible>>>;
+    type Error = !;
+    type Future = Either<S::Future, Ready<Result<Self::Response, !>>>;
 
-    fn poll_ready(&mut self, cx: &mut task::Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, cx: &mut task::Context<'_>) -> Poll<Result<(), !>> {
         self.service.poll_ready(cx)
     }
 

@@ -1,6 +1,5 @@
 //! Turns a replica into a gRPC service.
 
-use std::convert::Infallible;
 use std::future::ready;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -201,7 +200,7 @@ impl Replica {
     pub(crate) fn answer(
         &self,
         request: http::Request<Body>,
-    ) -> BoxFuture<'static, Result<http::Response<Body>, Infallible>> {
+    ) -> BoxFuture<'static, Result<http::Response<Body>, !>> {
         let (mut head, body) = request.into_parts();
         let members = &self.shared.members;
         if let Err(status) = members.identify(&head.headers, &mut head.extensions) {
@@ -264,10 +263,10 @@ impl<S: ServiceName> NamedService for ReplicaServer<S> {
 
 impl<S> tower::Service<http::Request<Body>> for ReplicaServer<S> {
     type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
+    type Error = !;
+    type Future = BoxFuture<'static, Result<Self::Response, !>>;
 
-    fn poll_ready(&mut self, _: &mut std::task::Context<'_>) -> Poll<Result<(), Infallible>> {
+    fn poll_ready(&mut self, _: &mut std::task::Context<'_>) -> Poll<Result<(), !>> {
         Poll::Ready(Ok(()))
     }
 

@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -390,7 +389,7 @@ impl Members {
     }
 
     /// Keeps the paused clock from running ahead of the writer threads.
-    async fn pace(&self) -> Infallible {
+    async fn pace(&self) -> ! {
         loop {
             while self.is_writing() {
                 yield_now().await;

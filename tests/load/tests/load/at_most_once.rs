@@ -2,7 +2,6 @@
 //! break.
 
 use std::collections::HashSet;
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -95,7 +94,7 @@ async fn run(seed: u64) -> Vec<Delivery> {
     let (accept, incoming) = mpsc::unbounded_channel();
     let incoming = unfold(incoming, async |mut incoming| {
         let accepted: DuplexStream = incoming.recv().await?;
-        Some((Ok::<_, Infallible>(accepted), incoming))
+        Some((Ok::<_, !>(accepted), incoming))
     });
     let server = Server::new(cluster.router(SERVER)).clients(clients.clone());
     tokio::spawn(async move { server.serve_connections(incoming, pending()).await });
