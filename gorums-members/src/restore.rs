@@ -239,7 +239,8 @@ impl<'a> Stored<'a> {
         Ok(all)
     }
 
-    /// Returns whether this file has the epoch of `oldest`, or had it before an interrupted restore.
+    /// Returns whether this file has the epoch of `oldest`, or had it before an interrupted
+    /// restore.
     fn continues(&self, oldest: &Self) -> bool {
         let epoch = oldest.view.epoch();
         let are_renewed_alike =

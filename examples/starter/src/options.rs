@@ -168,8 +168,8 @@ pub enum Command {
         #[command(subcommand)]
         change: Option<Change>,
     },
-    /// Prepare the files of a backup for a start, at the addresses in --peers if that is given; this
-    /// changes them, so run it on a copy of the backup
+    /// Prepare the files of a backup for a start, at the addresses in --peers if that is given;
+    /// this changes them, so run it on a copy of the backup
     Restore(RestoreOptions),
 }
 

@@ -88,7 +88,8 @@ async fn copy_key(acceptors: &Acceptors, key: String) -> Result<(), RoundError> 
     Err(RoundError::Outbid)
 }
 
-/// Gets a majority's promise for a ballot after `round`. Returns the proposal of their newest value.
+/// Gets a majority's promise for a ballot after `round`. Returns the proposal of their newest
+/// value.
 pub(crate) async fn prepare(
     acceptors: &Acceptors,
     key: &str,

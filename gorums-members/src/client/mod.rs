@@ -180,7 +180,8 @@ impl<H: Send + Sync + 'static> Views<H> {
         }
     }
 
-    /// Returns the route in which to repeat a call that has got `errors` in `route`, if one is known.
+    /// Returns the route in which to repeat a call that has got `errors` in `route`, if one is
+    /// known.
     fn route_after(&self, route: &Route<H>, errors: &[NodeError]) -> Option<Arc<Route<H>>> {
         let next = self.known.route_after(route, errors);
         next.filter(|_| self.pinned.is_none())

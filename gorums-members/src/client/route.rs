@@ -65,8 +65,8 @@ impl<H: Send + Sync + 'static> Known<H> {
         route.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Learns the views in the refusals among `errors`. Returns the known route if a call in `route`
-    /// may be repeated there.
+    /// Learns the views in the refusals among `errors`. Returns the known route if a call in
+    /// `route` may be repeated there.
     pub(super) fn route_after(
         &self,
         route: &Route<H>,

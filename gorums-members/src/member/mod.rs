@@ -127,7 +127,8 @@ impl Member {
     ///
     /// A change of members waits for the handlers of older views. It cancels their reply streams,
     /// which then fail whatever the handlers return. So a handler that waits for events must also
-    /// await [`Context::cancelled`](gorums_runtime::Context::cancelled). An upload is not cancelled.
+    /// await [`Context::cancelled`](gorums_runtime::Context::cancelled). An upload is not
+    /// cancelled.
     ///
     /// The status service, and replicas that you add to the result, are not guarded. They refuse
     /// calls through `Views`. The server's interceptors must let the other members call
@@ -146,9 +147,9 @@ impl Member {
         self.0.lock().acceptor.view.clone()
     }
 
-    /// Waits until the member counts in quorums: its view lists its disk at its address, or its file
-    /// has served without views. Await this before you report the member as ready, so that a rollout
-    /// does not stop a second member meanwhile.
+    /// Waits until the member counts in quorums: its view lists its disk at its address, or its
+    /// file has served without views. Await this before you report the member as ready, so that a
+    /// rollout does not stop a second member meanwhile.
     ///
     /// While the member does not count, its [status](System::report_problem) says why, and so does
     /// the warning `member_unlisted`.

@@ -56,8 +56,8 @@ where
     /// Makes the first view, from the nodes of the manager. All of them must run, and must have
     /// been started with the same list, whose addresses the view takes.
     ///
-    /// **Never let a supervisor run this**: after the loss of all disks, it founds an empty cluster.
-    /// If the cluster has a view of these nodes already, this returns that view.
+    /// **Never let a supervisor run this**: after the loss of all disks, it founds an empty
+    /// cluster. If the cluster has a view of these nodes already, this returns that view.
     ///
     /// # Errors
     ///

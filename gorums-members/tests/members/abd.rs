@@ -1,5 +1,5 @@
-//! ABD on the example's acceptors. A `Prepare` without a ballot reads a slot, and an `Accept` stores
-//! it unless the acceptor has a newer one.
+//! ABD on the example's acceptors. A `Prepare` without a ballot reads a slot, and an `Accept`
+//! stores it unless the acceptor has a newer one.
 
 use std::collections::BTreeSet;
 

@@ -100,8 +100,8 @@ enum Mode {
         #[command(flatten)]
         backup: Backup,
 
-        /// Comma-separated ids and addresses of all members after the restore [default: those in the
-        /// files' view]
+        /// Comma-separated ids and addresses of all members after the restore [default: those in
+        /// the files' view]
         #[arg(long, value_name = "ID=HOST:PORT,...")]
         peers: Vec<PeerList>,
 

@@ -357,7 +357,8 @@ fn conflict(first: &Label, second: &Label) -> Option<String> {
 /// Fails if `witness` rejects `copy`, and `copy` may stem from a start without the member's file.
 ///
 /// Such a start can write data, and can meet members that do not know better. But it never records
-/// a member that rejects it. With views, it draws another disk id, so its witness has no record of it.
+/// a member that rejects it. With views, it draws another disk id, so its witness has no record of
+/// it.
 fn require_history(copy: &Backup, witness: &Backup) -> Result<(), RestoreError> {
     if copy.label.disk_id == NO_DISK_ID
         && witness.label.rejects(&copy.label)
