@@ -7,7 +7,7 @@ pub use tonic_prost::ProstCodec;
 
 pub use crate::client::call::{
     Caller, Correct, CorrectableCall, CountsReplies, HasEnding, HasOneResult, MulticastCall,
-    NodeCaller, Started, WithoutEnding,
+    NodeCaller, NotAFuture, Started,
 };
 pub use crate::client::decide::{AllowsGrace, Decider};
 pub use crate::server::service::{Handlers, Serve};

@@ -7,7 +7,7 @@ use futures::{Stream, StreamExt};
 use tokio::sync::watch;
 
 use super::error::{QuorumCallError, QuorumCallErrorKind};
-use super::not_a_future::not_awaitable;
+use super::not_a_future::not_a_future;
 use super::quorum::QuorumCall;
 use super::stub::{CallArgs, Caller};
 use super::task::CallTask;
@@ -34,8 +34,8 @@ pub struct Correctable<T> {
     task: CallTask<()>,
 }
 
-not_awaitable!(HasOneResult for Correctable<T>, T);
-not_awaitable!(HasOneResult for &Correctable<T>, T);
+not_a_future!(HasOneResult for Correctable<T>, T);
+not_a_future!(HasOneResult for &Correctable<T>, T);
 
 /// A shared value and its level.
 type Leveled<T> = (Arc<T>, i32);

@@ -1,15 +1,13 @@
 //! Helpful compiler errors for calls that are used as a `Future`.
 
 use std::marker::PhantomData;
-use std::pin::Pin;
-use std::task::{Context, Poll};
 
 /// A bound that improves the compiler error for a call builder that is used as a `Future`.
 ///
 /// No type implements this trait. Call builders implement [`IntoFuture`] instead, so that they can
 /// be configured before they start.
 #[diagnostic::on_unimplemented(
-    message = "`{Self}` is a call that has not started, not a future",
+    message = "this is a call that has not started, not a future",
     label = "this call has not started",
     note = "write `call.start()` to send it now and run it in the background",
     note = "write `call.into_future()` where a future is needed"
@@ -17,29 +15,6 @@ use std::task::{Context, Poll};
 pub trait Started {
     /// The output of the future.
     type Output;
-
-    /// Polls the future.
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output>;
-}
-
-/// Implements `Future` with an unsatisfiable bound, so that misuse reports the [`Started`] hint.
-macro_rules! not_a_future {
-    ($call:ty, $($parameters:tt)*) => {
-        #[doc(hidden)]
-        impl<$($parameters)*> Future for $call
-        where
-            Self: crate::client::call::Started,
-        {
-            type Output = <Self as crate::client::call::Started>::Output;
-
-            fn poll(
-                self: std::pin::Pin<&mut Self>,
-                cx: &mut std::task::Context<'_>,
-            ) -> std::task::Poll<Self::Output> {
-                crate::client::call::Started::poll(self, cx)
-            }
-        }
-    };
 }
 
 /// A bound that improves the compiler error for a call that is awaited without an ending.
@@ -70,21 +45,20 @@ pub trait HasOneResult {
     type Output;
 }
 
-/// The subject of the bounds [`HasEnding`] and [`HasOneResult`]. With a bound on the call itself,
-/// rustc would show its own message at an `.await`.
+/// The subject of these bounds. With a bound on the call itself, rustc would show its own message.
 #[derive(Debug)]
-pub struct WithoutEnding<Call>(PhantomData<Call>);
+pub struct NotAFuture<Call>(PhantomData<Call>);
 
-/// Implements `Future` with an unsatisfiable bound, so that an `.await` reports the hint of the
-/// trait `$hint`.
-macro_rules! not_awaitable {
+/// Implements `Future` with an unsatisfiable bound, so that misuse reports the hint of the trait
+/// `$hint`.
+macro_rules! not_a_future {
     ($hint:ident for $call:ty, $($parameters:tt)*) => {
         #[doc(hidden)]
         impl<$($parameters)*> Future for $call
         where
-            super::WithoutEnding<Self>: super::$hint,
+            crate::client::call::NotAFuture<Self>: crate::client::call::$hint,
         {
-            type Output = <super::WithoutEnding<Self> as super::$hint>::Output;
+            type Output = <crate::client::call::NotAFuture<Self> as crate::client::call::$hint>::Output;
 
             fn poll(
                 self: std::pin::Pin<&mut Self>,
@@ -96,4 +70,4 @@ macro_rules! not_awaitable {
     };
 }
 
-pub(crate) use {not_a_future, not_awaitable};
+pub(crate) use not_a_future;

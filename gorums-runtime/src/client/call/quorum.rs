@@ -201,7 +201,7 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for QuorumCall<M, Q> {
     }
 }
 
-not_a_future!(QuorumCall<M, Q>, M: Decide<Q>, Q);
+not_a_future!(Started for QuorumCall<M, Q>, M: Decide<Q>, Q);
 
 debug_fields!([M: Decide<Q>, Q] QuorumCall<M, Q>, |call| {
     method: M::DESCRIPTOR.full_name(),
@@ -225,7 +225,7 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> IntoFuture for WithNodeIds<M, Q> {
     }
 }
 
-not_a_future!(WithNodeIds<M, Q>, M: Decide<Q>, Q);
+not_a_future!(Started for WithNodeIds<M, Q>, M: Decide<Q>, Q);
 
 /// A handle to a started quorum call. Await it to get the result.
 ///

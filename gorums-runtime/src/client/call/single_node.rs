@@ -311,7 +311,7 @@ impl<M: Method> IntoFuture for NodeCall<M> {
     }
 }
 
-not_a_future!(NodeCall<M>, M: Method);
+not_a_future!(Started for NodeCall<M>, M: Method);
 
 debug_fields!([M: Method] NodeCall<M>, |call| {
     method: M::DESCRIPTOR.full_name(),

@@ -4,7 +4,7 @@ use gorums_quorum::QuorumSystem;
 
 use super::aggregate::{AggregateCall, Aggregated, Aggregation, ReplyStream};
 use super::error::QuorumCallError;
-use super::not_a_future::not_awaitable;
+use super::not_a_future::not_a_future;
 use super::quorum::QuorumCall;
 use crate::client::decide::{AllReplies, QuorumOf, Replies, Threshold};
 use crate::client::options::option_methods;
@@ -60,7 +60,7 @@ impl<M: Method> AggregateCall<M, ReplyStream> {
 #[must_use = "a call does nothing until you choose how to aggregate its replies"]
 pub struct CountedStreams<M: Method>(AggregateCall<M>);
 
-not_awaitable!(HasEnding for CountedStreams<M>, M: Method);
+not_a_future!(HasEnding for CountedStreams<M>, M: Method);
 
 impl<M: Method> CountedStreams<M> {
     option_methods!(decided 0.0.setup.options);
