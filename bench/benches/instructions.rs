@@ -2,7 +2,7 @@
 #![allow(
     missing_docs,
     unreachable_pub,
-    reason = "the macros of iai-callgrind make all public that they write"
+    reason = "the macros of gungraun make all public that they write"
 )]
 
 mod subjects;
@@ -12,7 +12,7 @@ use std::hint::black_box;
 use bytes::Bytes;
 use gorums_runtime::Transport;
 use gorums_runtime::bench::Encoded;
-use iai_callgrind::{library_benchmark, library_benchmark_group, main};
+use gungraun::{library_benchmark, library_benchmark_group, main};
 
 use subjects::load::{Case, Load};
 use subjects::proto::Payload;
