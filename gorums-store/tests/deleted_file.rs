@@ -16,6 +16,7 @@ use gorums_store::{Batch, DiskFailed, Owner, RunningMember, Store, StoreError};
 use tempfile::TempDir;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
+use tokio::task::yield_now;
 use tokio::time::{pause, resume, timeout};
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
@@ -84,6 +85,19 @@ impl Member {
 
     async fn failed(&self) -> StoreError {
         timeout(TIMEOUT, self.running.failed()).await.unwrap()
+    }
+
+    /// Waits until the status has problems. A task reports them, after the writer's thread has
+    /// found and logged them.
+    async fn problems(&self) -> String {
+        loop {
+            let status = ClusterStatus::query(&self.system.configuration(), TIMEOUT).await;
+            let problems = status.problems().concat();
+            if !problems.is_empty() {
+                return problems;
+            }
+            yield_now().await;
+        }
     }
 }
 
@@ -181,8 +195,8 @@ async fn member_stays_up_until_its_copy_succeeds() {
     let mut log = log.0.subscribe();
     let logged = timeout(TIMEOUT, log.wait_for(|log| !log.is_empty())).await;
     let warning = logged.unwrap().unwrap().clone();
-    let status = ClusterStatus::query(&member.system.configuration(), TIMEOUT).await;
-    for text in [warning, status.problems().concat()] {
+    let problems = timeout(TIMEOUT, member.problems()).await.unwrap();
+    for text in [warning, problems] {
         assert!(text.contains("cannot be copied back"), "{text}");
         assert!(text.contains("do not stop it"), "{text}");
     }
