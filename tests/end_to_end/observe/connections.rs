@@ -204,6 +204,33 @@ async fn shared_registry_reports_the_certificate_that_expires_first() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn server_reports_the_certificate_of_its_chain_that_expires_first() {
+    let leaf_years = [2020, 3000];
+    for (issuer_years, reported_years) in [
+        ([2000, 2001], [2000, 2001]),
+        ([2010, 2900], [2010, 2900]),
+        ([2010, 3100], leaf_years),
+    ] {
+        let root = Authority::new();
+        let issuer = root.intermediate(issuer_years);
+        let (leaf, key) = issuer.issue_between(leaf_years, &[HOST]);
+        // A certificate that does not parse has no dates.
+        let malformed = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+        let chain = leaf + malformed + &issuer.pem();
+        let expected = valid_between(&root, reported_years);
+
+        let presenting = Credentials::builder().certificate(chain, key);
+        for builder in [presenting.clone(), presenting.authorities(root.pem())] {
+            let metrics = Metrics::new();
+            let server = server(&metrics).tls(builder.build().expect("valid"));
+            let _servers = Servers::start([(server.expect("a certificate"), Link::new())]);
+            settle().await;
+            assert_reports(&metrics, &expected);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn server_without_tls_or_with_node_keys_reports_no_dates() {
     let keyed = Authority::new().presenting(&["node"]);
     let keyed = keyed.node_keys([(ONE, [0; 32])]).build().expect("valid");

@@ -158,6 +158,14 @@ impl CredentialsBuilder {
             None => None,
         };
 
+        // Peers may verify the chain without a certificate that does not parse.
+        #[cfg(feature = "metrics")]
+        let intermediates = identity
+            .iter()
+            .flat_map(|identity| identity.chain.iter().skip(1))
+            .filter_map(|der| PeerCertificate::parse(der).ok())
+            .collect();
+
         let keys = self.keys.map(Arc::new);
         let trust = match &keys {
             Some(keys) if roots.is_empty() => Some(Trust::Keys(Arc::clone(keys))),
@@ -199,6 +207,8 @@ impl CredentialsBuilder {
 
         Ok(Credentials::new(CredentialsParts {
             certificate,
+            #[cfg(feature = "metrics")]
+            intermediates,
             chain,
             keys,
             client,

@@ -119,7 +119,7 @@ impl Samples {
         self.add(metric, labels, Value::Histogram(value));
     }
 
-    /// Lists the validity period of a server's certificate.
+    /// Lists the validity period of a certificate in a server's chain.
     #[cfg(feature = "_tls-any")]
     pub(crate) fn certificate(&mut self, validity: Range<SystemTime>) {
         self.certificates.push(validity);
