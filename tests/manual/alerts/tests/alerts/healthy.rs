@@ -18,6 +18,9 @@ async fn restart_all(site: &Site) {
     for id in site.systems.ids() {
         site.systems.stop(id).await.expect("a clean stop");
         site.kill(id);
+        if site.has_pods {
+            site.move_target(id);
+        }
         sleep(20 * SECOND).await;
 
         site.systems.start(id).await.expect("a start");
@@ -30,6 +33,28 @@ async fn rolling_restart() {
     let site = Site::new().await;
     site.call_majority();
     assert_alerts(&site, restart_all(&site), &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rollout_of_pods_whose_other_port_is_a_target_too() {
+    let site = Site::with(Setup::pods()).await;
+    site.systems.ids().for_each(|id| site.add_dead_port(id));
+    site.call_majority();
+    assert_alerts(&site, restart_all(&site), &[]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn dead_client_in_a_job_whose_servers_have_no_pods() {
+    let site = Site::new().await;
+    let script = async {
+        sleep(ONSET).await;
+        // A join on the missing label would take the client for one of these.
+        for id in site.systems.ids() {
+            site.drop_target(id);
+        }
+        site.kill(CLIENT);
+    };
+    assert_alerts(&site, script, &[]).await;
 }
 
 #[tokio::test(start_paused = true)]

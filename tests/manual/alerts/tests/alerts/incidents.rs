@@ -107,6 +107,36 @@ async fn dead_cluster_without_callers() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn recreated_pods_that_all_crash_beside_a_namespace_with_the_same_names() {
+    let site = Site::with(Setup::pods()).await;
+    let staging = Setup {
+        namespace: "staging",
+        ..Setup::pods()
+    };
+    let healthy = Site::with(staging).await;
+
+    let script = async {
+        sleep(ONSET).await;
+        for id in site.systems.ids() {
+            site.kill(id);
+            site.move_target(id);
+        }
+    };
+    let expected = ["ServerDown", "MostServersDown"];
+    assert_alerts_among(&[&site, &healthy], script, &expected).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn recreated_pod_that_crashes() {
+    let incident = async |site: &Site| {
+        site.kill(THREE);
+        site.move_target(THREE);
+    };
+    let expected = ["NodeUnreachable", "NodeFails", "ServerDown"];
+    check(Setup::pods(), incident, &expected).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn crash_loop_between_scrapes() {
     let incident = async |site: &Site| {
         loop {

@@ -1,6 +1,6 @@
 //! Three members and a client, each with the metrics that its process would export.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -63,6 +63,8 @@ pub(crate) struct Setup {
     pub(crate) exports_peers: bool,
     pub(crate) duration: Duration,
     pub(crate) namespace: &'static str,
+    /// Whether the targets have the label `pod`.
+    pub(crate) has_pods: bool,
 }
 
 impl Default for Setup {
@@ -73,6 +75,16 @@ impl Default for Setup {
             exports_peers: true,
             duration: 12 * MINUTE,
             namespace: NAMESPACE,
+            has_pods: false,
+        }
+    }
+}
+
+impl Setup {
+    pub(crate) fn pods() -> Self {
+        Self {
+            has_pods: true,
+            ..Self::default()
         }
     }
 }
@@ -149,16 +161,32 @@ async fn handle(behavior: Behavior, ctx: Context, request: Request) -> Result<()
     Ok(())
 }
 
+/// The labels that tell the targets of a site apart.
+struct Target {
+    instance: String,
+    pod: NodeId,
+}
+
+impl Target {
+    fn of(id: NodeId) -> Self {
+        Self {
+            instance: id.to_string(),
+            pod: id,
+        }
+    }
+}
+
 pub(crate) struct Site {
     pub(crate) systems: Systems,
     pub(crate) replicas: NumberedConfiguration,
     processes: Processes,
     /// The processes that Prometheus tries to scrape, whether they run or not.
-    targets: Mutex<BTreeSet<NodeId>>,
+    targets: Mutex<BTreeMap<NodeId, Target>>,
     /// The system time that stands for promtool's time zero.
     pub(crate) epoch: SystemTime,
     duration: Duration,
     namespace: &'static str,
+    pub(crate) has_pods: bool,
 }
 
 impl Site {
@@ -194,25 +222,41 @@ impl Site {
         let replicas = NumberedConfiguration::new(client.expect("a client").configuration())
             .with_options(CallOptions::inherit().with_timeout(TIMEOUT));
 
+        let ids = systems.ids().chain([CLIENT]);
         Self {
-            targets: Mutex::new(systems.ids().chain([CLIENT]).collect()),
+            targets: Mutex::new(ids.map(|id| (id, Target::of(id))).collect()),
             systems,
             replicas,
             processes,
             epoch: SystemTime::now(),
             duration: setup.duration,
             namespace: setup.namespace,
+            has_pods: setup.has_pods,
         }
     }
 
-    fn targets(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
+    fn targets(&self) -> MutexGuard<'_, BTreeMap<NodeId, Target>> {
         self.targets.lock().expect("no test panics with the lock")
     }
 
     /// Adds a process to the targets, and returns its metrics.
     pub(crate) fn add_target(&self, id: NodeId) -> Metrics {
-        self.targets().insert(id);
+        self.targets().insert(id, Target::of(id));
         self.processes.metrics(id)
+    }
+
+    /// Gives a target a new address, as the recreation of its pod does.
+    pub(crate) fn move_target(&self, id: NodeId) {
+        let mut targets = self.targets();
+        let target = targets.get_mut(&id).expect("a target");
+        target.instance.push_str("-moved");
+    }
+
+    /// Adds a target for another port of a member's pod, which has no metrics.
+    pub(crate) fn add_dead_port(&self, pod: NodeId) {
+        let id = NodeId::new(200 + pod.get());
+        let instance = id.to_string();
+        self.targets().insert(id, Target { instance, pod });
     }
 
     pub(crate) fn drop_target(&self, id: NodeId) {
@@ -266,16 +310,21 @@ impl Site {
         let mut scrapes = Vec::new();
         while ticks.tick().await <= end {
             let targets = self.targets();
-            let samples = targets.iter().flat_map(|&id| self.scrape_target(id));
+            let samples = targets
+                .iter()
+                .flat_map(|(&id, target)| self.scrape_target(id, target));
             scrapes.push(samples.collect());
         }
         scrapes
     }
 
     /// Returns `up` and the series that the rules use, with the labels that Prometheus would add.
-    fn scrape_target(&self, id: NodeId) -> Scrape {
+    fn scrape_target(&self, id: NodeId, Target { instance, pod }: &Target) -> Scrape {
         let namespace = self.namespace;
-        let target = format!(r#"job="{JOB}",namespace="{namespace}",instance="{id}""#);
+        let mut target = format!(r#"job="{JOB}",namespace="{namespace}",instance="{instance}""#);
+        if self.has_pods {
+            target += &format!(r#",pod="{JOB}-{pod}""#);
+        }
         let up = format!("up{{{target}}}");
 
         let Some(text) = self.processes.lock().get(&id).map(Process::export) else {
