@@ -1,12 +1,26 @@
-//! The server for readiness probes. It has its own port, because Kubernetes' probes cannot use TLS.
+//! The readiness of a peer, and the server for its probes.
 
-use gorums_runtime::Server;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use gorums_runtime::server::{Health, Router, RunningServer};
+use gorums_runtime::status::{ClusterStatus, NodeState, Snapshot};
+use gorums_runtime::{NodeId, Server, System};
+use tokio::time::{Instant, sleep};
 
 /// Keeps the callers of this open port from using up the peer's file descriptors.
 const MAX_CONNECTIONS: usize = 32;
 
-/// Returns a state that is not ready yet, and the server that reports it on `address`, if any.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The time that each member gets to report its status.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The time for which a peer with a fault stays ready. It covers a slow write or a reconnection.
+const MAX_FAULT_TIME: Duration = Duration::from_secs(15);
+
+/// Returns a state that is not ready yet, and the server that reports it on `address`, if any. The
+/// server has its own port, because Kubernetes' probes cannot use TLS.
 pub async fn serve(address: Option<&str>) -> Result<(Health, Option<RunningServer>), String> {
     let health = Health::new();
     health.set_ready(false).await;
@@ -20,5 +34,178 @@ pub async fn serve(address: Option<&str>) -> Result<(Health, Option<RunningServe
     match server.bind(address).await {
         Ok(bound) => Ok((health, Some(bound.start()))),
         Err(error) => Err(format!("{error} (--health)")),
+    }
+}
+
+/// Reports a peer that has passed its check as not ready while it has a lasting fault.
+pub async fn monitor(system: &System, set_ready: impl AsyncFn(bool)) -> ! {
+    let id = system.id();
+    let mut last_success = Instant::now();
+    let mut is_ready = true;
+
+    loop {
+        sleep(CHECK_INTERVAL).await;
+        match check(system).await {
+            Ok(()) => {
+                if !is_ready {
+                    tracing::info!("peer {id} is ready again");
+                }
+                last_success = Instant::now();
+                is_ready = true;
+            }
+            Err(fault) if is_ready && last_success.elapsed() > MAX_FAULT_TIME => {
+                tracing::warn!("peer {id} is not ready: {fault}");
+                is_ready = false;
+            }
+            Err(_) => {}
+        }
+        set_ready(is_ready).await;
+    }
+}
+
+/// Fails if the peer cannot serve, or if its clients are unlikely to reach it. The fault of one
+/// other member does not count.
+async fn check(system: &System) -> Result<(), String> {
+    let id = system.id();
+    let mut others = query_connected(system).await;
+
+    let own = others.remove(&id).ok_or("it does not answer itself")?;
+    if !own.problems.is_empty() {
+        return Err(own.problems.join("; "));
+    }
+
+    if others.is_empty() && own.nodes.len() > 1 {
+        return Err("no other member answers it; check the others, and its network".into());
+    }
+
+    let connections: Vec<NodeState> = others
+        .values()
+        .flat_map(|snapshot| &snapshot.nodes)
+        .filter(|node| node.node_id == id)
+        .map(|node| node.state)
+        .collect();
+    if !connections.is_empty() && !connections.contains(&NodeState::Up) {
+        return Err("the other members cannot reach it; `status` gives the cause".into());
+    }
+    Ok(())
+}
+
+/// Returns the snapshot of each member that answers. It asks only the connected ones, because the
+/// other calls would count as failures in the metrics.
+async fn query_connected(system: &System) -> BTreeMap<NodeId, Snapshot> {
+    let connectivity = system.connectivity();
+    let members = system.configuration();
+    let down = members
+        .node_ids()
+        .filter(|id| !connectivity.is_connected(*id));
+    let Ok(connected) = members.without(down) else {
+        return BTreeMap::new();
+    };
+
+    let status = ClusterStatus::query(&connected, STATUS_TIMEOUT).await;
+    let answers = status.answers().iter();
+    answers
+        .filter_map(|(id, answer)| Some((*id, answer.clone().ok()?)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use gorums_runtime::testing::{Systems, systems};
+
+    use super::*;
+
+    const ONE: NodeId = NodeId::new(1);
+    const TWO: NodeId = NodeId::new(2);
+    const THREE: NodeId = NodeId::new(3);
+
+    async fn cluster(size: u32) -> Systems {
+        let cluster = systems(size, System::status_service).await.unwrap();
+        cluster.connected().await;
+        cluster
+    }
+
+    /// Returns which of the `members` fail their check, once the keepalives have timed out.
+    async fn faulty(cluster: &Systems, members: &[NodeId]) -> Vec<NodeId> {
+        sleep(Duration::from_secs(30)).await;
+
+        let mut faulty = Vec::new();
+        for &id in members {
+            if check(&cluster.system(id)).await.is_err() {
+                faulty.push(id);
+            }
+        }
+        faulty
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_lasting_fault_ends_the_readiness() {
+        let cluster = cluster(3).await;
+        let system = cluster.system(ONE);
+        let is_ready = Cell::new(true);
+
+        let faults = async {
+            for (seconds, stays_ready) in [(14, true), (14, true), (17, false), (14, true)] {
+                let problem = system.report_problem("a stalled disk");
+                sleep(Duration::from_secs(seconds)).await;
+                assert_eq!(is_ready.get(), stays_ready, "after {seconds} s");
+
+                drop(problem);
+                sleep(2 * CHECK_INTERVAL).await;
+                assert!(is_ready.get());
+            }
+        };
+        tokio::select! {
+            () = faults => {}
+            never = monitor(&system, async |ready| is_ready.set(ready)) => never,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn problem_counts_only_against_its_peer() {
+        let cluster = cluster(3).await;
+        let problem = cluster.system(TWO).report_problem("a stalled disk");
+        assert_eq!(faulty(&cluster, &[ONE, TWO, THREE]).await, [TWO]);
+
+        drop(problem);
+        assert_eq!(faulty(&cluster, &[ONE, TWO, THREE]).await, []);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn peer_needs_an_answer_from_one_other() {
+        let cluster = cluster(3).await;
+        cluster.cut_off(THREE);
+        assert_eq!(faulty(&cluster, &[ONE, TWO, THREE]).await, [THREE]);
+
+        cluster.kill(TWO);
+        assert_eq!(faulty(&cluster, &[ONE]).await, [ONE]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn peer_must_be_reached_by_one_other() {
+        let cluster = cluster(3).await;
+        cluster.cut(ONE, THREE);
+        assert_eq!(faulty(&cluster, &[ONE, TWO, THREE]).await, []);
+
+        cluster.cut(TWO, THREE);
+        assert_eq!(faulty(&cluster, &[ONE, TWO, THREE]).await, [THREE]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn member_that_does_not_list_the_peer_yet_need_not_reach_it() {
+        let cluster = cluster(2).await;
+        cluster.system(ONE).remove_member(TWO).unwrap();
+        assert_eq!(faulty(&cluster, &[TWO]).await, []);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn lone_member_needs_no_other() {
+        let cluster = cluster(1).await;
+        assert_eq!(faulty(&cluster, &[ONE]).await, []);
+
+        let _problem = cluster.system(ONE).report_problem("a stalled disk");
+        assert_eq!(faulty(&cluster, &[ONE]).await, [ONE]);
     }
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
+use clap::builder::BoolishValueParser;
 use clap::{Parser, Subcommand};
 use gorums_store::{Peer, PeerList};
 
@@ -76,6 +77,13 @@ impl Options {
         }
     }
 
+    pub fn uses_tls(&self) -> bool {
+        cfg_select! {
+            feature = "tls" => self.tls.is_some(),
+            _ => false,
+        }
+    }
+
     /// Returns the id of the peer at `host`. The peer's address may add a domain to that name.
     pub fn id_at(&self, host: &str) -> Result<u32, String> {
         let wanted = host.to_ascii_lowercase();
@@ -120,6 +128,11 @@ pub struct ServeOptions {
     /// Listen on this address instead of the peer's address in --peers
     #[arg(long, requires = "peer", value_name = "HOST:PORT")]
     pub listen: Option<String>,
+
+    /// Serve other hosts without TLS, so that every caller can read, write and change the members;
+    /// has no effect with --tls
+    #[arg(long, env = "STARTER_INSECURE", value_parser = BoolishValueParser::new())]
+    pub insecure: bool,
 
     /// Serve gRPC health checks on this address, without TLS
     #[arg(long, requires = "peer", value_name = "HOST:PORT")]

@@ -20,7 +20,8 @@ pub struct TestCluster(Systems);
 impl TestCluster {
     /// Starts each peer on a disk from `new_disk`, and runs `init`.
     pub async fn found(new_disk: fn() -> Disk) -> Result<Self, Box<dyn Error>> {
-        let cluster = Self(systems(3, move |system| services(system, new_disk())).await?);
+        let server = move |system: &System| peer::server(services(system, new_disk()));
+        let cluster = Self(systems(3, server).await?);
 
         let register = client::register(cluster.connect().await?);
         Operator::new(register, members::copy).init().await?;
