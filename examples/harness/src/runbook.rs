@@ -21,6 +21,8 @@ const PEERS: &str = "1=unix:1.sock,2=unix:2.sock,3=unix:3.sock";
 
 const DRILL_PEERS: &str = "1=unix:drill-1.sock,2=unix:drill-2.sock,3=unix:drill-3.sock";
 
+const DRILL_DIR: &str = r#"DIR="drill dir $ID""#;
+
 const CLUSTER: &str = "prod";
 
 const INIT: &str =
@@ -56,7 +58,7 @@ impl Runbook<'_> {
             site.run(site.back_up, id)?;
         }
         site.run(r#"chmod a-w "$BACKUP"/*/*"#, 1)?;
-        let members = site.start_all("old")?;
+        let members = site.start_all()?;
         site.write("discarded")?;
         failure(site.run(&format!("BACKUP=wrong; {}", site.copy), 1))?;
         site.run(site.copy, 1)?;
@@ -76,7 +78,6 @@ impl Runbook<'_> {
         )?;
         drop(members);
         let members = site.install_and_start()?;
-        site.assert_private("new dir 1")?;
         site.expect("saved")?;
         site.write("continued")?;
         drop(members);
@@ -84,7 +85,14 @@ impl Runbook<'_> {
         for step in [site.back_up, site.copy, site.install] {
             contains(&failure(site.run(step, 1))?, "exists")?;
         }
-        let _members = site.start_all("old")?;
+        failure(site.run(site.set_aside, 1))?;
+
+        let rename_back = r#"mv "$DIR/$ID.redb.before-$STAMP" "$DIR/$ID.redb""#;
+        for id in IDS {
+            site.run(&format!("STAMP=undo; {}", site.set_aside), id)?;
+            site.run(rename_back, id)?;
+        }
+        let _members = site.start_all()?;
         site.expect("discarded")
     }
 
@@ -108,19 +116,21 @@ impl Runbook<'_> {
             site.run(site.back_up, id)?;
         }
 
-        let mut originals = site.start_all("old")?;
+        let mut originals = site.start_all()?;
         site.run(site.copy, 1)?;
         site.restore(if self.has_views {
             r#"--peers "$DRILL_PEERS""#
         } else {
             ""
         })?;
-        let start_copy = format!("exec {}", site.drill);
+        let install_copy = format!("{DRILL_DIR}; {}", site.install);
+        let start_copy = format!("{DRILL_DIR}; exec {}", site.drill);
         let mut copies = Vec::new();
         for id in IDS {
-            site.run(site.install, id)?;
+            site.run(&install_copy, id)?;
             copies.push(Watched::spawn(site.shell(&start_copy, id))?);
         }
+        site.assert_private("drill dir 1")?;
         for copy in &mut copies {
             match store_addresses {
                 Some(_) => contains(copy.waiting()?, "belongs to the cluster")?,
@@ -158,11 +168,11 @@ impl Runbook<'_> {
 
         // An original that had recorded a copy's run would now report lost state.
         drop(originals);
-        let _originals = site.start_all("old")?;
+        let _originals = site.start_all()?;
         site.expect("saved")
     }
 
-    /// Checks that a member without a file must be named, and gets no directory.
+    /// Checks that a member without a file must be named, and keeps no file that a start would find.
     ///
     /// # Errors
     ///
@@ -179,22 +189,24 @@ impl Runbook<'_> {
         contains(&site.run(minority, 1)?, "not a majority")?;
         contains(&failure(site.restore(""))?, "no file for member 3")?;
         contains(&site.restore("--without 3")?, "member 3 has no file")?;
+        for id in IDS {
+            site.run(site.set_aside, id)?;
+        }
         failure(site.run(site.install, 3))?;
-        site.run(r#"test ! -e "$NEW_DIR""#, 3)?;
-        let mut members = [1, 2].map(|id| site.member("new", id));
+        site.run(r#"test ! -e "$DIR/$ID.redb""#, 3)?;
+        let mut members = [1, 2].map(|id| site.member(id));
         site.run(site.install, 1)?;
         site.run(site.install, 2)?;
         start_all(&mut members)?;
         site.expect("saved")
     }
 
-    /// Checks the symptom and the remedy when a member starts with its old directory after a
-    /// restore.
+    /// Checks the symptom and the remedy when a member starts with its old file after a restore.
     ///
     /// # Errors
     ///
     /// Describes the step that failed.
-    pub fn recovers_from_a_start_with_an_old_directory(self) -> Result<(), Failure> {
+    pub fn recovers_from_a_start_with_an_old_file(self) -> Result<(), Failure> {
         let site = Site::new(self)?;
         let members = site.found()?;
         site.write("saved")?;
@@ -202,25 +214,25 @@ impl Runbook<'_> {
         for id in IDS {
             site.run(site.back_up, id)?;
         }
-        let members = site.start_all("old")?;
+        let members = site.start_all()?;
         site.write("discarded")?;
         drop(members);
         site.run(site.copy, 1)?;
         site.restore("")?;
-        for id in IDS {
-            site.run(site.install, id)?;
-        }
+        site.replace_file(1)?;
+        site.replace_file(2)?;
 
-        let mut restored = [site.watch("", "new", 1)?, site.watch("", "new", 2)?];
+        let mut restored = [site.watch("", 1)?, site.watch("", 2)?];
         for member in &mut restored {
             member.serving()?;
         }
-        let stray = site.watch("", "old", 3)?;
+        let stray = site.watch("", 3)?;
         for member in restored {
             contains(&member.failure()?, "and member 3 use their restored files")?;
         }
         drop(stray);
-        let _members = site.start_all("new")?;
+        site.replace_file(3)?;
+        let _members = site.start_all()?;
         site.expect("saved")
     }
 
@@ -259,7 +271,7 @@ impl Runbook<'_> {
             }
 
             let mut member = site.shell(&format!("exec {}", site.serve), 1);
-            member.env("NEW_DIR", dir);
+            member.env("DIR", dir);
             if Process::new(member).start().is_ok() {
                 return Err(format!("member 1 started in {dir}").into());
             }
@@ -311,10 +323,10 @@ impl Runbook<'_> {
         let site = Site::new(self)?;
         // Member 3 stays down, so every write reaches member 1.
         stop_all(site.found()?)?;
-        let mut other = site.watch("", "old", 2)?;
+        let mut other = site.watch("", 2)?;
         // 4 MiB, in blocks of 512 bytes. With the signal ignored, growing the file fails as on a
         // full disk.
-        let mut member = site.watch("trap '' XFSZ; ulimit -f 8192;", "old", 1)?;
+        let mut member = site.watch("trap '' XFSZ; ulimit -f 8192;", 1)?;
         member.serving()?;
         other.serving()?;
 
@@ -330,7 +342,7 @@ impl Runbook<'_> {
         let stderr = stderr?;
         contains(&stderr, "1.redb: the disk has failed")?;
         contains(&stderr, "I/O error: File too large")?;
-        let mut member = site.member("old", 1);
+        let mut member = site.member(1);
         member.start()?;
         site.write("continued")
     }
@@ -343,6 +355,7 @@ struct Site<'a> {
     back_up: &'static str,
     copy: &'static str,
     restore: &'static str,
+    set_aside: &'static str,
     install: &'static str,
     serve: &'static str,
     drill: &'static str,
@@ -352,10 +365,9 @@ impl<'a> Site<'a> {
     fn new(runbook: Runbook<'a>) -> Result<Self, Failure> {
         let blocks = PAGE.split("```sh").skip(1);
         let blocks = blocks.filter_map(|block| Some(block.split_once("```")?.0.trim()));
-        let [back_up, copy, restore, install, serve, drill] = blocks.collect::<Vec<_>>()[..] else {
-            return Err(
-                "expected six shell blocks: back up, copy, restore, install, serve, drill".into(),
-            );
+        let blocks: Vec<&str> = blocks.collect();
+        let [back_up, copy, restore, set_aside, install, serve, drill] = blocks[..] else {
+            return Err(format!("expected seven shell blocks, not {}", blocks.len()).into());
         };
         Ok(Self {
             runbook,
@@ -363,6 +375,7 @@ impl<'a> Site<'a> {
             back_up,
             copy,
             restore,
+            set_aside,
             install,
             serve,
             drill,
@@ -382,10 +395,10 @@ impl<'a> Site<'a> {
             .env("PEERS", PEERS)
             .env("CLUSTER", CLUSTER)
             .env("DRILL_PEERS", DRILL_PEERS)
-            .env("DIR", format!("old dir {id}"))
+            .env("DIR", format!("state dir {id}"))
             .env("BACKUP", "backup dir")
             .env("WORK", "work dir")
-            .env("NEW_DIR", format!("new dir {id}"));
+            .env("STAMP", "the restore");
         shell
     }
 
@@ -394,18 +407,13 @@ impl<'a> Site<'a> {
         stdout(self.shell(script, id).output()?)
     }
 
-    /// Returns a member that uses its "old" or its "new" directory.
-    fn member(&self, age: &str, id: u32) -> Process {
-        let mut member = self.shell(&format!("exec {}", self.serve), id);
-        member.env("NEW_DIR", format!("{age} dir {id}"));
-        Process::new(member)
+    fn member(&self, id: u32) -> Process {
+        Process::new(self.shell(&format!("exec {}", self.serve), id))
     }
 
     /// Starts a member after the shell commands in `setup`.
-    fn watch(&self, setup: &str, age: &str, id: u32) -> io::Result<Watched> {
-        let mut member = self.shell(&format!("{setup} exec {}", self.serve), id);
-        member.env("NEW_DIR", format!("{age} dir {id}"));
-        Watched::spawn(member)
+    fn watch(&self, setup: &str, id: u32) -> io::Result<Watched> {
+        Watched::spawn(self.shell(&format!("{setup} exec {}", self.serve), id))
     }
 
     /// Fails if other users can enter `dir`.
@@ -424,26 +432,32 @@ impl<'a> Site<'a> {
         self.run(&format!("{} {flags}", self.restore), 1)
     }
 
-    /// Starts a new cluster in the "old" directories.
+    /// Starts a new cluster.
     fn found(&self) -> Result<[Process; 3], Failure> {
-        let members = self.start_all("old")?;
+        let members = self.start_all()?;
         if self.runbook.has_views {
             self.run(INIT, 1)?;
         }
         Ok(members)
     }
 
-    fn start_all(&self, age: &str) -> io::Result<[Process; 3]> {
-        let mut members = IDS.map(|id| self.member(age, id));
+    fn start_all(&self) -> io::Result<[Process; 3]> {
+        let mut members = IDS.map(|id| self.member(id));
         start_all(&mut members)?;
         Ok(members)
     }
 
+    /// Puts the restored file of a member in the place of its old one.
+    fn replace_file(&self, id: u32) -> Result<(), Failure> {
+        self.run(self.set_aside, id)?;
+        self.run(self.install, id).map(drop)
+    }
+
     fn install_and_start(&self) -> Result<[Process; 3], Failure> {
         for id in IDS {
-            self.run(self.install, id)?;
+            self.replace_file(id)?;
         }
-        Ok(self.start_all("new")?)
+        Ok(self.start_all()?)
     }
 
     fn client(&self, command: &str) -> Result<String, Failure> {

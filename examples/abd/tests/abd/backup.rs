@@ -25,8 +25,8 @@ fn drill_leaves_the_original_alone() -> Result<(), Failure> {
 }
 
 #[test]
-fn start_with_an_old_directory_is_corrected() -> Result<(), Failure> {
-    RUNBOOK.recovers_from_a_start_with_an_old_directory()
+fn start_with_an_old_file_is_corrected() -> Result<(), Failure> {
+    RUNBOOK.recovers_from_a_start_with_an_old_file()
 }
 
 #[test]

@@ -61,8 +61,8 @@ fn incomplete_backup_is_refused() -> Result<(), Failure> {
 }
 
 #[test]
-fn start_with_an_old_directory_is_remedied_as_documented() -> Result<(), Failure> {
-    RUNBOOK.recovers_from_a_start_with_an_old_directory()
+fn start_with_an_old_file_is_remedied_as_documented() -> Result<(), Failure> {
+    RUNBOOK.recovers_from_a_start_with_an_old_file()
 }
 
 #[test]
