@@ -1,11 +1,3 @@
-# Turns on mutual TLS. It needs cert-manager, and a CA Issuer `orders-ca` that signs nothing else.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: orders-tls
-data:
-  STARTER_TLS: /etc/orders/tls
----
 # All pods of a StatefulSet mount the same Secret, so the peers can pose as each other. Clients cannot.
 # The peers' certificate also lets `kubectl exec` change the members.
 apiVersion: cert-manager.io/v1

@@ -1,10 +1,13 @@
-# The founders, from which peers and clients learn the members. Only `starter members` changes those.
+# The settings of peers and clients alike.
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: orders
 data:
+  # The founders, from which a process learns the members. Only `starter members` changes those.
   STARTER_PEERS: 1=orders-1.orders:4000,2=orders-2.orders:4000,3=orders-3.orders:4000
+  # A peer does not start without this.
+  STARTER_TLS: /etc/orders/tls
 ---
 apiVersion: v1
 kind: Service
@@ -49,21 +52,24 @@ spec:
         fsGroup: 65532
         seccompProfile:
           type: RuntimeDefault
-      # Two peers on one node would fail together.
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app: orders
       topologySpreadConstraints:
+        # Two members on one node would fail together. Other pods do not count, or they could take a member's node.
+        # When you add a member, extend both minDomains and the list of values.
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          minDomains: 3
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector: &members
+            matchLabels:
+              app: orders
+            matchExpressions:
+              - key: apps.kubernetes.io/pod-index
+                operator: In
+                values: ["1", "2", "3"]
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              app: orders
+          labelSelector: *members
       containers:
         - name: peer
           image: starter:1
@@ -79,9 +85,6 @@ spec:
           envFrom:
             - configMapRef:
                 name: orders
-            - configMapRef:
-                name: orders-tls
-                optional: true
           env:
             - name: POD
               valueFrom:
@@ -100,6 +103,7 @@ spec:
             - name: metrics
               containerPort: 9100
           # A peer is ready only in the view and after its check, so a wrong volume or cluster name stops a rollout at the first pod.
+          # So does a wrong port, because a peer that no other reaches is no longer ready after 15 s.
           readinessProbe:
             grpc:
               port: 4001
@@ -109,6 +113,7 @@ spec:
           resources:
             requests:
               cpu: 100m
+              # Twice MEMORY_BUDGET_BYTES in src/peer.rs. Add the size of your state.
               memory: 256Mi
           securityContext:
             allowPrivilegeEscalation: false
@@ -127,7 +132,6 @@ spec:
         - name: tls
           secret:
             secretName: orders-tls
-            optional: true
             defaultMode: 0440
   volumeClaimTemplates:
     - metadata:

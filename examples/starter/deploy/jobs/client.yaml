@@ -23,9 +23,6 @@ spec:
           envFrom:
             - configMapRef:
                 name: orders
-            - configMapRef:
-                name: orders-tls
-                optional: true
           env:
             - name: NAMESPACE
               valueFrom:
@@ -47,5 +44,4 @@ spec:
         - name: tls
           secret:
             secretName: orders-client-tls
-            optional: true
             defaultMode: 0440
