@@ -37,29 +37,31 @@ pub async fn serve(address: Option<&str>) -> Result<(Health, Option<RunningServe
     }
 }
 
-/// Reports a peer that has passed its check as not ready while it has a lasting fault.
+/// Reports a serving peer as ready whenever it has no fault, and as not ready once a fault lasts.
 pub async fn monitor(system: &System, set_ready: impl AsyncFn(bool)) -> ! {
     let id = system.id();
     let mut last_success = Instant::now();
-    let mut is_ready = true;
+    let mut has_lasting_fault = false;
 
     loop {
-        sleep(CHECK_INTERVAL).await;
         match check(system).await {
             Ok(()) => {
-                if !is_ready {
-                    tracing::info!("peer {id} is ready again");
+                set_ready(true).await;
+                if has_lasting_fault {
+                    tracing::info!("peer {id} is ready");
                 }
                 last_success = Instant::now();
-                is_ready = true;
+                has_lasting_fault = false;
             }
-            Err(fault) if is_ready && last_success.elapsed() > MAX_FAULT_TIME => {
-                tracing::warn!("peer {id} is not ready: {fault}");
-                is_ready = false;
+            Err(fault) if !has_lasting_fault && last_success.elapsed() > MAX_FAULT_TIME => {
+                set_ready(false).await;
+                // This is no warning, because DNS can hide a healthy pod's new address for longer.
+                tracing::info!("peer {id} is not ready: {fault}");
+                has_lasting_fault = true;
             }
             Err(_) => {}
         }
-        set_ready(is_ready).await;
+        sleep(CHECK_INTERVAL).await;
     }
 }
 
@@ -141,12 +143,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_a_lasting_fault_ends_the_readiness() {
+    async fn any_fault_delays_the_readiness_and_a_lasting_one_ends_it() {
         let cluster = cluster(3).await;
         let system = cluster.system(ONE);
-        let is_ready = Cell::new(true);
+        let is_ready = Cell::new(false);
+        let first_problem = system.report_problem("a stalled disk");
 
         let faults = async {
+            sleep(2 * CHECK_INTERVAL).await;
+            assert!(!is_ready.get());
+            drop(first_problem);
+            sleep(2 * CHECK_INTERVAL).await;
+
             for (seconds, stays_ready) in [(14, true), (14, true), (17, false), (14, true)] {
                 let problem = system.report_problem("a stalled disk");
                 sleep(Duration::from_secs(seconds)).await;

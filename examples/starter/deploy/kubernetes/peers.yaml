@@ -103,7 +103,7 @@ spec:
             - name: metrics
               containerPort: 9100
           # A peer is ready only in the view and after its check, so a wrong volume or cluster name stops a rollout at the first pod.
-          # So does a wrong port, because a peer that no other reaches is no longer ready after 15 s.
+          # So does a wrong port, because another member must reach it too.
           readinessProbe:
             grpc:
               port: 4001
