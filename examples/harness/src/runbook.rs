@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::process::{Command, Output};
 
 use gorums_faults::Failure;
@@ -352,6 +352,7 @@ impl Runbook<'_> {
 struct Site<'a> {
     runbook: Runbook<'a>,
     root: TempDir,
+    user_id: u32,
     back_up: &'static str,
     copy: &'static str,
     restore: &'static str,
@@ -369,9 +370,12 @@ impl<'a> Site<'a> {
         let [back_up, copy, restore, set_aside, install, serve, drill] = blocks[..] else {
             return Err(format!("expected seven shell blocks, not {}", blocks.len()).into());
         };
+
+        let root = tempfile::tempdir()?;
         Ok(Self {
             runbook,
-            root: tempfile::tempdir()?,
+            user_id: root.path().metadata()?.uid(),
+            root,
             back_up,
             copy,
             restore,
@@ -398,6 +402,7 @@ impl<'a> Site<'a> {
             .env("DIR", format!("state dir {id}"))
             .env("BACKUP", "backup dir")
             .env("WORK", "work dir")
+            .env("OWNER", self.user_id.to_string())
             .env("STAMP", "the restore");
         shell
     }
