@@ -3,7 +3,8 @@ scrape_configs:
   - job_name: orders
     # The alerts need a scrape at least once a minute.
     scrape_interval: 30s
-    # Pods are targets even while they crash or are not ready.
+    # Pods are targets even while they crash or are not ready. One that still waits for its node, volume or Secret has
+    # no address and is no target, so also alert on the StatefulSet's ready replicas.
     kubernetes_sd_configs:
       - role: pod
         selectors:
