@@ -82,10 +82,9 @@ impl Runbook<'_> {
         site.write("continued")?;
         drop(members);
 
-        for step in [site.back_up, site.copy, site.install] {
+        for step in [site.back_up, site.copy, site.set_aside, site.install] {
             contains(&failure(site.run(step, 1))?, "exists")?;
         }
-        failure(site.run(site.set_aside, 1))?;
 
         let rename_back = r#"mv "$DIR/$ID.redb.before-$STAMP" "$DIR/$ID.redb""#;
         for id in IDS {
