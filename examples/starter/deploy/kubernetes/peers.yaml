@@ -113,7 +113,8 @@ spec:
           resources:
             requests:
               cpu: 100m
-              # Twice MEMORY_BUDGET_BYTES in src/peer.rs. Add the size of your state.
+              # Twice MEMORY_BUDGET_BYTES in src/peer.rs. Add the size of your state. Each connection can also hold 2 MiB and
+              # two messages, so this is too little for a limit.
               memory: 256Mi
           securityContext:
             allowPrivilegeEscalation: false
