@@ -7,12 +7,12 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use tokio::io::{AsyncReadExt, DuplexStream, duplex};
 
-use crate::net::io::{DIRECT_MARKER, HEADER_BYTES, PREFACE, frame_len};
+use crate::net::io::{HEADER_BYTES, PREFACE, UNPROXIED_MARKER, frame_len};
 
 /// More than h2 writes before it hears from the server.
 const PIPE_BYTES: usize = 1024;
 
-/// The preface and SETTINGS frame of an HTTP/2 client, with [`DIRECT_MARKER`] as the first
+/// The preface and SETTINGS frame of an HTTP/2 client, with [`UNPROXIED_MARKER`] as the first
 /// parameter.
 ///
 /// A connection can have only one such frame in flight, because Go's net/http may answer two with
@@ -55,10 +55,16 @@ async fn record(mut pipe: DuplexStream) -> Option<Bytes> {
     pipe.read_exact(&mut settings).await.ok()?;
 
     // The marker changes the frame's length, which is the first three bytes of its header.
-    let len = u32::try_from(DIRECT_MARKER.len() + settings.len()).ok()?;
+    let len = u32::try_from(UNPROXIED_MARKER.len() + settings.len()).ok()?;
     let len_field = &len.to_be_bytes()[1..];
     let other_fields = &header[len_field.len()..];
 
-    let parts = [PREFACE, len_field, other_fields, DIRECT_MARKER, &settings];
+    let parts = [
+        PREFACE,
+        len_field,
+        other_fields,
+        UNPROXIED_MARKER,
+        &settings,
+    ];
     Some(parts.concat().into())
 }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
 use crate::net::flow::Http2Io;
-use crate::net::io::{BulkTransfer, DIRECT_MARKER, TransferWatch, frame_len};
+use crate::net::io::{BulkTransfer, TransferWatch, UNPROXIED_MARKER, frame_len};
 use crate::net::tls::TlsError;
 use crate::util::Flag;
 
@@ -85,7 +85,7 @@ impl PrefacedIo {
 
         Ok(Self {
             connection,
-            preface_to_skip: opening.len() - DIRECT_MARKER.len(),
+            preface_to_skip: opening.len() - UNPROXIED_MARKER.len(),
             unread,
             abort: Arc::default(),
             bulk: None,

@@ -37,7 +37,7 @@ pub(crate) const TAG_HEADER_BYTES: u32 = (32 + TAG_NAME.len() + TAG_VALUE_BYTES)
 pub(crate) struct InboundStreams {
     pub(super) streams: Arc<Mutex<Streams>>,
     /// Set if the peer is a gorums-rs client, and not an HTTP/2 proxy.
-    pub(crate) is_direct: Arc<Flag>,
+    pub(crate) is_unproxied: Arc<Flag>,
     /// Masks the ids in tags, so that a client cannot forge one.
     secret: u64,
 }
@@ -46,7 +46,7 @@ impl InboundStreams {
     pub(crate) fn new(memory: &Arc<MemoryBudget>) -> Self {
         Self {
             streams: Arc::new(Mutex::new(Streams::new(memory))),
-            is_direct: Arc::default(),
+            is_unproxied: Arc::default(),
             secret: getrandom::u64().unwrap_or(0),
         }
     }
@@ -71,7 +71,7 @@ impl InboundStreams {
         let streams = self.streams.lock();
         LinkInfo {
             window: streams.window as usize,
-            round_trip: streams.round_trip.filter(|_| self.is_direct.is_set()),
+            round_trip: streams.round_trip.filter(|_| self.is_unproxied.is_set()),
         }
     }
 

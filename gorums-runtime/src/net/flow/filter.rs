@@ -11,7 +11,7 @@ use super::body::{InboundStreams, TAG_BYTES};
 use super::pacer::Pacer;
 use super::streams::{MAX_OVERRUN_BYTES, overrun};
 use crate::net::io::{
-    DIRECT_MARKER, FrameHeader, FrameKind, HEADER_BYTES, Inserted, PREFACE, Setting,
+    FrameHeader, FrameKind, HEADER_BYTES, Inserted, PREFACE, Setting, UNPROXIED_MARKER,
 };
 use crate::util::MemoryBudget;
 
@@ -21,8 +21,8 @@ const MIN_MAX_FRAME_BYTES: usize = 16 * 1024;
 /// The capacity that the buffer for changed input keeps.
 const MAX_RETAINED_BYTES: usize = 16 * 1024;
 
-/// The size of a client's first bytes, up to the end of a [`DIRECT_MARKER`].
-const OPENING_BYTES: usize = PREFACE.len() + HEADER_BYTES + DIRECT_MARKER.len();
+/// The size of a client's first bytes, up to the end of a [`UNPROXIED_MARKER`].
+const OPENING_BYTES: usize = PREFACE.len() + HEADER_BYTES + UNPROXIED_MARKER.len();
 
 /// The frames of one connection. Most bytes pass through without a copy.
 #[derive(Default)]
@@ -197,8 +197,8 @@ impl Filter {
             .any(|(byte, expected)| byte != expected);
 
         if opening.len() == OPENING_BYTES {
-            if opening.ends_with(DIRECT_MARKER) {
-                inbound.is_direct.set();
+            if opening.ends_with(UNPROXIED_MARKER) {
+                inbound.is_unproxied.set();
             }
             self.input.opening = None;
         }

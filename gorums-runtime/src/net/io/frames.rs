@@ -5,7 +5,7 @@ pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// The first parameter in the SETTINGS of a gorums-rs client: the unassigned `0xf02a`. Every peer
 /// must ignore it (RFC 9113, section 6.5.2), and an HTTP/2 proxy does not forward it.
-pub(crate) const DIRECT_MARKER: &[u8] = &[0xf0, 0x2a, 0, 0, 0, 1];
+pub(crate) const UNPROXIED_MARKER: &[u8] = &[0xf0, 0x2a, 0, 0, 0, 1];
 
 /// The size of a frame header: length (3 bytes), type, flags and stream id (4 bytes).
 pub(crate) const HEADER_BYTES: usize = 9;

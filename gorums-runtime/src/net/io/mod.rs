@@ -29,7 +29,7 @@ mod transfers;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, ReadShare, mark_bulk};
 pub(crate) use frames::{
-    DEFAULT_WINDOW_BYTES, DIRECT_MARKER, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, Setting,
+    DEFAULT_WINDOW_BYTES, FrameHeader, FrameKind, HEADER_BYTES, PREFACE, Setting, UNPROXIED_MARKER,
     frame_len,
 };
 pub(crate) use inserted::Inserted;

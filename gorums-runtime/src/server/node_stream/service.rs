@@ -137,11 +137,11 @@ impl NodeStreams {
         self.check_client(&requested, &headers, &head.extensions)?;
 
         let hop: Option<Hop> = head.extensions.remove();
-        let direct_hop = hop.as_ref().filter(|hop| hop.is_direct.is_set());
+        let unproxied_hop = hop.as_ref().filter(|hop| hop.is_unproxied.is_set());
         let process = Process {
             name: requested.process_name(),
             address: address(&head.extensions),
-            connected: direct_hop.and_then(|hop| hop.accepted),
+            connected: unproxied_hop.and_then(|hop| hop.accepted),
         };
 
         // `ended` is cancelled when HTTP/2 drops the stream. `gone` can be cancelled earlier, to

@@ -15,7 +15,7 @@ pub(crate) struct Hop {
     pub(crate) accepted: Option<Instant>,
     /// Set if the connection's first SETTINGS frame came from a gorums-rs client, so that no HTTP/2
     /// proxy is between.
-    pub(crate) is_direct: Arc<Flag>,
+    pub(crate) is_unproxied: Arc<Flag>,
     /// Cancelled when the server has sent GOAWAY.
     pub(crate) goaway: CancellationToken,
     /// Cancelled when the grace period after the GOAWAY ends.

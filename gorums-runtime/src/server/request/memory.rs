@@ -85,7 +85,7 @@ impl MemoryQueues {
     /// of a client when it cannot forward one of them, so the messages that wait would block the
     /// admitted ones for ever.
     async fn until_stalled(&self) {
-        while self.inbound.is_direct.is_set() || self.inbound.stalled_for() < MAX_STALL {
+        while self.inbound.is_unproxied.is_set() || self.inbound.stalled_for() < MAX_STALL {
             sleep(STALL_CHECK_INTERVAL).await;
         }
     }
