@@ -2,7 +2,7 @@
 
 mod limits;
 
-pub(crate) use limits::{bounded, check_headers, shortened, size};
+pub(crate) use limits::{bounded, check_headers, headers_size, shortened, size};
 
 use std::error::Error;
 use std::sync::Arc;

@@ -54,9 +54,11 @@ pub struct Server {
     /// `None` if pings are off, or `configure` may have changed their settings, which tonic 0.14
     /// does not expose.
     pub(super) keep_alive: Option<PingSettings>,
-    /// How long a client behind a proxy may be silent.
+    /// How long a client that sends keepalives may be silent.
     pub(super) silence_timeout: Option<Duration>,
     pub(super) max_connections: usize,
+    /// The setting for direct streams. `transport` has its own.
+    pub(super) max_connection_age: Duration,
     pub(super) standard: StandardServices,
     /// The in-process connections on which a system calls itself. They are not encrypted.
     pub(crate) pipes: Option<mpsc::UnboundedReceiver<DuplexStream>>,
@@ -82,6 +84,7 @@ impl Server {
             grace: Self::DEFAULT_GRACE,
             handshake_timeout: Self::DEFAULT_HANDSHAKE_TIMEOUT,
             max_connections: usize::MAX,
+            max_connection_age: Duration::MAX,
             silence_timeout: Some(PING_INTERVAL + PING_TIMEOUT),
             keep_alive: Some(PingSettings {
                 interval: PING_INTERVAL,
@@ -141,6 +144,10 @@ impl Server {
     /// tonic's `timeout` bounds plain gRPC calls only, because tonic sees a node stream as one call
     /// that is answered at once. [`ReplicaServer::timeout`] bounds the handlers of both transports.
     ///
+    /// [Direct streams](crate::ManagerBuilder::direct_streams) bypass tonic, and follow only its
+    /// header limit and its window of a stream. For them, use
+    /// [`max_connection_age`](Self::max_connection_age) and [`keep_alive`](Self::keep_alive).
+    ///
     /// A `max_concurrent_streams` from 1 to 99 is announced, and clients keep to it. The server
     /// refuses streams only beyond 100 though, because a proxy may open that many before it learns
     /// the limit.
@@ -198,8 +205,11 @@ impl Server {
     ///
     /// An HTTP/2 proxy answers pings itself. A gorums-rs client behind one therefore sends
     /// keepalives on its node stream, and loses the stream if it is silent for
-    /// `interval + timeout`. For plain gRPC, Go and `legacy_protocol`, only the proxy's timeouts
-    /// apply. nginx answers no ping while a reply waits for its client, so a client can lose its
+    /// `interval + timeout`. The same holds for a
+    /// [direct stream](crate::ManagerBuilder::direct_streams).
+    ///
+    /// For plain gRPC, Go and `legacy_protocol`, only a proxy's timeouts apply.
+    /// nginx answers no ping while a reply waits for its client, so a client can lose its
     /// call if a large reply waits for `interval + timeout`. Over a slow link, that happens even if
     /// the client reads all the time, as with replies of 3 MiB at 2 Mbit/s.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
@@ -302,9 +312,8 @@ impl Server {
     /// The server closes an aged connection one grace period after its last read or write, and any
     /// proxy may then discard buffered replies. Give the slowest client enough `grace`.
     pub fn max_connection_age(mut self, age: Duration) -> Self {
-        self.transport = self
-            .transport
-            .max_connection_age(timer_or(age, Duration::MAX));
+        self.max_connection_age = timer_or(age, Duration::MAX);
+        self.transport = self.transport.max_connection_age(self.max_connection_age);
         self
     }
 

@@ -10,7 +10,7 @@ use futures::task::AtomicWaker;
 
 /// The unwritten bytes beyond which a body waits. hyper 1 itself would take up to 1 MiB. With
 /// less than a whole batch, concurrent calls of 64 KiB lose a tenth of their throughput.
-const MAX_UNWRITTEN_BYTES: usize = 96 * 1024;
+pub(crate) const MAX_UNWRITTEN_BYTES: usize = 96 * 1024;
 
 /// Smaller chunks are not worth an allocation.
 const MIN_COUNTED_BYTES: usize = 1024;

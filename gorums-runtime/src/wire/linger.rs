@@ -84,6 +84,12 @@ impl Linger {
         self.state = State::Idle;
     }
 
+    /// Records that several concurrent handlers have started together. Each would otherwise wake
+    /// the writer for a batch of one reply, which looks like a single caller.
+    pub(super) fn expect_several(&mut self) {
+        self.batches = SINGLE_BATCHES;
+    }
+
     /// Records that an ordered handler has returned after a wait, and that requests are queued
     /// behind it.
     pub(super) fn expect_more(&mut self, now: Instant) {
@@ -205,6 +211,15 @@ mod tests {
 
         let alone = [(); 6].map(|()| yields(&mut linger, &[1, 1]));
         assert_eq!(alone, [1, 1, 1, 1, 0, 0]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn writer_yields_for_the_first_reply_of_concurrent_handlers() {
+        let mut linger = Linger::default();
+        assert_eq!(yields(&mut linger, &[1]), 0);
+
+        linger.expect_several();
+        assert_eq!(yields(&mut linger, &[1, 1]), 1);
     }
 
     #[tokio::test(start_paused = true)]

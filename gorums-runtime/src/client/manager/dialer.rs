@@ -6,6 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures::future::join_all;
+
 use super::error::ManagerError;
 use crate::client::configuration::Configuration;
 use crate::client::node::{Node, Shared};
@@ -257,15 +259,48 @@ impl Dialer {
         }
     }
 
-    /// Connects to `destination` and returns its node.
-    pub(super) async fn connect(&self, destination: Destination) -> Result<Node, NodeError> {
-        match destination.endpoint.connect(self.shared.transport).await {
-            Ok(channels) => Ok(self.node(destination, channels)),
-            Err(status) => {
-                let NodeAddress { id, name, .. } = destination.address;
-                Err(NodeError::new(id, name, never_sent(&status)))
+    /// Connects to all `destinations`, and returns their nodes. A failure closes all connections.
+    pub(super) async fn connect_all(
+        &self,
+        destinations: Vec<Destination>,
+    ) -> Result<Vec<Node>, ManagerError> {
+        let attempts = destinations
+            .into_iter()
+            .map(|destination| self.connect(destination));
+        let mut nodes = Vec::new();
+        let mut failed = Vec::new();
+        for attempt in join_all(attempts).await {
+            match attempt {
+                Ok(node) => nodes.push(node),
+                Err(error) => failed.push(error),
             }
         }
+
+        if !failed.is_empty() {
+            self.tasks.close();
+            return Err(ManagerError::Connect {
+                nodes: nodes.len() + failed.len(),
+                failed,
+            });
+        }
+        Ok(nodes)
+    }
+
+    /// Connects to `destination` and returns its node.
+    async fn connect(&self, destination: Destination) -> Result<Node, NodeError> {
+        let NodeAddress { id, name, .. } = destination.address.clone();
+        let failed = |status| NodeError::new(id, name, never_sent(&status));
+
+        if self.connection.has_direct_streams() {
+            let node = self.connect_lazy(destination);
+            node.track_connectivity();
+            node.stream().connect().await.map_err(failed)?;
+            return Ok(node);
+        }
+
+        let connecting = destination.endpoint.connect(self.shared.transport);
+        let channels = connecting.await.map_err(failed)?;
+        Ok(self.node(destination, channels))
     }
 
     /// Returns a node that connects on its first call.

@@ -6,7 +6,7 @@ use std::sync::{Arc, MutexGuard};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, SetOnce};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -63,6 +63,8 @@ pub(super) struct Driver {
     pub(super) emptied: Mutex<Option<StreamNumber>>,
     /// The earliest time at which the next stream may start to drain.
     next_drain: Mutex<Option<Instant>>,
+    /// Whether the node accepted the first stream.
+    first_outcome: SetOnce<Result<(), Status>>,
     /// Notified when a stream has ended.
     ended: Notify,
     /// Notified when one-way messages may have been confirmed or lost.
@@ -106,6 +108,7 @@ impl Driver {
             earlier: Notify::new(),
             emptied: Mutex::default(),
             next_drain: Mutex::default(),
+            first_outcome: SetOnce::new(),
             ended: Notify::new(),
             settled: Notify::new(),
             moved: Notify::new(),
@@ -150,6 +153,15 @@ impl Driver {
             has_ended: false,
         };
         self.info.tasks.spawn(task.run(barrier));
+    }
+
+    /// Opens the first stream, and waits until the node has accepted it.
+    pub(super) async fn connect(self: &Arc<Self>) -> Result<(), Status> {
+        let needs_open = self.state.lock().begin();
+        if let Some(needs_open) = needs_open {
+            self.open_if(needs_open);
+        }
+        self.first_outcome.wait().await.clone()
     }
 
     /// Reopens the stream, with back-off, whenever it ends. Returns once the queue is closed.
@@ -315,6 +327,7 @@ impl Driver {
         if self.is_default_lane && !is_assumed_connected {
             self.info.connect();
         }
+        let _ = self.first_outcome.set(Ok(()));
 
         let reverse = reverse.map(Arc::new);
         let goaway_notice = CancellationToken::new();
@@ -610,11 +623,12 @@ impl Driver {
         if self.is_default_lane {
             self.info.disconnect(&reason);
         }
+        let _ = self.first_outcome.set(Err(reason));
     }
 }
 
-/// Waits for a GOAWAY on the connection, or for the `notice` that a server behind a proxy sends
-/// inside the stream.
+/// Waits for a GOAWAY on the connection, or for the `notice` that a server sends inside a stream
+/// that is direct or behind a proxy.
 async fn goaway_or_notice(
     goaway: impl Future<Output = ()>,
     notice: CancellationToken,

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 use crate::net::dial::{Backoff, BackoffState};
+use crate::rpc::status::never_sent;
 use crate::util::Mutex;
 
 /// The maximum back-off while a newer process uses this process's node id, unless the configured
@@ -145,6 +146,11 @@ impl StreamEnd {
     /// Creates an end that increases the back-off.
     pub(super) fn with_backoff(status: Status) -> Self {
         Self::new(status, BackoffAction::Increase)
+    }
+
+    /// Marks the stream's requests as unhandled, because none of them was sent.
+    pub(super) fn never_sent(self) -> Self {
+        Self::new(never_sent(&self.status), self.action)
     }
 }
 

@@ -47,19 +47,25 @@ impl KeepaliveMonitor {
     }
 }
 
-/// The timer of the client's own keepalives, which a server behind a proxy asks for.
+/// The timer of the client's own keepalives, which a server asks for behind a proxy and on a direct
+/// stream.
 #[derive(Debug)]
 pub(super) struct KeepaliveSender(Interval);
 
 impl KeepaliveSender {
     /// Starts the timer if the server's response `headers` ask for keepalives.
     pub(super) fn negotiated(headers: &HeaderMap) -> Option<Self> {
-        let header = headers.get(PROXIED)?.to_str().ok()?;
-        let interval = parse_grpc_timeout(header)?.clamp(MIN_CLIENT_KEEP_ALIVE, MAX_KEEP_ALIVE);
-
+        let interval = Self::interval(headers)?;
         let mut timer = interval_at(Instant::now() + interval, interval);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Some(Self(timer))
+    }
+
+    /// Returns the interval that the server's response `headers` ask for.
+    pub(super) fn interval(headers: &HeaderMap) -> Option<Duration> {
+        let header = headers.get(PROXIED)?.to_str().ok()?;
+        let interval = parse_grpc_timeout(header)?;
+        Some(interval.clamp(MIN_CLIENT_KEEP_ALIVE, MAX_KEEP_ALIVE))
     }
 
     /// Returns a keepalive if one is due. It reports the bytes `received` on the stream.

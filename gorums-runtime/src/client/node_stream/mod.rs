@@ -221,6 +221,11 @@ impl NodeStream {
         self.0.state.lock().late()
     }
 
+    /// Opens the first stream, and waits until the node has accepted it.
+    pub(crate) async fn connect(&self) -> Result<(), Status> {
+        self.0.connect().await
+    }
+
     /// Keeps the stream open, reconnecting as needed, until the node is closed.
     pub(crate) fn keep_open(&self) {
         let driver = Arc::clone(&self.0);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use http::header::{CONTENT_TYPE, TE};
-use http::{HeaderMap, HeaderValue, Method, Request, Uri, Version};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, Uri, Version};
 use http_body::Frame;
 use http_body_util::StreamBody;
 use tokio::sync::{oneshot, watch};
@@ -25,7 +25,7 @@ use super::keepalive::{KeepaliveMonitor, KeepaliveSender};
 use super::shared_state::SharedState;
 use crate::client::node_state::DISCONNECTED;
 use crate::client::options::ManagerOptions;
-use crate::net::channel::{Channels, ConnectionHandle, send};
+use crate::net::channel::{Channels, ConnectionHandle, DirectRoute, send};
 use crate::rpc::{Deadline, MessageSize, ServerId, claimed_id, status};
 use crate::util::Mutex;
 use crate::wire::{
@@ -69,6 +69,13 @@ pub(super) struct OpenedStream {
     pub(super) support: Support,
     /// `None` if the next stream must not be opened before this one has ended.
     pub(super) drain_mode: Option<DrainMode>,
+}
+
+/// The response with which a node has accepted a stream.
+struct Accepted {
+    response: Response<Body>,
+    server: Option<ServerId>,
+    connection: ConnectionHandle,
 }
 
 impl Opener {
@@ -142,35 +149,24 @@ impl Opener {
 
         let body = InterleavedBody::new(body, replies);
         let compressor = body.compressor();
-
-        let mut route = self.channels.main();
-        route.channel.ready().await.map_err(|error| {
-            StreamEnd::new(status::unavailable(error.into()), BackoffAction::None)
-        })?;
-
         let mut body = Body::new(body);
         if held.is_some() {
             body = Body::new(HeldBody { held, body });
         }
+
         let request = self.request(headers, body, follows);
-
-        let sent_at = Instant::now();
-        let mut response = self
-            .with_idle_timeout(send(route, request, Some(Arc::default())), follows)
-            .await
-            .map_err(|status| self.refused(status))?;
-
-        let server = self
-            .channels
-            .check_response(&mut response, sent_at)
-            .map_err(StreamEnd::with_backoff)?;
-        if self.options.is_legacy {
-            response = legacy::decode_response(response);
-        }
+        let Accepted {
+            response,
+            server,
+            connection,
+        } = match self.channels.direct() {
+            Some(route) => self
+                .send_direct(&route, request)
+                .await
+                .map_err(StreamEnd::never_sent)?,
+            None => self.send_over_http2(request, follows).await?,
+        };
         let (head, body) = response.into_parts();
-        if let Some(status) = status::failure(&head.headers) {
-            return Err(self.refused(status));
-        }
 
         self.set_lane_support(if head.headers.contains_key(LANES) {
             LaneSupport::Yes
@@ -191,12 +187,76 @@ impl Opener {
             .with_decompressor(self.decompressor()),
             keepalive,
             own_keepalive: KeepaliveSender::negotiated(&head.headers),
-            // A lane opens one stream at a time, so the latest connection carries this one.
-            connection: self.channels.connection(),
+            connection,
             server,
             support: Support::of(&head.headers),
             drain_mode: self.drain_mode(&head.headers),
         })
+    }
+
+    /// Sends `request` on the main channel. Its messages do not wait for the response.
+    async fn send_over_http2(
+        &self,
+        request: Request<Body>,
+        follows: bool,
+    ) -> Result<Accepted, StreamEnd> {
+        let mut route = self.channels.main();
+        route.channel.ready().await.map_err(|error| {
+            StreamEnd::new(status::unavailable(error.into()), BackoffAction::None)
+        })?;
+
+        let sent_at = Instant::now();
+        let mut response = self
+            .with_idle_timeout(send(route, request, Some(Arc::default())), follows)
+            .await
+            .map_err(|status| self.refused(status))?;
+
+        let checked = self.channels.check_response(&mut response, sent_at);
+        let server = checked.map_err(StreamEnd::with_backoff)?;
+        if self.options.is_legacy {
+            response = legacy::decode_response(response);
+        }
+        self.check_status(response.headers())?;
+
+        Ok(Accepted {
+            response,
+            server,
+            // A lane opens one stream at a time, so the latest connection carries this one.
+            connection: self.channels.connection(),
+        })
+    }
+
+    /// Sends `request` on a connection of its own. Its messages wait until the right server has
+    /// accepted the stream.
+    async fn send_direct(
+        &self,
+        route: &DirectRoute,
+        request: Request<Body>,
+    ) -> Result<Accepted, StreamEnd> {
+        let (head, body) = request.into_parts();
+
+        let sent_at = Instant::now();
+        let opening = route.open(head.uri.path(), head.headers);
+        let (mut response, connection) = opening.await.map_err(|status| self.refused(status))?;
+
+        let checked = self.channels.check_response(&mut response, sent_at);
+        let server = checked.map_err(StreamEnd::with_backoff)?;
+        self.check_status(response.headers())?;
+
+        let keepalive = KeepaliveSender::interval(response.headers());
+        Ok(Accepted {
+            response: response.map(|stream| stream.start(body, keepalive)),
+            server,
+            connection,
+        })
+    }
+
+    /// Fails if the response's `headers` refuse the stream.
+    fn check_status(&self, headers: &HeaderMap) -> Result<(), StreamEnd> {
+        match status::failure(headers) {
+            Some(status) => Err(self.refused(status)),
+            None => Ok(()),
+        }
     }
 
     fn path(&self) -> &'static str {

@@ -24,7 +24,7 @@ use tonic::{ConnectError, Status};
 
 use super::retry::{TransparentRetry, with_delivery};
 use super::unsent::{Unsent, WaitingStream};
-use crate::net::dial::{Opening, Reconnector};
+use crate::net::dial::{Opening, PrefacedIo, Reconnector};
 use crate::net::io::{HeaderLimit, Window};
 use crate::rpc::status::{self, ConnectionClosed};
 use crate::rpc::{Deadline, Recipient, SendNotifier};
@@ -388,7 +388,7 @@ async fn connect(
         connection.await
     });
 
-    let mut io = attempts.connect(&opening).await.map_err(connect_error)?;
+    let mut io: PrefacedIo = attempts.connect(&opening).await.map_err(connect_error)?;
     // Deadlines end the unary calls.
     io.tolerate_silence();
     let (requests, connection) = builder.handshake(io).await.map_err(connect_error)?;
@@ -400,7 +400,7 @@ async fn connect(
 }
 
 /// Converts a connection error into a status.
-fn connect_error(error: impl Error + Send + Sync + 'static) -> Status {
+pub(super) fn connect_error(error: impl Error + Send + Sync + 'static) -> Status {
     status::unavailable(Box::new(ConnectError(Box::new(error))))
 }
 

@@ -15,12 +15,12 @@ use tokio::time::sleep;
 use tokio_stream::wrappers::WatchStream;
 
 use super::connector::Connector;
+use super::handshake::Dialled;
 use super::last_answers::Renewal;
 use super::lookup::NO_ANSWER;
 use super::options::ConnectionOptions;
 use super::preface::PrefacedIo;
 use super::resolver::Resolver;
-use crate::net::flow::{Filter, Http2Io};
 use crate::net::io::PingSettings;
 use crate::net::tls::TlsError;
 #[cfg(feature = "_tls-any")]
@@ -50,8 +50,8 @@ pub(super) struct Dial {
 }
 
 /// A new connection, with the peer's address and proved identity.
-pub(super) struct Established {
-    pub(super) connection: PrefacedIo,
+pub(super) struct Established<D> {
+    pub(super) connection: D,
     pub(super) address: SocketAddr,
     pub(super) proved: ProvedIdentity,
 }
@@ -72,17 +72,17 @@ struct Stage(AtomicU8);
 impl Stage {
     const TCP: u8 = 1;
     const TLS: u8 = 2;
-    const HTTP2: u8 = 3;
+    const PREFACE: u8 = 3;
 
     fn reach(&self, stage: u8) {
         self.0.fetch_max(stage, Ordering::Relaxed);
     }
 
     /// Returns the timeout error for the current stage.
-    fn timed_out(&self, timeout: Duration) -> io::Error {
+    fn timed_out<D: Dialled>(&self, timeout: Duration) -> io::Error {
         let timed_out = io::ErrorKind::TimedOut;
         match self.0.load(Ordering::Relaxed) {
-            Self::HTTP2 => io::Error::new(timed_out, PrefaceTimeout(timeout)),
+            Self::PREFACE => io::Error::new(timed_out, PrefaceTimeout(timeout, D::HINT)),
             Self::TLS => {
                 let why = format!("{} {timeout:?}", TlsError::NO_RESPONSE);
                 io::Error::new(timed_out, TlsError::Handshake { why })
@@ -96,12 +96,12 @@ impl Stage {
     }
 }
 
-/// The node accepted the connection but sent no HTTP/2 preface.
+/// The node accepted the connection but sent no preface.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "the node accepted the connection and sent nothing within {0:?}; check that its server is running, and whether it uses TLS"
+    "the node accepted the connection and sent nothing within {0:?}; check that its server is running, and whether it uses TLS{1}"
 )]
-struct PrefaceTimeout(Duration);
+struct PrefaceTimeout(Duration, &'static str);
 
 impl Dial {
     pub(super) fn new(node: &NodeAddress, options: &ConnectionOptions) -> Self {
@@ -141,12 +141,11 @@ impl Dial {
         }
     }
 
-    /// Resolves the node's name, and returns the first connection that completes the HTTP/2
-    /// preface.
-    pub(super) async fn connect(&self, opening: &[u8]) -> io::Result<Established> {
+    /// Resolves the node's name, and returns the first connection that completes the preface.
+    pub(super) async fn connect<D: Dialled>(&self, opening: &[u8]) -> io::Result<Established<D>> {
         let stage = Stage::default();
         let outcome = tokio::time::timeout(self.timeout, self.follow(opening, &stage)).await;
-        outcome.unwrap_or_else(|_| Err(stage.timed_out(self.timeout)))
+        outcome.unwrap_or_else(|_| Err(stage.timed_out::<D>(self.timeout)))
     }
 
     /// Returns whether the host at `address` reacts to a new connection within the connect timeout.
@@ -155,7 +154,7 @@ impl Dial {
         use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
 
         let stage = Stage::default();
-        let connecting = self.connect_to(address, opening, &stage);
+        let connecting = self.connect_to::<PrefacedIo>(address, opening, &stage);
         match tokio::time::timeout(self.timeout, connecting).await {
             Ok(Ok(_)) => true,
             Ok(Err(error)) => matches!(
@@ -176,7 +175,11 @@ impl Dial {
 
     /// Races the node's addresses. Starts over if a later lookup has none of them, or if they are
     /// stale and the next answer has another.
-    async fn follow(&self, opening: &[u8], stage: &Stage) -> io::Result<Established> {
+    async fn follow<D: Dialled>(
+        &self,
+        opening: &[u8],
+        stage: &Stage,
+    ) -> io::Result<Established<D>> {
         let answer = self.resolver.resolve(&self.node.address).await?;
         stage.reach(Stage::TCP);
 
@@ -200,12 +203,12 @@ impl Dial {
     }
 
     /// Races the IP addresses. Each starts when the previous one fails, or after [`ATTEMPT_DELAY`].
-    async fn race(
+    async fn race<D: Dialled>(
         &self,
         addresses: &[SocketAddr],
         opening: &[u8],
         stage: &Stage,
-    ) -> io::Result<Established> {
+    ) -> io::Result<Established<D>> {
         let has_several = addresses.len() > 1;
         let mut addresses = self.sort_addresses(addresses.to_vec()).into_iter();
         let mut racing = FuturesUnordered::new();
@@ -246,7 +249,7 @@ impl Dial {
     }
 
     /// Adopts the winner of the race.
-    fn select(&self, mut established: Established) -> Established {
+    fn select<D: Dialled>(&self, mut established: Established<D>) -> Established<D> {
         let is_demoted = Arc::default();
         if let Some(interval) = self.silence_interval {
             let connection = &mut established.connection;
@@ -291,13 +294,13 @@ impl Dial {
         ranked.into_iter().map(|(_, _, address)| address).collect()
     }
 
-    /// Connects to `address`, and performs the TLS handshake and the HTTP/2 preface.
-    async fn connect_to(
+    /// Connects to `address`, and performs the TLS handshake and the preface.
+    async fn connect_to<D: Dialled>(
         &self,
         address: SocketAddr,
         opening: &[u8],
         stage: &Stage,
-    ) -> io::Result<Established> {
+    ) -> io::Result<Established<D>> {
         let connection = self.connector.connect(address).await?;
 
         stage.reach(Stage::TLS);
@@ -308,10 +311,9 @@ impl Dial {
             None => (connection, proved),
         };
 
-        stage.reach(Stage::HTTP2);
-        let connection = Http2Io::new(connection, Filter::client(), self.keep_alive);
+        stage.reach(Stage::PREFACE);
         Ok(Established {
-            connection: PrefacedIo::handshake(connection, opening).await?,
+            connection: D::handshake(connection, opening, self.keep_alive).await?,
             address,
             proved,
         })

@@ -1,8 +1,10 @@
-//! Establishes connections: name resolution, Happy Eyeballs, the HTTP/2 preface and back-off.
+//! Establishes connections: name resolution, Happy Eyeballs, the preface and back-off.
 
 mod backoff;
 mod connector;
 mod dialer;
+mod direct;
+mod handshake;
 mod last_answers;
 mod lookup;
 mod opening;
@@ -14,6 +16,8 @@ mod resolver;
 pub use backoff::Backoff;
 pub(crate) use backoff::BackoffState;
 pub(crate) use connector::Connector;
+pub(crate) use direct::DirectIo;
+pub(crate) use handshake::{Dialled, aborted};
 pub(crate) use opening::Opening;
 pub(crate) use options::{ConnectionOptions, EndpointHook};
 pub(crate) use preface::PrefacedIo;

@@ -1,5 +1,6 @@
-//! The first bytes of a client's connection, which are sent before h2 takes it over.
+//! The first bytes of a client's connection, which the dialer sends.
 
+use std::future::ready;
 use std::io;
 
 use bytes::Bytes;
@@ -7,6 +8,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use tokio::io::{AsyncReadExt, DuplexStream, duplex};
 
+use crate::net::direct;
 use crate::net::io::{HEADER_BYTES, PREFACE, UNPROXIED_MARKER, frame_len};
 
 /// More than h2 writes before it hears from the server.
@@ -37,6 +39,12 @@ impl Opening {
             }
         };
         Self(recording.boxed().shared())
+    }
+
+    /// Returns the opening of a direct stream, which is only its preface.
+    pub(crate) fn direct() -> Self {
+        let preface = Bytes::from_static(direct::PREFACE);
+        Self(ready(Some(preface)).boxed().shared())
     }
 
     pub(super) async fn bytes(self) -> io::Result<Bytes> {

@@ -7,21 +7,20 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures::FutureExt;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
-use crate::net::flow::Http2Io;
-use crate::net::io::{BulkTransfer, TransferWatch, UNPROXIED_MARKER, frame_len};
-use crate::net::tls::TlsError;
+use super::handshake::{Dialled, aborted, closed, explain, first_byte, refused};
+use crate::net::flow::{Filter, Http2Io};
+use crate::net::io::{
+    BoxedConnection, BulkTransfer, PingSettings, TransferWatch, UNPROXIED_MARKER, frame_len,
+};
 use crate::util::Flag;
 
 /// The first byte from an HTTP/2 server: the high byte of a frame length, which is 0 for the first
 /// frame.
 const SETTINGS_FIRST_BYTE: u8 = 0;
-
-/// The first byte of a TLS alert.
-const TLS_ALERT: u8 = 0x15;
 
 /// More than the settings and pings that a server sends on an unused connection.
 const MAX_READ_AHEAD_BYTES: usize = 4096;
@@ -42,44 +41,26 @@ pub(crate) struct PrefacedIo {
     on_goaway: Option<watch::Sender<()>>,
 }
 
-impl PrefacedIo {
-    /// Sends the client's `opening` and waits for the server's SETTINGS. Fails if the node closes
-    /// the connection or uses another protocol.
-    ///
-    /// h2 then learns the server's limit on concurrent streams before it opens one. A stream over
-    /// that limit would be refused, and could not be retried.
-    pub(super) async fn handshake(mut connection: Http2Io, opening: &[u8]) -> io::Result<Self> {
-        let writing = async {
-            connection.write_all(opening).await?;
-            connection.flush().await
-        };
-        let written = writing.await;
-
-        let mut first = [0; 1];
-        let reading = connection.read(&mut first);
-        let read = match written {
-            Ok(()) => reading.await,
-            // The node may have sent a TLS alert before closing.
-            Err(error) => match unconstrained(reading).now_or_never() {
-                Some(Ok(1)) => Ok(1),
-                Some(Err(alert)) if TlsError::is_in(&alert) => Err(alert),
-                _ => Err(error),
-            },
-        };
-
-        match (read.map_err(explain)?, first) {
-            (0, _) => return Err(closed()),
-            (_, [SETTINGS_FIRST_BYTE]) => {}
-            (_, [TLS_ALERT]) => return Err(refused(TlsError::Required)),
-            _ => return Err(refused(NotHttp2)),
+impl Dialled for PrefacedIo {
+    /// Waits for the server's SETTINGS, so that h2 learns the limit on concurrent streams before it
+    /// opens one. A stream over that limit would be refused, and could not be retried.
+    async fn handshake(
+        connection: BoxedConnection,
+        opening: &[u8],
+        keep_alive: Option<PingSettings>,
+    ) -> io::Result<Self> {
+        let mut connection = Http2Io::new(connection, Filter::client(), keep_alive);
+        let first = first_byte::<Self>(&mut connection, opening).await?;
+        if first != SETTINGS_FIRST_BYTE {
+            return Err(refused(NotHttp2));
         }
 
         // Read the rest of the SETTINGS frame.
-        let mut unread = first.to_vec();
+        let mut unread = vec![first];
         while frame_len(&unread).is_none_or(|len| unread.len() < len) {
-            let len = connection.read_buf(&mut unread).await.map_err(explain)?;
-            if len == 0 {
-                return Err(closed());
+            let read = connection.read_buf(&mut unread).await;
+            if read.map_err(explain::<Self>)? == 0 {
+                return Err(closed::<Self>());
             }
         }
 
@@ -93,9 +74,12 @@ impl PrefacedIo {
         })
     }
 
-    /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY. Does
-    /// not wait.
-    pub(super) fn is_usable(&mut self) -> bool {
+    fn abort_signal(&self) -> &Arc<Flag> {
+        &self.abort
+    }
+
+    /// Reads ahead to find out whether the node has closed the connection or sent a GOAWAY.
+    fn is_usable(&mut self) -> bool {
         while self.unread.len() < MAX_READ_AHEAD_BYTES {
             match unconstrained(self.connection.read_buf(&mut self.unread)).now_or_never() {
                 Some(Ok(1..)) => {}
@@ -107,12 +91,12 @@ impl PrefacedIo {
         !self.abort.is_set() && !self.connection.has_received_goaway()
     }
 
-    /// Fails the connection, and sets `has_failed`, once the node has been silent for three
-    /// intervals.
-    pub(super) fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
+    fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
         self.connection.detect_silence(interval, has_failed);
     }
+}
 
+impl PrefacedIo {
     /// Leaves it to `transfers` when silence fails the connection.
     pub(super) fn watch_transfers(&mut self, transfers: TransferWatch) {
         self.connection.watch_transfers(transfers);
@@ -133,11 +117,6 @@ impl PrefacedIo {
     pub(crate) fn notify_goaway(mut self, on_goaway: watch::Sender<()>) -> Self {
         self.on_goaway = Some(on_goaway);
         self
-    }
-
-    /// Returns the signal that aborts the connection.
-    pub(crate) fn abort_signal(&self) -> &Arc<Flag> {
-        &self.abort
     }
 
     /// Notifies `on_goaway`, unless that has been done.
@@ -229,34 +208,3 @@ impl AsyncWrite for PrefacedIo {
 #[derive(Debug, thiserror::Error)]
 #[error("the node does not answer in HTTP/2; check that a gRPC server listens at its address")]
 struct NotHttp2;
-
-fn refused(cause: impl std::error::Error + Send + Sync + 'static) -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionRefused, cause)
-}
-
-/// The node closed the connection without sending anything.
-#[derive(Debug, thiserror::Error)]
-#[error(
-    "the connection was closed before the node sent anything; check that a gRPC server listens at its address, and whether it uses TLS"
-)]
-struct Closed;
-
-/// Replaces the errors of a connection that the node has closed.
-fn explain(error: io::Error) -> io::Error {
-    use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
-    match error.kind() {
-        BrokenPipe | ConnectionReset | UnexpectedEof => closed(),
-        _ => error,
-    }
-}
-
-fn closed() -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionAborted, Closed)
-}
-
-fn aborted() -> io::Error {
-    io::Error::new(
-        io::ErrorKind::TimedOut,
-        "the node does not answer on the connection",
-    )
-}

@@ -99,6 +99,16 @@ impl Http2Io {
         &self.budget
     }
 
+    /// Returns the connection beneath, for a server that has yet to learn the client's protocol.
+    pub(crate) fn beneath(&mut self) -> &mut BoxedConnection {
+        &mut self.connection
+    }
+
+    /// Passes a client's first byte on to h2, after it was read from [`beneath`](Self::beneath).
+    pub(crate) fn unread_first_byte(&mut self, byte: u8) -> io::Result<()> {
+        self.filter.unread_first_byte(byte)
+    }
+
     pub(crate) fn has_received_goaway(&self) -> bool {
         self.filter.has_received_goaway
     }

@@ -204,6 +204,13 @@ impl Filter {
         }
     }
 
+    /// Takes a client's first byte, which the server has read ahead of h2.
+    pub(super) fn unread_first_byte(&mut self, byte: u8) -> io::Result<()> {
+        self.read(&mut [byte])?;
+        self.input.changed.push(byte);
+        Ok(())
+    }
+
     /// Moves changed input to `buffer`.
     #[inline]
     pub(super) fn read_changed(&mut self, buffer: &mut ReadBuf<'_>) {

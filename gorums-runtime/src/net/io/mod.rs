@@ -12,8 +12,8 @@
 //! | `KeepaliveSender` | node stream behind a proxy, client | a keepalive at each interval | never; it feeds the next |
 //! | `MonitoredBody` | node stream behind a proxy, server | nothing | the client, after three silent intervals |
 //!
-//! A proxy answers pings and SETTINGS itself, so only the last four reach through it. The three
-//! types that count intervals share [`SilenceTimer`].
+//! A proxy answers pings and SETTINGS itself, so only the last four reach through it. A direct
+//! stream has the same four. The three types that count intervals share [`SilenceTimer`].
 //!
 //! By default, both ends of a node stream notice a dead host after 15 s. A client has a `Watchdog`
 //! only with `ManagerBuilder::keep_alive`, and probes the connections that carry plain gRPC only
@@ -25,6 +25,7 @@ mod inserted;
 mod keepalive;
 mod settings;
 mod silence;
+mod stall;
 mod transfers;
 
 pub(crate) use coop::{BulkTransfer, IoBudget, ReadShare, mark_bulk};
@@ -35,7 +36,8 @@ pub(crate) use frames::{
 pub(crate) use inserted::Inserted;
 pub(crate) use keepalive::{Heartbeat, PingSettings, Watchdog};
 pub(crate) use settings::{HeaderLimit, MAX_FRAME_BYTES, Window};
-pub(crate) use silence::{Probe, SilenceTimer};
+pub(crate) use silence::{MAX_SILENT_INTERVALS, Probe, SilenceTimer};
+pub(crate) use stall::StallTimer;
 pub(crate) use transfers::{TransferWatch, WatchedCall, WatchedCalls, WatchedHost};
 
 use std::io;

@@ -17,7 +17,7 @@ use crate::rpc::{Deadline, DeadlineTimer};
 use crate::util::Flag;
 
 /// The number of silent intervals after which the other end counts as gone.
-const MAX_SILENT_INTERVALS: u32 = 3;
+pub(crate) const MAX_SILENT_INTERVALS: u32 = 3;
 
 /// A timer that expires after three silent intervals.
 #[derive(Debug)]

@@ -129,7 +129,8 @@ fn metadata_size(status: &Status) -> usize {
     headers_size(status.metadata().as_ref())
 }
 
-fn headers_size(headers: &HeaderMap) -> usize {
+/// Returns the size of `headers`, as HTTP/2 counts it.
+pub(crate) fn headers_size(headers: &HeaderMap) -> usize {
     headers
         .iter()
         .map(|(name, value)| name.as_str().len() + value.len() + HEADER_OVERHEAD_BYTES)

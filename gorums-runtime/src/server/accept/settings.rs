@@ -7,6 +7,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 use tonic::service::Routes;
 use tonic::transport::Server;
 
+use super::direct::RequestLimits;
 use super::{AcceptedConnection, ClosePolicy, ServerConnection};
 use crate::net::flow::{Announced, TAG_HEADER_BYTES};
 use crate::net::io::{PREFACE, Setting, Window, frame_len};
@@ -30,11 +31,12 @@ const MAX_WINDOW_BYTES: u32 = u32::MAX >> 1;
 
 /// Raises the limits of `transport`, and stores the former ones in `policy` for connections to
 /// announce. `window` is that of `transport`, or `None` if the user may have changed its settings.
+/// Also returns the limits that apply to direct streams.
 pub(crate) async fn raise_limits(
     transport: Server,
     window: Option<Window>,
     policy: &mut ClosePolicy,
-) -> Server {
+) -> (Server, RequestLimits) {
     // The filter sizes all windows. A connection window of h2's would fill up with the requests
     // that wait for memory.
     let mut transport = transport
@@ -68,9 +70,15 @@ pub(crate) async fn raise_limits(
     let max_header_bytes = Setting::MaxHeaderListSize
         .get(&frame)
         .unwrap_or(DEFAULT_MAX_HEADER_BYTES);
-    transport
+    let transport = transport
         .http2_max_header_list_size(max_header_bytes.saturating_add(TAG_HEADER_BYTES))
-        .initial_stream_window_size(MAX_WINDOW_BYTES)
+        .initial_stream_window_size(MAX_WINDOW_BYTES);
+
+    let limits = RequestLimits {
+        max_header_bytes: max_header_bytes as usize,
+        window: window as usize,
+    };
+    (transport, limits)
 }
 
 /// Returns the SETTINGS frame of `transport`. tonic 0.14 does not expose its settings, so they are
@@ -81,7 +89,7 @@ async fn first_frame(mut transport: Server, policy: &ClosePolicy) -> Option<Vec<
 
     // With this type of connection, hyper's server is compiled only once.
     let accepted = AcceptedConnection::new(server_end, |_| {});
-    let connection = ServerConnection::new(accepted, None, policy.clone());
+    let connection = ServerConnection::new(accepted, None, policy.clone(), None);
     let incoming = stream::iter([io::Result::Ok(connection)]);
     let router = transport.add_routes(Routes::default());
     router.serve_with_incoming(incoming).await.ok()?;

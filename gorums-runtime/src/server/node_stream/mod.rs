@@ -42,5 +42,6 @@ mod session;
 mod slot;
 mod state;
 
+pub(crate) use proxied::monitor_silence;
 pub(crate) use service::NodeStreams;
 pub(crate) use slot::{StreamHandler, UnaryHandler};

@@ -1,7 +1,7 @@
 //! The signals inside a node stream that stand in for those of HTTP/2 behind a proxy.
 //!
 //! A proxy answers pings itself, keeps a GOAWAY to itself, and hides a slow reader's progress
-//! behind its buffers.
+//! behind its buffers. A direct stream has no HTTP/2 at all, so it uses the same signals.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -30,17 +30,18 @@ const KEEPALIVES_PER_TIMEOUT: u32 = 3;
 /// of this size too.
 const MIN_PROGRESS_BYTES: u64 = MAX_FRAME_BYTES as u64;
 
-/// The response's state for a stream that passes through a proxy.
+/// The response's state for a stream that is direct or passes through a proxy.
 #[derive(Debug)]
 pub(super) struct Proxied {
     /// `None` once the notice is sent.
     goaway: Option<PollOnWake<Pin<Box<WaitForCancellationFutureOwned>>>>,
     silence_timeout: Option<Duration>,
+    pub(super) is_direct: bool,
     pub(super) progress: Arc<Progress>,
 }
 
 impl Proxied {
-    /// Returns `None` if no proxy is between the two ends.
+    /// Returns `None` if one HTTP/2 connection joins the two ends.
     pub(super) fn new(hop: &Hop) -> Option<Self> {
         if hop.is_unproxied.is_set() {
             return None;
@@ -50,6 +51,7 @@ impl Proxied {
         Some(Self {
             goaway: Some(PollOnWake::new(goaway)),
             silence_timeout: hop.silence_timeout,
+            is_direct: hop.direct_link.is_some(),
             progress: Arc::new(Progress {
                 connection: Arc::clone(&hop.progress),
                 ..Progress::default()
@@ -65,14 +67,11 @@ impl Proxied {
 
     /// Makes the request `body` fail when the client has gone silent.
     pub(super) fn monitor(&self, body: Body) -> Body {
-        match self.silence_timeout {
-            Some(timeout) => Body::new(MonitoredBody {
-                body,
-                timer: SilenceTimer::new(interval(timeout)),
-                received_at: Instant::now(),
-            }),
-            None => body,
+        if self.is_direct {
+            // Its connection has done that, because it reads on after the half-close.
+            return body;
         }
+        monitor_silence(body, self.silence_timeout)
     }
 
     /// Returns the GOAWAY notice when it is due.
@@ -83,6 +82,18 @@ impl Proxied {
 
         self.goaway = None;
         Some(Control::GoAway.encode().share())
+    }
+}
+
+/// Makes a request `body` fail when its client has been silent for `timeout`.
+pub(crate) fn monitor_silence(body: Body, timeout: Option<Duration>) -> Body {
+    match timeout {
+        Some(timeout) => Body::new(MonitoredBody {
+            body,
+            timer: SilenceTimer::new(interval(timeout)),
+            received_at: Instant::now(),
+        }),
+        None => body,
     }
 }
 

@@ -27,7 +27,7 @@ pub(super) struct Outgoing {
     pub(super) ended: CancellationToken,
     /// Counts the stream against its client's limits.
     pub(super) _quota: QuotaGuard,
-    /// Set if the stream passes through a proxy, and its client supports the signals for that.
+    /// Set if the stream is direct or behind a proxy, and its client supports the signals for that.
     pub(super) proxied: Option<Proxied>,
     /// Counts the stream as open, for shutdown and metrics.
     pub(super) _open: TaskTrackerToken,

@@ -61,6 +61,8 @@ pub(super) struct Scheduler {
     /// An upper bound on `released.len()`. Handlers end on other threads, and the decisions to wait
     /// and to be woken must be based on the same count.
     running: usize,
+    /// The handlers that were released since the last `refresh`.
+    releases: usize,
     ordering: Ordering,
     /// Whether a nested call on a newer stream of the client is waiting for this one.
     holds_up_nested: bool,
@@ -143,6 +145,7 @@ impl Scheduler {
     pub(super) fn refresh(&mut self, cx: &mut task::Context<'_>) {
         self.is_current_pending = false;
         self.running = self.released.len();
+        self.releases = 0;
         self.limit.relax(self.running + 1);
 
         if let Ordering::Waiting(acquire) = &mut self.ordering {
@@ -459,6 +462,11 @@ impl Scheduler {
         let charge = must_charge
             .then(|| Reservation::new(self.intake.account(), request_bytes + HANDLER_BYTES));
         let mut reserved = queue.budget().charge_expected(reply_size);
+
+        self.releases += 1;
+        if self.releases == 2 {
+            queue.expect_several_replies();
+        }
 
         let queue = Arc::clone(queue);
         let reply_size = Arc::clone(reply_size);

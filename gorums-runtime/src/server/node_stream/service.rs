@@ -137,11 +137,10 @@ impl NodeStreams {
         self.check_client(&requested, &headers, &head.extensions)?;
 
         let hop: Option<Hop> = head.extensions.remove();
-        let unproxied_hop = hop.as_ref().filter(|hop| hop.is_unproxied.is_set());
         let process = Process {
             name: requested.process_name(),
             address: address(&head.extensions),
-            connected: unproxied_hop.and_then(|hop| hop.accepted),
+            connected: hop.as_ref().and_then(Hop::connected),
         };
 
         // `ended` is cancelled when HTTP/2 drops the stream. `gone` can be cancelled earlier, to
@@ -205,6 +204,7 @@ impl NodeStreams {
             progress: proxied
                 .as_ref()
                 .map(|proxied| Arc::clone(&proxied.progress)),
+            is_proxied: proxied.as_ref().is_some_and(|proxied| !proxied.is_direct),
             is_reverse,
         };
         let backlog = Reservation::new(&admitted.quota.backlog, 0);
@@ -350,7 +350,7 @@ impl NodeStreams {
         )
     }
 
-    /// Opens a stream over HTTP/2.
+    /// Opens a client's stream.
     fn open(&self, request: http::Request<Body>) -> Result<http::Response<Body>, Status> {
         self.shared.members.check_cluster(request.headers())?;
 

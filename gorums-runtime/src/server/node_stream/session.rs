@@ -59,8 +59,10 @@ pub(super) struct Session {
     /// Cancelled when the server shuts down.
     pub(super) stop: CancellationToken,
     pub(super) ageing: Ageing,
-    /// Set if the client knows that it is behind a proxy, and sends keepalives.
+    /// Set if the client sends keepalives.
     pub(super) progress: Option<Arc<Progress>>,
+    /// Whether the client knows that it is behind an HTTP/2 proxy.
+    pub(super) is_proxied: bool,
     /// Whether the session runs in a client and serves its server's calls.
     pub(super) is_reverse: bool,
 }
@@ -386,7 +388,7 @@ impl Session {
     /// request, and drops the replies that it still buffers. A client that knows of the proxy
     /// half-closes once it has them.
     fn may_end(&self, scheduler: &Scheduler) -> bool {
-        self.progress.is_none() || scheduler.state.is_half_closed()
+        !self.is_proxied || scheduler.state.is_half_closed()
     }
 
     /// Starts or skips the oldest request in the backlog.

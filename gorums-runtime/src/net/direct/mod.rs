@@ -1,0 +1,39 @@
+//! Direct streams: one request and its response on a connection of their own, without HTTP/2.
+//!
+//! `docs/wire.md` specifies the format. Each end sends the [`PREFACE`], a head, its messages and an
+//! end. This module turns those into HTTP bodies and back, so the layers above run the same node
+//! stream as over HTTP/2.
+//!
+//! | | Client | Server |
+//! |---|---|---|
+//! | preface | `net/dial/direct.rs` | `server/accept/direct.rs` |
+//! | head, and the connection's life | `net/channel/direct.rs` | `server/accept/direct.rs` |
+//! | polls the [`Reader`] | the task that delivers the replies | the session |
+//! | polls the [`Writer`] | a task of its own | the connection's task |
+
+mod fields;
+mod parser;
+mod reader;
+mod writer;
+
+pub(crate) use fields::Fields;
+#[cfg(feature = "_fuzz")]
+pub(crate) use parser::{Parser, Part};
+pub(crate) use reader::Reader;
+pub(crate) use writer::Writer;
+
+use super::io::{BoxedConnection, IoBudget};
+
+/// The first bytes of both ends. No HTTP or TLS connection starts with the first of them. The line
+/// end makes an HTTP/1 server reject them at once, and the length a gRPC server, which reads 24.
+pub(crate) const PREFACE: &[u8; 24] = b"\xf0gorums direct stream1\r\n";
+
+/// Splits a connection whose prefaces have been exchanged. `max_header_bytes` limits the other
+/// end's head and trailers.
+pub(crate) fn split(connection: BoxedConnection, max_header_bytes: usize) -> (Reader, Writer) {
+    let (read_half, write_half) = tokio::io::split(connection);
+    let budget = IoBudget::default();
+
+    let reader = Reader::new(read_half, budget.clone(), max_header_bytes);
+    (reader, Writer::new(write_half, budget))
+}
