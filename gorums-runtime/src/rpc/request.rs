@@ -181,7 +181,8 @@ pub enum Transport {
     /// One long-lived stream per node. Calls arrive in the order in which they were started, with
     /// [some exceptions](crate::guide::guarantees#exceptions), and cost a fraction of a gRPC call.
     /// The nodes must be served by this crate, or by Gorums for Go. Its versions v0.7 to v0.11 need
-    /// [`legacy_protocol`](crate::ManagerBuilder::legacy_protocol).
+    /// [`legacy_protocol`](crate::ManagerBuilder::legacy_protocol). Between processes of
+    /// this crate, [`direct_streams`](crate::ManagerBuilder::direct_streams) are faster.
     #[default]
     NodeStream,
     /// A separate gRPC call per request, so a node can be any gRPC server. Calls may arrive in any

@@ -232,9 +232,9 @@ impl Server {
         self.configure(|server| server.http2_keepalive_interval(None))
     }
 
-    /// Sets how long a client may take for the TLS and HTTP/2 handshakes after the server has
-    /// accepted its connection. A connection that takes longer is closed. The default, which zero
-    /// selects, is 10 s.
+    /// Sets how long a client may take for the TLS and HTTP/2 handshakes, or to open a direct
+    /// stream, after the server has accepted its connection. A connection that takes longer is
+    /// closed. The default, which zero selects, is 10 s.
     pub fn handshake_timeout(mut self, timeout: Duration) -> Self {
         self.handshake_timeout = timer_or(timeout, Self::DEFAULT_HANDSHAKE_TIMEOUT);
         self

@@ -145,7 +145,7 @@ impl DirectConnection {
         let is_extended = Support::of(&head.headers).is_extended();
         if !is_node_stream || !is_extended || !head.headers.contains_key(PROXIED) {
             return Err(Status::unimplemented(
-                "a direct stream must be a node stream with the headers gorums-ext and gorums-proxied",
+                "a direct stream must be a node stream with the headers gorums-ext and gorums-proxied; if the client is gorums-rs, remove ManagerBuilder::legacy_protocol",
             ));
         }
 

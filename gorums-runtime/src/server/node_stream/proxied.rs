@@ -26,8 +26,8 @@ use crate::wire::{Control, MAX_KEEP_ALIVE, MIN_CLIENT_KEEP_ALIVE, keep_alive_hea
 /// The number of keepalives that a client sends within each timeout.
 const KEEPALIVES_PER_TIMEOUT: u32 = 3;
 
-/// The least progress that restarts the stall timeout. Without a proxy, a client must accept a chunk
-/// of this size too.
+/// The least progress that restarts the stall timeout. Without a proxy, a client must accept a
+/// chunk of this size too.
 const MIN_PROGRESS_BYTES: u64 = MAX_FRAME_BYTES as u64;
 
 /// The response's state for a stream that is direct or passes through a proxy.
