@@ -55,6 +55,11 @@ pub async fn settle() {
     tokio::time::sleep(MS).await;
 }
 
+/// Returns whether `.ci/direct` has made direct streams the default.
+pub fn has_direct_streams() -> bool {
+    std::env::var_os("GORUMS_TEST_DIRECT_STREAMS").is_some()
+}
+
 /// Runs a test over node streams, and then over plain gRPC.
 pub async fn on_both(test: impl AsyncFn(Transport)) {
     for transport in [Transport::NodeStream, Transport::Grpc] {

@@ -152,8 +152,10 @@ impl Cell {
             link = link.with_rate(rows_per_second * 8 * LARGE_ROW_BYTES as u64);
         }
 
+        // A direct stream has no window, so only its socket can stall.
+        let has_window = !self.is_on_node_stream() || !tests::has_direct_streams();
         match self.end {
-            End::Stall => Host::start(server, link).with_small_windows(),
+            End::Stall if has_window => Host::start(server, link).with_small_windows(),
             _ => Host::start(server, link),
         }
     }

@@ -100,7 +100,7 @@ fn ageing(
 ) -> (ManagerBuilder, Arc<AtomicUsize>) {
     let server = Server::new(cluster.router(1))
         .grace(2 * age)
-        .configure(|server| server.max_connection_age(age));
+        .max_connection_age(age);
     let link = Link::new().with_delay(MS);
     let servers = Servers::start([(server, link.clone())]);
     let connections = Arc::new(AtomicUsize::new(0));
@@ -215,7 +215,7 @@ async fn reverse_call_completes_on_a_draining_stream() {
     let cluster = Cluster::start(0);
     let clients = Clients::new();
     let server = Server::new(cluster.router(1).clients(clients.clone()))
-        .configure(|server| server.max_connection_age(Duration::from_millis(50)));
+        .max_connection_age(Duration::from_millis(50));
     let server = server.bind("127.0.0.1:0").await.expect("a free port");
     let server = server.start();
     let builder = Manager::builder()
@@ -256,7 +256,7 @@ async fn client_stays_reachable_for_reverse_calls_across_goaway() {
     let mut cluster = Cluster::start(0);
     let clients = Clients::new();
     let server = Server::new(cluster.router(1).clients(clients.clone()))
-        .configure(|server| server.max_connection_age(Duration::from_millis(50)));
+        .max_connection_age(Duration::from_millis(50));
     let server = server.bind("127.0.0.1:0").await.expect("a free port");
     let server = server.start();
     let builder = Manager::builder()

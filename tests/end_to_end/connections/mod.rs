@@ -1,6 +1,7 @@
 //! Connections and node streams: their options, failures and recovery.
 
 mod backoff;
+mod direct;
 mod extreme_options;
 mod fixture;
 mod goaway;

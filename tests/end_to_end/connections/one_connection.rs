@@ -44,7 +44,7 @@ async fn stalled_dial_after_a_goaway_spares_the_draining_connection() {
             }
             let incoming = stream::iter([io::Result::Ok(socket)]).chain(stream::pending());
             let server = Server::new(router)
-                .configure(|it| it.max_connection_age(SECOND))
+                .max_connection_age(SECOND)
                 .grace(120 * SECOND);
             server
                 .serve_connections(incoming, pending())

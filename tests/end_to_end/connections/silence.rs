@@ -26,7 +26,7 @@ use crate::connections::fixture::{Host, connect};
 const DETECTION_TIME: Duration = Duration::from_millis(15_100);
 
 /// Returns each kind of server, with a client for it.
-fn hosts() -> [(&'static str, Host, ManagerBuilder); 4] {
+fn hosts() -> impl Iterator<Item = (&'static str, Host, ManagerBuilder)> {
     let legacy = |(host, builder): (Host, ManagerBuilder)| (host, builder.legacy_protocol());
     [
         ("gorums-rs", Host::gorums_rs()),
@@ -34,6 +34,8 @@ fn hosts() -> [(&'static str, Host, ManagerBuilder); 4] {
         ("Go", Host::go(Duration::ZERO)),
         ("Go, legacy", legacy(Host::go(Duration::ZERO))),
     ]
+    .into_iter()
+    .filter(|(name, _)| *name != "Go" || !tests::has_direct_streams())
     .map(|(name, (host, builder))| (name, host, builder))
 }
 

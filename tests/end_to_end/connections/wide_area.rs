@@ -140,13 +140,19 @@ async fn both_ends_detect_a_partition_during_a_slow_transfer() {
         sleep(20 * SECOND).await;
         link.set_paused(true);
         link.reversed().set_paused(true);
-        sleep(13 * SECOND).await;
+        // On a direct stream, the client's last keepalive may be 5 s older than the partition.
+        let unnoticed = if tests::has_direct_streams() {
+            9 * SECOND
+        } else {
+            13 * SECOND
+        };
+        sleep(unnoticed).await;
         assert_eq!(
             (call.is_finished(), clients.configuration().size()),
             (false, 1),
             "{buffer}, {is_upload}"
         );
-        sleep(4 * SECOND).await;
+        sleep(17 * SECOND - unnoticed).await;
         assert_eq!(
             (call.is_finished(), clients.configuration().size()),
             (true, 0),

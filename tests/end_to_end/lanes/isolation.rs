@@ -84,7 +84,7 @@ async fn method_option_keeps_small_calls_fast_beside_large_ones() {
 #[tokio::test(start_paused = true)]
 async fn each_lane_stays_ordered_across_goaways() {
     let mut cluster = Cluster::start(0);
-    let server = Server::new(cluster.router(1)).configure(|it| it.max_connection_age(SECOND));
+    let server = Server::new(cluster.router(1)).max_connection_age(SECOND);
     let (connections, builder) = Connections::to(server);
     let (manager, node) = connect(builder.serve(cluster.router(2))).await;
     let lanes =

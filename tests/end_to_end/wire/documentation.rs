@@ -25,16 +25,24 @@ pub(crate) struct Example {
     pub(crate) answer: Bytes,
 }
 
+/// Returns the bytes of each text block in the section with this `heading`.
+pub(crate) fn documented_bytes(heading: &str) -> Vec<Bytes> {
+    let page = include_str!("../../../docs/wire.md");
+    let mut sections = page.split("\n## ");
+    let section = sections.find(|section| section.lines().next() == Some(heading));
+
+    let blocks = section.expect("the section").split("```text\n").skip(1);
+    let messages = blocks.map(|block| {
+        let (block, _) = block.split_once("```").expect("a block that ends");
+        let lines = block.lines().filter_map(|line| line.split('#').next());
+        hex(&lines.flat_map(str::split_whitespace).collect::<String>())
+    });
+    messages.collect()
+}
+
 impl Example {
     pub(crate) fn read() -> Self {
-        let page = include_str!("../../../docs/wire.md");
-        let (_, example) = page.split_once("\n## An example\n").expect("an example");
-        let blocks = example.split("```text\n").skip(1);
-        let mut messages = blocks.map(|block| {
-            let (block, _) = block.split_once("```").expect("a block that ends");
-            let lines = block.lines().filter_map(|line| line.split('#').next());
-            hex(&lines.flat_map(str::split_whitespace).collect::<String>())
-        });
+        let mut messages = documented_bytes("An example").into_iter();
         let mut next = || messages.next().expect("a message");
         let example = Self {
             request: next(),

@@ -8,6 +8,7 @@ mod bytes;
 mod client;
 mod client_extensions;
 mod client_replies;
+mod direct;
 mod documentation;
 mod go_goaway;
 mod go_headers;

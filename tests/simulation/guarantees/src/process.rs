@@ -314,6 +314,9 @@ impl Setup<'_> {
         if self.world.has(Feature::LegacyProtocol) {
             builder = builder.legacy_protocol();
         }
+        if self.world.has(Feature::DirectStreams) {
+            builder = builder.direct_streams();
+        }
         if !self.world.has(Feature::Credit) {
             builder = without_credit(builder);
         }
@@ -359,9 +362,11 @@ impl Setup<'_> {
         let mut server = Server::new(self.router()).grace(scenario.grace());
         if scenario.has(Feature::ConnectionAgeing) {
             let age = Duration::from_millis(self.world.rng().u64(scenario.connection_age_millis()));
-            // `configure` also hands the windows and the keepalive over to tonic.
+            // `configure` also hands the windows and the keepalive over to tonic. It does not reach
+            // direct streams.
             server = match age.as_millis() % 2 {
                 0 => server.max_connection_age(age),
+                _ if scenario.has(Feature::DirectStreams) => server.max_connection_age(age),
                 _ => server.configure(|server| server.max_connection_age(age)),
             };
         }
