@@ -2,6 +2,7 @@
 
 mod body;
 pub mod client;
+pub mod direct;
 mod envelope;
 pub mod frames;
 pub mod generator;
@@ -25,10 +26,15 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 5] = [
+pub const TARGETS: [Target; 6] = [
     Target {
         name: "frames",
         run: frames::run,
+        mutate: mutate::bytes,
+    },
+    Target {
+        name: "direct",
+        run: direct::run,
         mutate: mutate::bytes,
     },
     Target {

@@ -26,6 +26,11 @@ fn frames_hold_on_random_inputs() {
 }
 
 #[test]
+fn direct_holds_on_mutations_of_the_corpus() {
+    try_target("direct");
+}
+
+#[test]
 fn messages_hold_on_mutations_of_the_corpus() {
     try_target("messages");
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tonic::{Code, Status};
 
+use crate::net::direct::{Parser, Part};
 use crate::net::flow::{Announced, Filter, Http2Io, InboundStreams};
 use crate::net::io::Connection;
 use crate::util::MemoryBudget;
@@ -26,6 +27,46 @@ pub fn beneath_h2(socket: impl Connection, is_server: bool) -> impl Connection {
     let mut io = Http2Io::new(Box::pin(socket), Filter::client(), None);
     io.detect_silence(Duration::from_secs(2), Arc::default());
     io
+}
+
+/// Finds the heads and ends among the bytes of a direct stream.
+#[derive(Debug)]
+pub struct DirectParser(Parser);
+
+/// A piece of a direct stream.
+#[derive(Clone, Debug, PartialEq)]
+pub enum DirectPart {
+    /// The bytes of messages.
+    Data(Vec<u8>),
+    /// A head or an end, encoded again.
+    Fields(Bytes),
+}
+
+impl DirectParser {
+    /// Creates a parser for heads and ends of up to `max_header_bytes`.
+    pub fn new(max_header_bytes: usize) -> Self {
+        Self(Parser::new(max_header_bytes))
+    }
+
+    /// Adds `bytes`. Returns the new parts, and whether an error follows them.
+    pub fn push(&mut self, bytes: &[u8]) -> (Vec<DirectPart>, bool) {
+        self.0.input.extend_from_slice(bytes);
+
+        let mut parts = Vec::new();
+        loop {
+            parts.push(match self.0.next() {
+                Ok(Some(Part::Data(data))) => DirectPart::Data(data.to_vec()),
+                Ok(Some(Part::Fields(fields))) => DirectPart::Fields(fields.encode()),
+                Ok(None) => return (parts, false),
+                Err(_) => return (parts, true),
+            });
+        }
+    }
+
+    /// Returns the number of bytes that are held back.
+    pub fn buffered_bytes(&self) -> usize {
+        self.0.input.len()
+    }
 }
 
 /// Splits bytes into messages as both ends of a node stream do.
