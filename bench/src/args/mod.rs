@@ -642,6 +642,8 @@ pub(crate) struct Compare {
 pub(crate) enum System {
     /// gorums-rs over node streams
     Streams,
+    /// gorums-rs over node streams without HTTP/2
+    Direct,
     /// gorums-rs over plain gRPC
     Grpc,
     /// A hand-written tonic client: `FuturesUnordered` over unary calls
@@ -672,6 +674,7 @@ impl System {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Streams => "node streams",
+            Self::Direct => "direct streams",
             Self::Grpc => "plain gRPC",
             Self::Tonic => "tonic by hand",
             Self::Bare => "bare",

@@ -1,4 +1,4 @@
-//! Measures the two tables of calls per second in `docs/benchmarks.md`.
+//! Measures the three tables of calls per second in `docs/benchmarks.md`.
 
 mod go;
 mod row;
@@ -16,7 +16,7 @@ use crate::progress::Progress;
 use row::{Row, job_row, plain_row};
 use workload::{CALLERS, LARGE_PAYLOAD_BYTES, SMALL_PAYLOAD_BYTES};
 
-/// Measures both tables, and prints them as Markdown.
+/// Measures all tables, and prints them as Markdown.
 pub(crate) fn run(args: &Throughput) -> Result<(), Error> {
     let this_program = std::env::current_exe().map_err(Error::Client)?;
     let mut plain_rows = Vec::new();
@@ -45,6 +45,10 @@ pub(crate) fn run(args: &Throughput) -> Result<(), Error> {
     progress.end();
 
     println!("{}", table::format("Payload, callers", &plain_rows));
-    print!("{}", table::format("Call, callers", &job_rows));
+    println!("{}", table::format("Call, callers", &job_rows));
+    print!(
+        "{}",
+        table::format_direct(plain_rows.iter().chain(&job_rows))
+    );
     Ok(())
 }

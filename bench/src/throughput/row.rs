@@ -10,6 +10,10 @@ use crate::args::{Call, System, name};
 use crate::error::Error;
 use crate::progress::Progress;
 
+/// The names of the baselines that direct streams are compared with too.
+pub(super) const TARPC: &str = "tarpc";
+pub(super) const RAW_TCP: &str = "raw TCP";
+
 /// A system that node streams are compared with. Only its fastest variant counts.
 #[derive(Debug)]
 pub(super) struct Baseline {
@@ -22,6 +26,7 @@ pub(super) struct Baseline {
 pub(super) struct Row {
     pub(super) label: String,
     pub(super) streams: Series,
+    pub(super) direct: Series,
     pub(super) baselines: Vec<Baseline>,
 }
 
@@ -42,6 +47,7 @@ pub(super) fn plain_row(
         Baseline::of("tonic", this_program, &[System::Tonic], workload),
         Baseline::of("bare streams", this_program, &[System::Bare], workload),
         Baseline::of("plain gRPC", this_program, &[System::Grpc], workload),
+        Baseline::of(RAW_TCP, this_program, &[System::Tcp], workload),
     ];
     baselines.extend(Baseline::tarpc(args, workload));
     baselines.extend(Baseline::go(args, workload));
@@ -53,6 +59,7 @@ pub(super) fn plain_row(
     Row {
         label,
         streams: Series::of(this_program, System::Streams, workload),
+        direct: Series::of(this_program, System::Direct, workload),
         baselines,
     }
 }
@@ -80,6 +87,7 @@ pub(super) fn job_row(args: &Throughput, this_program: &Path, call: Call, caller
     Row {
         label: format!("`{}`, {callers}", name(call)),
         streams: Series::of(this_program, System::Streams, workload),
+        direct: Series::of(this_program, System::Direct, workload),
         baselines,
     }
 }
@@ -88,7 +96,9 @@ impl Row {
     pub(super) fn series_mut(&mut self) -> impl Iterator<Item = &mut Series> {
         let baselines = self.baselines.iter_mut();
         let variants = baselines.flat_map(|baseline| &mut baseline.variants);
-        [&mut self.streams].into_iter().chain(variants)
+        [&mut self.streams, &mut self.direct]
+            .into_iter()
+            .chain(variants)
     }
 
     /// Measures each series once, so that a change in the machine's speed affects all alike.
@@ -120,7 +130,7 @@ impl Baseline {
     /// Returns `None` without `--tarpc`.
     fn tarpc(args: &Throughput, workload: Workload) -> Option<Self> {
         let systems = [System::Tarpc, System::TarpcSpawned];
-        Some(Self::of("tarpc", args.tarpc.as_ref()?, &systems, workload))
+        Some(Self::of(TARPC, args.tarpc.as_ref()?, &systems, workload))
     }
 
     /// Returns `None` without `--go`.

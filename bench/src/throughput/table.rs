@@ -1,6 +1,6 @@
 //! Formats measured rows as a Markdown table.
 
-use super::row::{Baseline, Row};
+use super::row::{RAW_TCP, Row, TARPC};
 use super::series::Series;
 use crate::stats::Spread;
 
@@ -10,27 +10,64 @@ pub(super) fn format(labels: &str, rows: &[Row]) -> String {
     let baselines = rows.first().into_iter().flat_map(|row| &row.baselines);
     headings.extend(baselines.map(|baseline| format!("To {}", baseline.name)));
 
-    let mut text = format!("| {} |\n", headings.join(" | "));
-    text += &format!("|{}\n", "---|".repeat(headings.len()));
-
+    let mut text = header(&headings);
     for row in rows {
         let mut cells = vec![row.label.clone(), format!("{:.0}", median(&row.streams))];
         for baseline in &row.baselines {
-            cells.push(ratio(&row.streams, baseline));
+            cells.push(ratio(&row.streams, &baseline.variants));
         }
-        text += &format!("| {} |\n", cells.join(" | "));
+        text += &line(&cells);
     }
     text
+}
+
+/// Formats the direct streams of `rows`. A cell is a dash if its row lacks the baseline.
+pub(super) fn format_direct<'a>(rows: impl Iterator<Item = &'a Row>) -> String {
+    let headings = [
+        "Payload or call, callers",
+        "Calls per second",
+        "To HTTP/2",
+        "To tarpc",
+        "To raw TCP",
+    ];
+
+    let mut text = header(&headings.map(String::from));
+    for row in rows {
+        let to = |name| {
+            let baseline = row.baselines.iter().find(|baseline| baseline.name == name);
+            ratio(
+                &row.direct,
+                baseline.map_or(&[], |baseline| &baseline.variants),
+            )
+        };
+        text += &line(&[
+            row.label.clone(),
+            format!("{:.0}", median(&row.direct)),
+            ratio(&row.direct, std::slice::from_ref(&row.streams)),
+            to(TARPC),
+            to(RAW_TCP),
+        ]);
+    }
+    text
+}
+
+fn header(headings: &[String]) -> String {
+    format!("{}|{}\n", line(headings), "---|".repeat(headings.len()))
+}
+
+fn line(cells: &[String]) -> String {
+    format!("| {} |\n", cells.join(" | "))
 }
 
 fn median(series: &Series) -> f64 {
     Spread::of(series.rounds.iter().copied()).map_or(f64::NAN, |spread| spread.median)
 }
 
-/// Formats the median and range of each round's ratio to the baseline's fastest variant.
-fn ratio(streams: &Series, baseline: &Baseline) -> String {
-    let variants = baseline.variants.iter();
-    let fastest = variants.max_by(|a, b| median(a).total_cmp(&median(b)));
+/// Formats the median and range of each round's ratio to the fastest of `variants`.
+fn ratio(streams: &Series, variants: &[Series]) -> String {
+    let fastest = variants
+        .iter()
+        .max_by(|a, b| median(a).total_cmp(&median(b)));
     let theirs = fastest.into_iter().flat_map(|series| &series.rounds);
 
     let ratios = streams.rounds.iter().zip(theirs).map(|(of, to)| of / to);
@@ -52,6 +89,7 @@ mod tests {
 
     use super::*;
     use crate::args::{Call, System};
+    use crate::throughput::row::Baseline;
     use crate::throughput::workload::Workload;
 
     fn series(rounds: [f64; 3]) -> Series {
@@ -74,12 +112,17 @@ mod tests {
         let row = Row {
             label: "16 B, 1".to_string(),
             streams: series([100.0, 200.0, 300.0]),
+            direct: series([150.0, 400.0, 600.0]),
             baselines: vec![baseline],
         };
 
         let expected = "| Payload, callers | Calls per second | To tarpc |\n\
             |---|---|---|\n\
             | 16 B, 1 | 200 | 1.00 (0.50–2.00) |\n";
-        assert_eq!(format("Payload, callers", &[row]), expected);
+        let rows = [row];
+        assert_eq!(format("Payload, callers", &rows), expected);
+
+        let direct = "| 16 B, 1 | 400 | 2.0 (1.5–2.0) | 2.0 (1.0–3.0) | - |\n";
+        assert!(format_direct(rows.iter()).ends_with(direct));
     }
 }
