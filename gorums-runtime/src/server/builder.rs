@@ -146,7 +146,8 @@ impl Server {
     ///
     /// [Direct streams](crate::ManagerBuilder::direct_streams) bypass tonic, and follow only its
     /// header limit and its window of a stream. For them, use
-    /// [`max_connection_age`](Self::max_connection_age) and [`keep_alive`](Self::keep_alive).
+    /// [`max_connection_age`](Self::max_connection_age) and [`keep_alive`](Self::keep_alive). A
+    /// server with tonic's own TLS serves none.
     ///
     /// A `max_concurrent_streams` from 1 to 99 is announced, and clients keep to it. The server
     /// refuses streams only beyond 100 though, because a proxy may open that many before it learns

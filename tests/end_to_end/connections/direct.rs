@@ -17,6 +17,7 @@ use tests::{MS, SECOND, soon};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
+use tonic::transport::ServerTlsConfig;
 
 use crate::connections::fixture::{self, Host};
 
@@ -404,6 +405,18 @@ async fn other_servers_are_named_and_get_no_fallback() {
         assert!(message.contains(HINT), "{message}");
         assert_eq!(host.connections(), 1);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_with_tonics_own_tls_serves_no_plaintext_stream() {
+    let fixture = Fixture::start(false, |server| {
+        let tls = ServerTlsConfig::new().identity(Authority::new().identity("10.0.0.1"));
+        server.configure(|server| server.tls_config(tls).expect("a certificate"))
+    });
+
+    let (code, message) = refusal(fixture.builder).await;
+    assert_eq!(code, Code::Unavailable);
+    assert!(message.contains("TLS"), "{message}");
 }
 
 /// Without this test, `.ci/direct` could pass on HTTP/2.

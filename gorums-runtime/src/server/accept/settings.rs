@@ -31,12 +31,14 @@ const MAX_WINDOW_BYTES: u32 = u32::MAX >> 1;
 
 /// Raises the limits of `transport`, and stores the former ones in `policy` for connections to
 /// announce. `window` is that of `transport`, or `None` if the user may have changed its settings.
-/// Also returns the limits that apply to direct streams.
+///
+/// Also returns the limits of direct streams, or `None` if the server must not serve them. They are
+/// recognized beneath `transport`, and so would bypass its own TLS.
 pub(crate) async fn raise_limits(
     transport: Server,
     window: Option<Window>,
     policy: &mut ClosePolicy,
-) -> (Server, RequestLimits) {
+) -> (Server, Option<RequestLimits>) {
     // The filter sizes all windows. A connection window of h2's would fill up with the requests
     // that wait for memory.
     let mut transport = transport
@@ -45,11 +47,12 @@ pub(crate) async fn raise_limits(
 
     // The settings are known unless the user has configured `transport`.
     let frame = match window {
-        Some(_) => Vec::new(),
-        None => first_frame(transport.clone(), policy)
-            .await
-            .unwrap_or_default(),
+        Some(_) => Some(Vec::new()),
+        None => first_frame(transport.clone(), policy).await,
     };
+    let accepts_plaintext = frame.is_some();
+    let frame = frame.unwrap_or_default();
+
     let configured = Setting::InitialWindow
         .get(&frame)
         .map(|bytes| bytes.min(Window::MAX.stream()));
@@ -78,11 +81,11 @@ pub(crate) async fn raise_limits(
         max_header_bytes: max_header_bytes as usize,
         window: window as usize,
     };
-    (transport, limits)
+    (transport, accepts_plaintext.then_some(limits))
 }
 
-/// Returns the SETTINGS frame of `transport`. tonic 0.14 does not expose its settings, so they are
-/// read from a handshake in memory.
+/// Returns the SETTINGS frame of `transport`, or `None` if it requires TLS. tonic 0.14 does not
+/// expose its settings, so they are read from a handshake in memory.
 async fn first_frame(mut transport: Server, policy: &ClosePolicy) -> Option<Vec<u8>> {
     let (mut client_end, server_end) = duplex(PIPE_BYTES);
     client_end.write_all(PREFACE).await.ok()?;
