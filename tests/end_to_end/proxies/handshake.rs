@@ -94,7 +94,7 @@ async fn one_acknowledgement_applies_the_clients_settings() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn server_recognises_a_direct_client_however_reads_are_split() {
+async fn server_recognises_an_unproxied_client_however_reads_are_split() {
     for seed in 0..10 {
         let server = Server::new(Cluster::start(0).router(1))
             .configure(|server| server.max_connection_age(SECOND));

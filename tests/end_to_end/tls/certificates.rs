@@ -105,10 +105,11 @@ async fn a_handler_sees_the_names_and_the_validity_of_its_callers_certificate() 
         let (certificate, key) = authority.issue_between([2020, 3000], &names);
         let credentials = authority.trusting().certificate(certificate, key);
         let credentials = credentials.build().expect("valid");
-        for address in [
-            serve(server(), &authority).await,
-            serve_on_tonic(server(), &authority).await,
-        ] {
+        let mut addresses = vec![serve(server(), &authority).await];
+        if !tests::has_direct_streams() {
+            addresses.push(serve_on_tonic(server(), &authority).await);
+        }
+        for address in addresses {
             let seen = seen(&replica, transport, address, credentials.clone()).await;
             let seen = seen.expect("a reply");
             assert_eq!(seen, [credentials.certificate().expect("its own").clone()]);
