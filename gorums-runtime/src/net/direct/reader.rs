@@ -22,6 +22,9 @@ use crate::rpc::status;
 const MIN_BUFFER_BYTES: usize = 8 * 1024;
 const MAX_BUFFER_BYTES: usize = 256 * 1024;
 
+/// The factor by which a buffer may exceed the size that the traffic needs.
+const MAX_OVERSIZE_FACTOR: usize = 4;
+
 /// A body that reads the connection in the task that polls it.
 ///
 /// It yields each end as trailers, and never ends itself: the end of the connection is an error.
@@ -30,6 +33,8 @@ pub(crate) struct Reader {
     parser: Parser,
     /// The size of the next buffer.
     buffer_bytes: usize,
+    /// The value of `buffer_bytes` when the current buffer was allocated.
+    allocated_bytes: usize,
     budget: IoBudget,
     share: ReadShare,
     /// Whether the last read found no input, as opposed to yielding.
@@ -46,6 +51,7 @@ impl Reader {
             half,
             parser: Parser::new(max_header_bytes),
             buffer_bytes: MIN_BUFFER_BYTES,
+            allocated_bytes: 0,
             budget,
             share: ReadShare::default(),
             is_drained: false,
@@ -86,15 +92,8 @@ impl Reader {
         self.is_drained = false;
         ready!(self.share.poll_proceed(cx));
 
+        self.prepare_buffer();
         let input = &mut self.parser.input;
-        let room = input.capacity() - input.len();
-        if room < self.buffer_bytes / 2 && !input.try_reclaim(self.buffer_bytes) {
-            // `reserve` would not shrink the buffer again.
-            let mut next = BytesMut::with_capacity(input.len() + self.buffer_bytes);
-            next.extend_from_slice(input);
-            *input = next;
-        }
-
         let Poll::Ready(len) = poll_read_buf(Pin::new(&mut self.half), cx, input)? else {
             self.share.reset();
             self.is_drained = has_budget_remaining();
@@ -110,6 +109,22 @@ impl Reader {
         self.buffer_bytes = wanted.clamp(MIN_BUFFER_BYTES, MAX_BUFFER_BYTES);
         self.share.charge(&self.budget, cx, len);
         Poll::Ready(Ok(()))
+    }
+
+    /// Makes room for a read, and replaces a buffer that has become far too large.
+    #[inline]
+    fn prepare_buffer(&mut self) {
+        let input = &mut self.parser.input;
+        let room = input.capacity() - input.len();
+        let has_room = room >= self.buffer_bytes / 2 || input.try_reclaim(self.buffer_bytes);
+        if has_room && self.allocated_bytes <= MAX_OVERSIZE_FACTOR * self.buffer_bytes {
+            return;
+        }
+
+        let mut next = BytesMut::with_capacity(input.len() + self.buffer_bytes);
+        next.extend_from_slice(input);
+        *input = next;
+        self.allocated_bytes = self.buffer_bytes;
     }
 }
 
@@ -136,4 +151,40 @@ fn invalid(error: FieldsError) -> Status {
         FieldsError::TooLarge { .. } => Status::resource_exhausted(error.to_string()),
         FieldsError::Malformed => Status::internal(error.to_string()),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::BodyExt;
+    use tokio::io::{AsyncWriteExt, duplex};
+
+    use super::*;
+    use crate::net::direct::split;
+    use crate::rpc::encode_prefix;
+
+    #[tokio::test]
+    async fn buffer_grows_for_a_large_message_and_shrinks_afterwards() {
+        let (near, mut far) = duplex(2 << 20);
+        let (mut reader, _writer) = split(Box::pin(near), 0);
+
+        // Returns whether the reader has a large buffer after a message of `len` bytes.
+        let mut is_large_after = async |len| {
+            let message = [&encode_prefix(false, len)[..], &vec![0; len]].concat();
+            far.write_all(&message).await.expect("it fits");
+
+            let mut missing = message.len();
+            while missing > 0 {
+                let frame = reader.frame().await.expect("it is open");
+                missing -= frame.expect("valid").into_data().expect("data").len();
+            }
+            reader.parser.input.try_reclaim(MAX_BUFFER_BYTES / 4)
+        };
+
+        assert!(!is_large_after(10).await);
+        assert!(is_large_after(1 << 20).await);
+        for _ in 0..30 {
+            is_large_after(10).await;
+        }
+        assert!(!is_large_after(10).await);
+    }
 }
