@@ -248,8 +248,8 @@ impl Server {
     ///
     /// The members of a [`System`](crate::System) get in beyond the limit, and share a reserve of
     /// 16 connections per member. To recognize them, the server keeps 16 further connections open,
-    /// and fails the calls of other clients on those with `Unavailable`. Such a client can connect,
-    /// and [`may_be_handled`](crate::errors::NodeError::may_be_handled) is `false` for its errors.
+    /// and fails the calls of other clients on those with `Unavailable`.
+    /// [`may_be_handled`](crate::errors::NodeError::may_be_handled) is `false` for those errors.
     /// If over 16 clients displace each other, a TCP reset can destroy a refusal, and that call
     /// counts as possibly handled.
     pub fn max_connections(mut self, connections: usize) -> Self {
