@@ -396,6 +396,7 @@ async fn other_servers_are_named_and_get_no_fallback() {
         Host::start(async |socket| drop(h2::server::handshake(socket).await)),
         Host::start(|socket| answer(socket, b"HTTP/1.1 400 Bad Request\r\n\r\n")),
         Host::start(|socket| answer(socket, b"\xf0gorums direct stream2\r\n")),
+        Host::start(|socket| answer(socket, &[0; 2000])),
         Host::start(|socket| answer(socket, b"")),
         Host::start(async |socket| drop(socket)),
     ];

@@ -13,7 +13,7 @@ use tests::golden::no_package::pinger_gorums::{
 };
 use tests::golden::no_package::{Ping, Pong};
 use tests::{on_both, soon};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::CryptoProvider;
@@ -149,10 +149,6 @@ async fn first_response_len(address: SocketAddr, authority: &Authority, names: &
     let name = ServerName::try_from("localhost").expect("a name");
     let connecting = TlsConnector::from(Arc::new(config)).connect(name, connection);
     let mut connection = connecting.await.expect("TLS 1.3 refuses clients later");
-    // The server may have closed the connection already.
-    let _ = connection
-        .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
-        .await;
     let read = soon("an answer", connection.read(&mut [0; 64])).await;
     read.unwrap_or(0)
 }

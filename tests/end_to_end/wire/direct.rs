@@ -112,13 +112,27 @@ async fn send(socket: &mut Socket, bytes: &[u8]) {
     socket.write_all(bytes).await.expect("it is open");
 }
 
-/// Sends the preface, and expects the same from the other end.
+/// Sends the preface, and expects the same from the other end, after any HTTP/2 frames.
 async fn greet(mut socket: Socket) -> Socket {
     let preface = documented().preface;
     send(&mut socket, &preface).await;
 
     let mut answer = vec![0; preface.len()];
-    socket.read_exact(&mut answer).await.expect("a preface");
+    loop {
+        answer[0] = socket.read_u8().await.expect("a frame or the preface");
+        if answer[0] != 0 {
+            break;
+        }
+        // The rest of an HTTP/2 frame: its type, flags, stream id and payload.
+        let len = socket.read_u16().await.expect("a length");
+        let mut rest = vec![0; 6 + usize::from(len)];
+        socket.read_exact(&mut rest).await.expect("a frame");
+    }
+
+    socket
+        .read_exact(&mut answer[1..])
+        .await
+        .expect("a preface");
     assert_eq!(answer, preface);
     socket
 }
