@@ -14,8 +14,8 @@ use tokio_util::task::AbortOnDrop;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::ConnectionHandle;
 use super::h2_client::connect_error;
+use super::handle::ConnectionHandle;
 use crate::net::dial::{Dialled, DirectIo, Opening, Reconnector, aborted};
 use crate::net::direct::{self, Fields, Reader, Writer};
 use crate::net::io::HeaderLimit;
