@@ -86,11 +86,6 @@ async fn node_errors_are_grouped_by_cause() {
     assert_eq!(error.errors().len(), 4);
     let text = error.to_string();
     let (_, list) = text.split_once("errors: 4): ").expect(&text);
-    // The errors of nodes 1 and 3 may arrive in either order.
-    let list = list.replace(
-        "3 (10.0.0.3:4000), 1 (10.0.0.1:4000)",
-        "1 (10.0.0.1:4000), 3 (10.0.0.3:4000)",
-    );
     let mut groups: Vec<_> = list.split("; ").collect();
     groups.sort_unstable();
     assert_eq!(
