@@ -1,10 +1,8 @@
 //! Background task groups, and the guards that bound their lifetime.
 
-use std::future::{poll_fn, ready};
-use std::pin::pin;
+use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::Poll;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -16,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::delay::delayable;
 use super::poll::poll_eagerly;
-use super::poll_on_wake::PollOnWake;
+use super::until::until;
 
 /// The background tasks of a manager or a node: connections and detached calls.
 #[derive(Clone, Debug)]
@@ -69,15 +67,10 @@ impl Tasks {
     }
 
     /// Spawns a boxed future, so that tokio's task code is instantiated only once.
-    fn spawn_boxed(&self, mut task: BoxFuture<'static, ()>) -> AbortHandle {
+    fn spawn_boxed(&self, task: BoxFuture<'static, ()>) -> AbortHandle {
         let closed = self.closed.clone();
         let until_closed = async move {
-            let mut closed = pin!(PollOnWake::new(closed.cancelled()));
-            poll_fn(|cx| match closed.as_mut().poll(cx) {
-                Poll::Ready(()) => Poll::Ready(()),
-                Poll::Pending => task.as_mut().poll(cx),
-            })
-            .await;
+            until(closed.cancelled(), task).await;
         };
         self.runtime.spawn(delayable(until_closed)).abort_handle()
     }

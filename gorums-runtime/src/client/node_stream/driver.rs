@@ -32,7 +32,7 @@ use crate::net::dial::Backoff;
 use crate::observe::telemetry;
 use crate::rpc::status::{bounded, could_not_connect};
 use crate::rpc::{Deadline, NodeId, claimed_id};
-use crate::util::{Mutex, PollOnWake, emit};
+use crate::util::{Mutex, emit, until};
 use crate::wire::{
     CallId, Capacity, Control, QueueBody, RECEIPTS, ReverseBody, StreamMessage, StreamNumber,
     Support,
@@ -191,18 +191,11 @@ impl Driver {
 
     /// Runs one stream, until it ends or the node moves.
     async fn run_until_moved(self: &Arc<Self>, stream: StreamNumber) -> StreamEnd {
-        let mut moved = pin!(PollOnWake::new(self.moved.notified()));
-        let mut run = pin!(self.run(stream));
-
-        poll_fn(|cx| match moved.as_mut().poll(cx) {
-            Poll::Ready(()) => {
-                let status =
-                    Status::unavailable("the node has been given another address or header");
-                Poll::Ready(StreamEnd::new(status, BackoffAction::None))
-            }
-            Poll::Pending => run.as_mut().poll(cx),
+        let end = until(self.moved.notified(), self.run(stream)).await;
+        end.unwrap_or_else(|| {
+            let status = Status::unavailable("the node has been given another address or header");
+            StreamEnd::new(status, BackoffAction::None)
         })
-        .await
     }
 
     /// Cancels a call at the node. Returns `true` if it was still unanswered.

@@ -8,7 +8,6 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::FutureExt;
 use http::{Request, Response, Uri};
 use http_body::Frame;
 use http_body_util::BodyExt;
@@ -30,7 +29,7 @@ use crate::net::io::{BoxedConnection, StallTimer};
 use crate::rpc::refusal;
 use crate::server::node_stream::monitor_silence;
 use crate::server::peer::Hop;
-use crate::util::{PollOnWake, delayable};
+use crate::util::{delayable, until};
 use crate::wire::{LANE_PATH, PATH, PROXIED, Support};
 
 /// The state that the direct streams of a server share.
@@ -200,18 +199,6 @@ impl DirectConnection {
         drain_expired.cancel();
         pending().await
     }
-}
-
-/// Runs `task` until `signal` completes. The signal is polled only when it has been woken, because
-/// the task is woken for each write.
-async fn until<T>(signal: impl Future, task: impl Future<Output = T>) -> Option<T> {
-    let mut signal = pin!(PollOnWake::new(signal));
-    let mut task = pin!(task);
-    poll_fn(|cx| match signal.poll_unpin(cx) {
-        Poll::Ready(_) => Poll::Ready(None),
-        Poll::Pending => task.poll_unpin(cx).map(Some),
-    })
-    .await
 }
 
 /// Sends `response`, and closes the sending direction.
