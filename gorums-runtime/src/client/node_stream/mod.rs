@@ -76,6 +76,7 @@
 mod barrier;
 mod call_ids;
 mod call_map;
+mod delivery;
 mod draining;
 mod driver;
 mod failures;
