@@ -32,16 +32,16 @@ mod intake;
 mod keepalive;
 mod ordering;
 mod overload;
-mod proxied;
 mod released;
 mod response_body;
 mod run_budget;
 mod scheduler;
 mod service;
 mod session;
+mod signals;
 mod slot;
 mod state;
 
-pub(crate) use proxied::monitor_silence;
 pub(crate) use service::NodeStreams;
+pub(crate) use signals::monitor_silence;
 pub(crate) use slot::{StreamHandler, UnaryHandler};

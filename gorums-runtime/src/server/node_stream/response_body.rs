@@ -10,7 +10,7 @@ use tokio_util::task::task_tracker::TaskTrackerToken;
 use tonic::Status;
 
 use super::keepalive::KeepAlive;
-use super::proxied::Proxied;
+use super::signals::Signals;
 use crate::net::io::MAX_FRAME_BYTES;
 use crate::server::limits::{PolledFrame, QuotaGuard, ResponseSource, trailers};
 use crate::wire::{InterleavedBody, MessageSource, Queue, WholeMessages, legacy};
@@ -28,7 +28,7 @@ pub(super) struct Outgoing {
     /// Counts the stream against its client's limits.
     pub(super) _quota: QuotaGuard,
     /// Set if the stream is direct or behind a proxy, and its client supports the signals for that.
-    pub(super) proxied: Option<Proxied>,
+    pub(super) signals: Option<Signals>,
     /// Counts the stream as open, for shutdown and metrics.
     pub(super) _open: TaskTrackerToken,
 }
@@ -73,8 +73,8 @@ impl StreamResponse {
     }
 
     fn poll_data(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let proxied = self.outgoing.proxied.as_mut();
-        let data = match proxied.and_then(|proxied| proxied.poll_notice(cx)) {
+        let signals = self.outgoing.signals.as_mut();
+        let data = match signals.and_then(|signals| signals.poll_notice(cx)) {
             Some(notice) => Poll::Ready(Some(notice)),
             None => self
                 .outgoing
@@ -100,10 +100,10 @@ impl ResponseSource for StreamResponse {
 
     fn poll_frame(&mut self, cx: &mut Context<'_>) -> PolledFrame {
         let data = ready!(self.poll_data(cx));
-        if let Some(proxied) = &self.outgoing.proxied
+        if let Some(signals) = &self.outgoing.signals
             && let Some(data) = &data
         {
-            proxied.progress.record_sent(data.len());
+            signals.progress.record_sent(data.len());
         }
 
         let frame = match data {
@@ -115,8 +115,8 @@ impl ResponseSource for StreamResponse {
     }
 
     fn take_progress(&mut self) -> bool {
-        let proxied = self.outgoing.proxied.as_ref();
-        proxied.is_some_and(|proxied| proxied.progress.take())
+        let signals = self.outgoing.signals.as_ref();
+        signals.is_some_and(|signals| signals.progress.take())
     }
 
     fn abort(&mut self, status: &Status) {

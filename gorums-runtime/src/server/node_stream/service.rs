@@ -22,9 +22,9 @@ use super::headers::StreamHeaders;
 use super::intake::Intake;
 use super::keepalive::KeepAlive;
 use super::ordering::{ClientName, NamedClients, StreamEntry, StreamName};
-use super::proxied::Proxied;
 use super::response_body::{Outgoing, StreamResponse};
 use super::session::Session;
+use super::signals::{Signals, monitor_silence};
 use super::slot::StreamHandler;
 use crate::client::node_stream::{ReverseServer, ReverseSession, ReverseStream};
 use crate::net::flow::LinkInfo;
@@ -157,13 +157,14 @@ impl NodeStreams {
         let ageing = Ageing::new(hop.as_ref(), extended, requested.may_be_proxied);
         let intake = self.intake(requested.support, head.extensions.remove());
 
-        let proxied = hop
+        let signals = hop
+            .as_ref()
             .filter(|_| requested.may_be_proxied)
-            .and_then(|hop| Proxied::new(&hop));
-        let body = match &proxied {
-            Some(proxied) => proxied.monitor(body),
-            None => body,
-        };
+            .and_then(Signals::new);
+        let proxy = hop.filter(|hop| signals.is_some() && hop.direct_link.is_none());
+
+        // A direct stream's connection does this itself, because it reads on after the half-close.
+        let body = monitor_silence(body, proxy.as_ref().and_then(|hop| hop.silence_timeout));
         let max_message_bytes = self.shared.max_message_size.max_stream_message_bytes();
         let requests = MessageReader::new(body, max_message_bytes)
             .with_decompressor(self.decompressor.clone());
@@ -201,10 +202,10 @@ impl NodeStreams {
             gone,
             stop: self.stop.clone(),
             ageing,
-            progress: proxied
+            progress: signals
                 .as_ref()
-                .map(|proxied| Arc::clone(&proxied.progress)),
-            is_proxied: proxied.as_ref().is_some_and(|proxied| !proxied.is_direct),
+                .map(|signals| Arc::clone(&signals.progress)),
+            is_proxied: proxy.is_some(),
             is_reverse,
         };
         let backlog = Reservation::new(&admitted.quota.backlog, 0);
@@ -217,7 +218,7 @@ impl NodeStreams {
             error,
             ended,
             _quota: admitted.quota,
-            proxied,
+            signals,
             _open: self.open.token(),
         };
         Ok((requested, outgoing))
@@ -360,9 +361,9 @@ impl NodeStreams {
         let keep_alive = requested.keep_alive.map(KeepAlive::new);
         let stall_timeout = self.shared.limits.stall_timeout;
         let proxied_header = outgoing
-            .proxied
+            .signals
             .as_ref()
-            .map(|proxied| proxied.header(stall_timeout));
+            .map(|signals| signals.header(stall_timeout));
 
         let reservation = outgoing.queue.budget().charge(0);
         let source = StreamResponse::new(outgoing, keep_alive, is_legacy);

@@ -1,4 +1,4 @@
-//! The signals inside a node stream that stand in for those of HTTP/2 behind a proxy.
+//! The signals inside a node stream that stand in for those of HTTP/2.
 //!
 //! A proxy answers pings itself, keeps a GOAWAY to itself, and hides a slow reader's progress
 //! behind its buffers. A direct stream has no HTTP/2 at all, so it uses the same signals.
@@ -32,15 +32,14 @@ const MIN_PROGRESS_BYTES: u64 = MAX_FRAME_BYTES as u64;
 
 /// The response's state for a stream that is direct or passes through a proxy.
 #[derive(Debug)]
-pub(super) struct Proxied {
+pub(super) struct Signals {
     /// `None` once the notice is sent.
     goaway: Option<PollOnWake<Pin<Box<WaitForCancellationFutureOwned>>>>,
     silence_timeout: Option<Duration>,
-    pub(super) is_direct: bool,
     pub(super) progress: Arc<Progress>,
 }
 
-impl Proxied {
+impl Signals {
     /// Returns `None` if one HTTP/2 connection joins the two ends.
     pub(super) fn new(hop: &Hop) -> Option<Self> {
         if hop.is_unproxied.is_set() {
@@ -51,7 +50,6 @@ impl Proxied {
         Some(Self {
             goaway: Some(PollOnWake::new(goaway)),
             silence_timeout: hop.silence_timeout,
-            is_direct: hop.direct_link.is_some(),
             progress: Arc::new(Progress {
                 connection: Arc::clone(&hop.progress),
                 ..Progress::default()
@@ -63,15 +61,6 @@ impl Proxied {
     pub(super) fn header(&self, stall_timeout: Duration) -> HeaderValue {
         let timeout = stall_timeout.min(self.silence_timeout.unwrap_or(Duration::MAX));
         keep_alive_header(interval(timeout).min(MAX_KEEP_ALIVE))
-    }
-
-    /// Makes the request `body` fail when the client has gone silent.
-    pub(super) fn monitor(&self, body: Body) -> Body {
-        if self.is_direct {
-            // Its connection has done that, because it reads on after the half-close.
-            return body;
-        }
-        monitor_silence(body, self.silence_timeout)
     }
 
     /// Returns the GOAWAY notice when it is due.
