@@ -209,10 +209,10 @@ impl Server {
     /// `interval + timeout`. The same holds for a
     /// [direct stream](crate::ManagerBuilder::direct_streams).
     ///
-    /// For plain gRPC, Go and `legacy_protocol`, only a proxy's timeouts apply.
-    /// nginx answers no ping while a reply waits for its client, so a client can lose its
-    /// call if a large reply waits for `interval + timeout`. Over a slow link, that happens even if
-    /// the client reads all the time, as with replies of 3 MiB at 2 Mbit/s.
+    /// For plain gRPC, Go and `legacy_protocol`, only a proxy's timeouts apply. nginx answers no
+    /// ping while a reply waits for its client, so a client can lose its call if a large reply
+    /// waits for `interval + timeout`. Over a slow link, that happens even if the client reads all
+    /// the time, as with replies of 3 MiB at 2 Mbit/s.
     pub fn keep_alive(mut self, interval: Duration, timeout: Duration) -> Self {
         let interval = timer_or(interval, PING_INTERVAL);
         let timeout = timer_or(timeout, PING_TIMEOUT);

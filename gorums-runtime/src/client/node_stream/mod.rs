@@ -52,10 +52,9 @@
 //! `is_started` is set. Earlier streams may still be [`draining`] beside it.
 //!
 //! * An **opening** stream already sends requests, because Go servers send their headers only with
-//!   the first reply. Only a direct stream waits for them.
-//!   Cancellations wait for the headers, which tell what the node supports. If the
-//!   client sends a node id, a named lane holds its requests while the node's support for lanes is
-//!   unknown; see [`lane_fallback`].
+//!   the first reply. Only a direct stream waits for them. Cancellations wait for the headers,
+//!   which tell what the node supports. If the client sends a node id, a named lane holds its
+//!   requests while the node's support for lanes is unknown; see [`lane_fallback`].
 //! * A **draining** stream has passed its unsent messages to the next one, and
 //!   [`DrainMode`](draining::DrainMode) keeps the two in order. The client half-closes it after its
 //!   last call, or at once with `legacy_protocol`, and the node then ends it. If the node supports

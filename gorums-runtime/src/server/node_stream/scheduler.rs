@@ -32,6 +32,9 @@ const HANDLER_BYTES: usize = 2048;
 /// The size up to which the handler limit bounds the requests of released handlers well enough.
 const MAX_UNCHARGED_BYTES: usize = 256;
 
+/// The number of handlers that, if released together, show that the client has several callers.
+const SEVERAL_RELEASES: usize = 2;
+
 /// The queued requests and running handlers of one stream.
 #[derive(Default)]
 pub(super) struct Scheduler {
@@ -464,7 +467,7 @@ impl Scheduler {
         let mut reserved = queue.budget().charge_expected(reply_size);
 
         self.releases += 1;
-        if self.releases == 2 {
+        if self.releases == SEVERAL_RELEASES {
             queue.expect_several_replies();
         }
 
