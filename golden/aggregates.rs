@@ -25,7 +25,7 @@ pub struct Count {
 /// Nothing here needs a quorum spec.
 pub mod aggregates_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `aggregates.Aggregates` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -531,7 +531,7 @@ pub mod aggregates_gorums {
 /// One method has a quorum function, the other has none.
 pub mod mixed_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `aggregates.Mixed` service.
     ///
@@ -843,7 +843,7 @@ pub mod mixed_gorums {
 /// A custom return type replaces the caller's aggregation with a quorum function.
 pub mod deciding_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `aggregates.Deciding` service.
     ///
@@ -1265,7 +1265,7 @@ pub mod deciding_gorums {
 /// Methods that are named like functions of the generated types, and a keyword.
 pub mod named_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `aggregates.Named` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -1606,7 +1606,7 @@ pub mod named_gorums {
 /// Quorum calls and single-node calls for the `aggregates.NamedOnNode` service.
 pub mod named_on_node_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `aggregates.NamedOnNode` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ pub struct Message {}
 /// Quorum calls and single-node calls for the `associated_type_names.Names` service.
 pub mod names_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `associated_type_names.Names` service.
     ///
@@ -1155,7 +1155,7 @@ pub mod names_gorums {
 /// Each service has its own types, with their own bounds.
 pub mod other_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `associated_type_names.Other` service.
     ///

@@ -23,7 +23,7 @@ pub struct Promise {
 /// Quorum calls and single-node calls for the `associated_types.Paxos` service.
 pub mod paxos_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `associated_types.Paxos` service.
     ///

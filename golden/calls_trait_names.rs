@@ -9,7 +9,7 @@ pub struct Message {}
 /// Quorum calls and single-node calls for the `calls_trait_names.Names` service.
 pub mod names_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `calls_trait_names.Names` service.
     ///

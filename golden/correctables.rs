@@ -23,7 +23,7 @@ pub struct Count {
 /// Quorum calls and single-node calls for the `correctables.Correctables` service.
 pub mod correctables_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `correctables.Correctables` service.
     ///

@@ -287,7 +287,7 @@ mod deprecated_ {
 #[deprecated]
 pub mod old_service_gorums {
     #![allow(dead_code, deprecated)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `deprecated.OldService` service.
     ///
@@ -989,7 +989,7 @@ pub mod old_service_server {
 /// Quorum calls and single-node calls for the `deprecated.NewService` service.
 pub mod new_service_gorums {
     #![allow(dead_code, deprecated)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `deprecated.NewService` service.
     ///

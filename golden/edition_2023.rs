@@ -156,7 +156,7 @@ impl Mode {
 /// Quorum calls and single-node calls for the `edition_2023.Edition2023` service.
 pub mod edition2023_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `edition_2023.Edition2023` service.
     ///

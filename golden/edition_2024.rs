@@ -26,7 +26,7 @@ pub struct Reply {
 /// Quorum calls and single-node calls for the `edition_2024.Edition2024` service.
 pub mod edition2024_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `edition_2024.Edition2024` service.
     ///

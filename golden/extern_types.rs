@@ -29,7 +29,7 @@ pub struct Wrappers {
 /// Quorum calls and single-node calls for the `extern_types.Store` service.
 pub mod store_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `extern_types.Store` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ pub struct Request {
 /// Quorum calls and single-node calls for the `imports.Imports` service.
 pub mod imports_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `imports.Imports` service.
     ///

@@ -76,7 +76,7 @@ impl Gen {
 /// Methods that are keywords.
 pub mod type_service_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `keywords.type_service` service.
     ///
@@ -659,7 +659,7 @@ pub mod type_service_client {
 /// Methods that are named like functions of the generated types.
 pub mod own_names_gorums {
     #![allow(dead_code, clippy::wrong_self_convention)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `keywords.OwnNames` service.
     ///
@@ -1567,7 +1567,7 @@ pub mod own_names_client {
 /// Methods that are named like functions of tonic's clients, or like those of std's traits.
 pub mod http_server2_gorums {
     #![allow(dead_code, clippy::should_implement_trait, clippy::wrong_self_convention)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `keywords.HTTPServer2` service.
     ///
@@ -2473,7 +2473,7 @@ pub mod http_server2_client {
 /// The runtime has an error `UnknownNode`.
 pub mod unknown_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `keywords.Unknown` service.
     ///

@@ -11,7 +11,7 @@ pub struct Blob {
 /// Quorum calls and single-node calls for the `lanes.Blobs` service.
 pub mod blobs_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `lanes.Blobs` service.
     ///

@@ -29,7 +29,7 @@ pub struct Total {
 /// Quorum calls and single-node calls for the `Pinger` service.
 pub mod pinger_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `Pinger` service.
     ///

@@ -11,7 +11,7 @@ pub struct Entry {
 /// Quorum calls and single-node calls for the `one_way.OneWay` service.
 pub mod one_way_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `one_way.OneWay` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -21,7 +21,7 @@ pub struct Summary {}
 /// Quorum calls and single-node calls for the `options_async.Asyncs` service.
 pub mod asyncs_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `options_async.Asyncs` service.
     ///

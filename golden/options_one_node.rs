@@ -15,7 +15,7 @@ pub struct Reply {}
 /// Quorum calls and single-node calls for the `options_one_node.OneNode` service.
 pub mod one_node_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `options_one_node.OneNode` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ pub struct M {}
 /// Quorum calls and single-node calls for the `own_option_numbers.S` service.
 pub mod s_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `own_option_numbers.S` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ pub struct Value {
 /// Quorum calls and single-node calls for the `progress.Waits` service.
 pub mod waits_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `progress.Waits` service.
     ///

@@ -222,7 +222,7 @@ impl Mode {
 /// Quorum calls and single-node calls for the `proto2.Proto2` service.
 pub mod proto2_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `proto2.Proto2` service.
     ///

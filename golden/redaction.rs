@@ -314,7 +314,7 @@ impl Role {
 /// Quorum calls and single-node calls for the `redaction.Vault` service.
 pub mod vault_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `redaction.Vault` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -42,7 +42,7 @@ pub struct AgreedState {
 /// A register with one value.
 pub mod register_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `register.Register` service.
     ///

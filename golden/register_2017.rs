@@ -54,7 +54,7 @@ pub struct MyState {
 /// Quorum calls and single-node calls for the `register_2017.Register` service.
 pub mod register_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `register_2017.Register` service.
     ///

@@ -19,7 +19,7 @@ pub struct Reply {
 /// Quorum calls and single-node calls for the `relab_import.Relab` service.
 pub mod relab_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `relab_import.Relab` service.
     ///

@@ -16,7 +16,7 @@ pub struct Blob {
 /// Quorum calls and single-node calls for the `size_limits.Limited` service.
 pub mod limited_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `size_limits.Limited` service on a set of nodes.
     #[derive(Clone, Debug)]

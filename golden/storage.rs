@@ -57,7 +57,7 @@ pub struct WriteResponse {
 /// Stores values by key.
 pub mod storage_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `storage.Storage` service.
     ///

@@ -19,7 +19,7 @@ pub struct Receipt {
 /// Quorum calls and single-node calls for the `streaming.Transfer` service.
 pub mod transfer_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `streaming.Transfer` service.
     ///

@@ -11,7 +11,7 @@ pub struct M {
 /// Quorum calls and single-node calls for the `tonic_names.Body` service.
 pub mod body_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `tonic_names.Body` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -486,7 +486,7 @@ pub mod body_server {
 /// Quorum calls and single-node calls for the `tonic_names.context` service.
 pub mod context_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `tonic_names.context` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -977,7 +977,7 @@ pub mod context_server {
 /// Quorum calls and single-node calls for the `tonic_names.T` service.
 pub mod t_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `tonic_names.T` service.
     ///
@@ -1621,7 +1621,7 @@ pub mod t_server {
 /// Quorum calls and single-node calls for the `tonic_names.B` service.
 pub mod b_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `tonic_names.B` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -2105,7 +2105,7 @@ pub mod b_server {
 /// Quorum calls and single-node calls for the `tonic_names.Self` service.
 pub mod self_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `tonic_names.Self` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -2582,7 +2582,7 @@ pub mod self_server {
 /// tonic declares a type `ReadSvc` for the method `Read`.
 pub mod read_svc_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `tonic_names.ReadSvc` service on a set of nodes.
     #[derive(Clone, Debug)]

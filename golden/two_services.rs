@@ -23,7 +23,7 @@ pub struct Index {
 /// Quorum calls and single-node calls for the `two_services.Log` service.
 pub mod log_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `two_services.Log` service.
     ///
@@ -304,7 +304,7 @@ pub mod log_gorums {
 /// Quorum calls and single-node calls for the `two_services.Journal` service.
 pub mod journal_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `two_services.Journal` service.
     ///
@@ -560,7 +560,7 @@ pub mod journal_gorums {
 /// A service without methods.
 pub mod nothing_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `two_services.Nothing` service on a set of nodes.
     #[derive(Clone, Debug)]

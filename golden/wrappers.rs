@@ -3,7 +3,7 @@
 /// Quorum calls and single-node calls for the `wrappers.Wrappers` service.
 pub mod wrappers_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `wrappers.Wrappers` service.
     ///

@@ -108,7 +108,7 @@ pub struct Record {
 /// Stores a member's view, and its vote on the next one.
 pub mod views_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `members.Views` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -14,7 +14,7 @@ pub struct Body {
 /// After a prefix of 32 bytes of 0xff, a request is in MessagePack, and so is its reply, without the prefix.
 pub mod raft_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `raft.Raft` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -124,7 +124,7 @@ pub struct Member {
 /// ids, so the announcements and records of nonzero ids have fields of their own, which it ignores.
 pub mod members_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `store.Members` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ use quote::format_ident;
 /// checked-in code. Raise it when generated code uses something that this version lacks, and with
 /// each minor version, because a generated crate's manifest requires it. Add the new [`marker`] to
 /// the runtime's `codegen` module.
-pub(crate) const MIN_RUNTIME_VERSION: &str = "0.2.0";
+pub(crate) const MIN_RUNTIME_VERSION: &str = "0.3.0";
 
 /// Returns the name of the constant that older runtimes lack.
 pub(crate) fn marker() -> Ident {

@@ -93,7 +93,7 @@ pub struct WatchRequest {
 /// those of the storage example of Gorums (Go, 2026), so that clients and replicas of both understand each other.
 pub mod storage_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `proto.Storage` service.
     ///
@@ -939,7 +939,7 @@ pub mod storage_client {
 /// Calls for several keys or values at once. They have their own service because Go's `Storage` lacks them.
 pub mod bulk_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `proto.Bulk` service.
     ///
@@ -1353,7 +1353,7 @@ pub mod bulk_client {
 /// A replica's connectivity, and subscriptions to its keys.
 pub mod membership_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `proto.Membership` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -1694,7 +1694,7 @@ pub mod membership_client {
 /// The service that replicas call on a client, over the streams that the client opened.
 pub mod watcher_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `proto.Watcher` service on a set of nodes.
     #[derive(Clone, Debug)]

@@ -14,7 +14,7 @@ pub use crate::server::service::{Handlers, Serve};
 
 /// A marker that generated code refers to, so that the compile error with an older runtime names
 /// the required version.
-pub const NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER: () = ();
+pub const NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER: () = ();
 
 /// The body of a function that a mock does not implement.
 ///

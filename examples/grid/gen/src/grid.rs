@@ -31,7 +31,7 @@ pub struct WriteResponse {
 /// A register that is kept by replicas in a grid.
 pub mod register_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `grid.Register` service.
     ///

@@ -44,7 +44,7 @@ pub struct Key {
 /// The acceptors of one CASPaxos register for each key. The service knows nothing of views.
 pub mod acceptors_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `register.Acceptors` service on a set of nodes.
     #[derive(Clone, Debug)]

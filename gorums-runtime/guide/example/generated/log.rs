@@ -69,7 +69,7 @@ pub struct Piece {
 /// Quorum calls and single-node calls for the `log.Log` service.
 pub mod log_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `log.Log` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -512,7 +512,7 @@ pub mod log_client {
 /// Quorum calls and single-node calls for the `log.Snapshots` service.
 pub mod snapshots_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `log.Snapshots` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -806,7 +806,7 @@ pub mod snapshots_client {
 /// Served by clients that follow a member's log.
 pub mod follower_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `log.Follower` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -1099,7 +1099,7 @@ pub mod follower_client {
 /// Quorum calls and single-node calls for the `log.Pieces` service.
 pub mod pieces_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `log.Pieces` service on a set of nodes.
     #[derive(Clone, Debug)]

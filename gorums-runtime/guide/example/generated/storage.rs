@@ -64,7 +64,7 @@ pub struct Batch {
 /// Quorum calls and single-node calls for the `storage.Storage` service.
 pub mod storage_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `storage.Storage` service.
     ///
@@ -1427,7 +1427,7 @@ pub mod storage_client {
 /// Quorum calls and single-node calls for the `storage.Watch` service.
 pub mod watch_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `storage.Watch` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -1857,7 +1857,7 @@ pub mod watch_client {
 /// Quorum calls and single-node calls for the `storage.Keys` service.
 pub mod keys_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `storage.Keys` service on a set of nodes.
     #[derive(Clone, Debug)]
@@ -2144,7 +2144,7 @@ pub mod keys_client {
 /// For a store whose nodes have different keys.
 pub mod batches_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// A client that calls the `storage.Batches` service on a set of nodes.
     #[derive(Clone, Debug)]

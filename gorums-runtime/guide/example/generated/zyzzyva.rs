@@ -22,7 +22,7 @@ pub struct Execution {
 /// Quorum calls and single-node calls for the `zyzzyva.Zyzzyva` service.
 pub mod zyzzyva_gorums {
     #![allow(dead_code)]
-    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_2_0_OR_LATER;
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
 
     /// The quorum functions of the `zyzzyva.Zyzzyva` service.
     ///
