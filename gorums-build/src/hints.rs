@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::error::PROTOC_FOR_EDITIONS;
 use crate::lexer::{Token, tokens};
 use crate::option_numbers::{collisions, extensions};
 use crate::proto_file::{ProtoFile, declares_edition};
@@ -130,8 +131,7 @@ fn edition_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
 
     let file = named_in(line, files).find(|file| declares_edition(&file.source))?;
     Some(format!(
-        "{} declares an edition, which needs protoc 27 or later (for edition 2024: 32 or later); \
-         check `protoc --version`",
+        "{} declares an edition, which needs {PROTOC_FOR_EDITIONS}; check `protoc --version`",
         file.path.display()
     ))
 }

@@ -150,7 +150,7 @@ mod tests {
         let decoded = mirror::ResponseEditions::decode(&response[..]).unwrap();
         assert_eq!(
             (decoded.minimum_edition, decoded.maximum_edition),
-            (Some(998), Some(1001))
+            (Some(998), Some(1002))
         );
     }
 

@@ -32,7 +32,7 @@ pub(super) enum Presence {
 }
 
 impl Features {
-    /// The defaults of editions 2023 and 2024.
+    /// The defaults of editions 2023, 2024 and 2026.
     pub(super) const EDITIONS: Self = Self {
         presence: Presence::Explicit,
         packed: true,

@@ -12,8 +12,8 @@ use crate::problems::Problems;
 
 /// `EDITION_PROTO2`.
 pub(crate) const MINIMUM_EDITION: i32 = 998;
-/// `EDITION_2024`.
-pub(crate) const MAXIMUM_EDITION: i32 = 1001;
+/// `EDITION_2026`.
+pub(crate) const MAXIMUM_EDITION: i32 = 1002;
 const EDITION_2023: i32 = 1000;
 
 /// Converts a file for prost-build, and reports an unsupported syntax or edition.
@@ -50,7 +50,8 @@ fn features(source: &Source, problems: &mut Problems) -> Option<Features> {
         Some("editions") => {
             let edition = source.mirror.edition;
             if !(EDITION_2023..=MAXIMUM_EDITION).contains(&edition) {
-                let text = format!("edition {edition} is not supported; use edition 2023 or 2024");
+                let text =
+                    format!("edition {edition} is not supported; use edition 2023, 2024 or 2026");
                 problems.push(Problem::in_file(source.name(), text));
             }
             Some(Features::EDITIONS.with(source.mirror.features()))
@@ -153,8 +154,8 @@ mod tests {
     #[test]
     fn unknown_editions_and_syntaxes_are_reported() {
         assert_eq!(
-            lowered(&nested("editions", 1002)).1,
-            "a.proto: edition 1002 is not supported; use edition 2023 or 2024"
+            lowered(&nested("editions", 1003)).1,
+            "a.proto: edition 1003 is not supported; use edition 2023, 2024 or 2026"
         );
         assert!(
             lowered(&nested("proto4", 0))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gorums_runtime::{Context, Replies};
-use tests::golden::{edition_2023, edition_2024, proto2};
+use tests::golden::{edition_2023, edition_2024, edition_2026, proto2};
 use tests::network::Network;
 use tests::on_both;
 use tests::service::{Received, all, serve};
@@ -131,6 +131,31 @@ mod serves_edition_2024 {
         })
         .await;
     }
+}
+
+#[test]
+fn encoding_follows_the_features_of_edition_2026() {
+    use edition_2026::{Reply, Request};
+    use gorums_runtime::prost::Message;
+
+    let request = Request {
+        key: Some(String::new()),
+        limit: 0,
+        packed: vec![1, 2],
+        expanded: vec![1, 2],
+        prefixed: Some(Reply::default()),
+        delimited: Some(Reply::default()),
+        mode: None,
+    };
+
+    let fields: [&[u8]; 5] = [
+        &[0x0a, 0],
+        &[0x1a, 2, 1, 2],
+        &[0x20, 1, 0x20, 2],
+        &[0x2a, 0],
+        &[0x33, 0x34],
+    ];
+    assert_eq!(request.encode_to_vec(), fields.concat());
 }
 
 mod serves_proto2 {
