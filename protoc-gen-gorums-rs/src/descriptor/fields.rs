@@ -2,15 +2,17 @@
 
 use prost::DecodeError;
 // The primitives that prost's derived code uses.
-use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, key_len, skip_field};
 
 /// A field value, classified by wire type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Value<'a> {
     Varint(u64),
     Bytes(&'a [u8]),
-    /// A fixed-width number or a group. Gorums options use neither.
-    Other,
+    /// The encoded fields of a group.
+    Group(&'a [u8]),
+    /// A fixed-width number. The generator needs the value of none.
+    Fixed,
 }
 
 /// Returns the number and value of each field, in wire order.
@@ -29,7 +31,11 @@ pub(crate) fn read(mut bytes: &[u8]) -> Result<Vec<(u32, Value<'_>)>, DecodeErro
                 decode_varint(&mut encoded)?;
                 Value::Bytes(encoded)
             }
-            _ => Value::Other,
+            WireType::StartGroup => {
+                // Drop the key that ends the group.
+                Value::Group(&encoded[..encoded.len() - key_len(number)])
+            }
+            _ => Value::Fixed,
         };
         fields.push((number, value));
     }
@@ -50,18 +56,18 @@ mod tests {
             Ok(vec![
                 (1, Value::Varint(150)),
                 (2, Value::Bytes(b"ok")),
-                (3, Value::Other),
+                (3, Value::Fixed),
                 (1, Value::Varint(0)),
             ])
         );
     }
 
     #[test]
-    fn groups_are_skipped_whole() {
+    fn groups_are_read_whole() {
         let bytes = [0x0b, 0x13, 0x08, 0x01, 0x14, 0x0c, 0x10, 0x05];
         assert_eq!(
             read(&bytes),
-            Ok(vec![(1, Value::Other), (2, Value::Varint(5))])
+            Ok(vec![(1, Value::Group(&bytes[1..5])), (2, Value::Varint(5))])
         );
     }
 

@@ -1,6 +1,6 @@
 //! The parts of the descriptor messages that `prost_types` lacks.
 //!
-//! `prost_types` drops fields that it does not know: the extensions that hold method options,
+//! `prost_types` drops fields that it does not know: the extensions that hold custom options,
 //! `debug_redact`, and everything that editions added. These messages read only those fields, from
 //! the same bytes.
 
@@ -41,6 +41,8 @@ pub(crate) struct ResponseEditions {
 pub(crate) struct File {
     #[prost(message, repeated, tag = "4")]
     pub(crate) message_type: Vec<MessageType>,
+    #[prost(message, repeated, tag = "5")]
+    pub(crate) enum_type: Vec<EnumType>,
     #[prost(message, repeated, tag = "6")]
     pub(crate) service: Vec<Service>,
     #[prost(message, optional, tag = "8")]
@@ -120,6 +122,8 @@ pub(crate) struct MessageType {
     pub(crate) field: Vec<Field>,
     #[prost(message, repeated, tag = "3")]
     pub(crate) nested_type: Vec<MessageType>,
+    #[prost(message, repeated, tag = "4")]
+    pub(crate) enum_type: Vec<EnumType>,
     #[prost(message, repeated, tag = "8")]
     pub(crate) oneof_decl: Vec<Oneof>,
     #[prost(message, optional, tag = "7")]
@@ -129,8 +133,52 @@ pub(crate) struct MessageType {
 /// `google.protobuf.FieldDescriptorProto`.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Field {
-    #[prost(message, optional, tag = "8")]
-    pub(crate) options: Option<FieldOptions>,
+    /// The options, still encoded, because their extensions are declared in other descriptors.
+    #[prost(bytes = "vec", tag = "8")]
+    pub(crate) options: Vec<u8>,
+}
+
+impl Field {
+    /// Returns the features set directly on this field.
+    pub(crate) fn features(&self) -> Option<FeatureSet> {
+        self.built_in_options().features
+    }
+
+    pub(crate) fn built_in_options(&self) -> FieldOptions {
+        FieldOptions::decode(self.options.as_slice()).unwrap_or_default()
+    }
+}
+
+/// `google.protobuf.FieldOptions`.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct FieldOptions {
+    #[prost(bool, tag = "16")]
+    pub(crate) debug_redact: bool,
+    #[prost(message, optional, tag = "21")]
+    features: Option<FeatureSet>,
+}
+
+/// `google.protobuf.EnumDescriptorProto`.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct EnumType {
+    #[prost(message, repeated, tag = "2")]
+    pub(crate) value: Vec<EnumValue>,
+}
+
+/// `google.protobuf.EnumValueDescriptorProto`.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct EnumValue {
+    #[prost(int32, tag = "2")]
+    pub(crate) number: i32,
+    #[prost(message, optional, tag = "3")]
+    pub(crate) options: Option<EnumValueOptions>,
+}
+
+/// `google.protobuf.EnumValueOptions`.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct EnumValueOptions {
+    #[prost(bool, tag = "3")]
+    pub(crate) debug_redact: bool,
 }
 
 /// `google.protobuf.OneofDescriptorProto`.
@@ -155,16 +203,15 @@ pub(crate) struct Method {
     pub(crate) options: Vec<u8>,
 }
 
-/// Declares the options message of each element, with any further fields in braces. The `features`
-/// field has a different number in each.
+/// Declares the options message of each element. The `features` field has a different number in
+/// each.
 macro_rules! options {
-    ($($element:ident: $options:ident = $tag:tt $({ $($more:tt)* })?,)*) => {$(
+    ($($element:ident: $options:ident = $tag:tt,)*) => {$(
         #[doc = concat!("`google.protobuf.", stringify!($options), "`.")]
         #[derive(Clone, PartialEq, Message)]
         pub(crate) struct $options {
             #[prost(message, optional, tag = $tag)]
             pub(crate) features: Option<FeatureSet>,
-            $($($more)*)?
         }
 
         impl $element {
@@ -179,10 +226,6 @@ macro_rules! options {
 options! {
     File: FileOptions = "50",
     MessageType: MessageOptions = "12",
-    Field: FieldOptions = "21" {
-        #[prost(bool, tag = "16")]
-        pub(crate) debug_redact: bool,
-    },
     Oneof: OneofOptions = "1",
 }
 

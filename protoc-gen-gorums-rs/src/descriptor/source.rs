@@ -1,9 +1,7 @@
 //! One `.proto` file.
 
-use std::collections::VecDeque;
-
 use prost::{DecodeError, Message};
-use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorProto};
+use prost_types::FileDescriptorProto;
 
 use super::{Element, comments, mirror};
 use crate::problem::Problem;
@@ -15,12 +13,6 @@ pub(crate) struct Source {
     pub(crate) proto: FileDescriptorProto,
     /// The fields that `prost_types` drops.
     pub(crate) mirror: mirror::File,
-}
-
-/// A message, and its fields with `debug_redact`.
-pub(crate) struct Redacted<'a> {
-    pub(crate) message: Element<'a, DescriptorProto>,
-    pub(crate) fields: Vec<Element<'a, FieldDescriptorProto>>,
 }
 
 impl Source {
@@ -45,28 +37,12 @@ impl Source {
         Element::file(&self.proto)
     }
 
-    /// Returns each message that has fields with `debug_redact`, and those fields.
-    pub(crate) fn redacted(&self) -> Vec<Redacted<'_>> {
-        let outermost = self.element().messages().into_iter();
-        let mut pending = VecDeque::from_iter(outermost.zip(&self.mirror.message_type));
-
-        let mut redacted = Vec::new();
-        while let Some((message, mirror)) = pending.pop_front() {
-            pending.extend(message.messages().into_iter().zip(&mirror.nested_type));
-
-            let fields = message.fields().into_iter().zip(&mirror.field);
-            let fields: Vec<_> = fields
-                .filter(|(_, mirror)| {
-                    let options = mirror.options.as_ref();
-                    options.is_some_and(|options| options.debug_redact)
-                })
-                .map(|(field, _)| field)
-                .collect();
-            if !fields.is_empty() {
-                redacted.push(Redacted { message, fields });
-            }
-        }
-        redacted
+    /// Returns the names of the direct imports, including those of `import option`.
+    pub(crate) fn imports(&self) -> impl Iterator<Item = &str> {
+        let names = self.proto.dependency.iter();
+        names
+            .chain(&self.mirror.option_dependency)
+            .map(String::as_str)
     }
 
     /// Creates a problem located at `element`.

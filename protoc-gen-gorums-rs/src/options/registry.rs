@@ -4,14 +4,13 @@
 //! another. The names are stable, so the numbers are taken from whichever `gorums.proto` the input
 //! imports.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::BTreeSet;
 
 use prost_types::FieldDescriptorProto;
 use prost_types::field_descriptor_proto::{Label, Type};
 
 use super::{MethodOption, option_names};
-use crate::descriptor::{Source, Sources, Value, qualified, read_fields};
-use crate::graph::reachable;
+use crate::descriptor::{Imports, Source, Sources, Value, qualified, read_fields};
 
 const EXTENDEE: &str = ".google.protobuf.MethodOptions";
 
@@ -24,7 +23,7 @@ pub(crate) struct Registry {
     declared: Vec<Declaration>,
     /// The options declared inside messages.
     nested: Vec<Declaration>,
-    files: HashMap<String, Imports>,
+    imports: Imports,
 }
 
 #[derive(Debug)]
@@ -35,14 +34,6 @@ struct Declaration {
     value_type: Type,
     repeated: bool,
     file: String,
-}
-
-/// The direct imports of a file.
-#[derive(Debug)]
-struct Imports {
-    all: Vec<String>,
-    /// The files imported with `import public`.
-    public: Vec<String>,
 }
 
 /// The options that a method sets.
@@ -73,12 +64,9 @@ impl Registry {
         let mut registry = Self {
             declared: Vec::new(),
             nested: Vec::new(),
-            files: HashMap::new(),
+            imports: Imports::new(sources),
         };
         for source in sources.iter() {
-            let file = source.name().to_owned();
-            registry.files.insert(file, Imports::of(source));
-
             let declared = Declaration::among(&source.proto.extension, source);
             registry.declared.extend(declared);
             for message in source.element().all_messages() {
@@ -105,7 +93,7 @@ impl Registry {
                     .to_owned(),
             ]
         })?;
-        let visible = self.visible(source);
+        let visible = self.imports.visible(source);
 
         let mut options = MethodOptions::default();
         let mut errors = Vec::new();
@@ -148,7 +136,7 @@ impl Registry {
 
     /// Returns the Gorums options that the methods in `source` can set.
     pub(crate) fn available(&self, source: &Source) -> Vec<MethodOption> {
-        let visible = self.visible(source);
+        let visible = self.imports.visible(source);
         self.declared
             .iter()
             .filter(|declared| declared.package == "gorums")
@@ -162,26 +150,6 @@ impl Registry {
         nested.any(|option| option.number == number && option.may_have(value))
     }
 
-    /// Returns the files whose options `source` can use: itself, its imports, and their public
-    /// imports.
-    fn visible<'a>(&'a self, source: &'a Source) -> HashSet<&'a str> {
-        let imports = self
-            .files
-            .get(source.name())
-            .into_iter()
-            .flat_map(|imports| &imports.all);
-
-        let mut visible = reachable(imports.map(String::as_str), |file| {
-            self.files
-                .get(file)
-                .into_iter()
-                .flat_map(|imports| &imports.public)
-                .map(String::as_str)
-        });
-        visible.insert(source.name());
-        visible
-    }
-
     /// Reports an undeclared extension if a descriptor is missing, because it could be a Gorums
     /// option.
     fn check_unknown(&self, source: &Source, number: u32) -> Result<(), String> {
@@ -190,7 +158,7 @@ impl Registry {
         }
 
         let mut imports = source.mirror.option_dependency.iter();
-        let Some(missing) = imports.find(|file| !self.files.contains_key(*file)) else {
+        let Some(missing) = imports.find(|file| !self.imports.knows(file)) else {
             return Ok(());
         };
 
@@ -198,21 +166,6 @@ impl Registry {
             "option {number} cannot be read because the descriptor of `{missing}` is missing; \
              write `import \"{missing}\";` instead of `import option`"
         ))
-    }
-}
-
-impl Imports {
-    fn of(source: &Source) -> Self {
-        let imported = &source.proto.dependency;
-        let public = source
-            .proto
-            .public_dependency
-            .iter()
-            .filter_map(|index| imported.get(usize::try_from(*index).ok()?));
-        Self {
-            all: [&imported[..], &source.mirror.option_dependency].concat(),
-            public: public.cloned().collect(),
-        }
     }
 }
 
@@ -238,9 +191,10 @@ impl Declaration {
     fn may_have(&self, value: Value<'_>) -> bool {
         match self.value_type {
             Type::String | Type::Bytes | Type::Message => matches!(value, Value::Bytes(_)),
-            Type::Double | Type::Float | Type::Group => value == Value::Other,
+            Type::Group => matches!(value, Value::Group(_)),
+            Type::Double | Type::Float => value == Value::Fixed,
             Type::Fixed32 | Type::Fixed64 | Type::Sfixed32 | Type::Sfixed64 => {
-                value == Value::Other
+                value == Value::Fixed
             }
             _ => matches!(value, Value::Varint(_)),
         }

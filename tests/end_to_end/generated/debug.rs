@@ -6,7 +6,9 @@ use tests::golden::redaction::session::{Cookie, Proof};
 use tests::golden::redaction::vault_gorums::{
     VaultConfiguration, VaultReplica, VaultReplicaServer,
 };
-use tests::golden::redaction::{Custom, Login, Role, Secrets, Session, Shown, custom};
+use tests::golden::redaction::{
+    Custom, Login, Patient, Privacy, Role, Secrets, Session, Shown, custom,
+};
 use tests::golden::redaction_edition::Key;
 use tests::golden::redaction_proto2::{Account, account};
 use tonic::Status;
@@ -119,6 +121,20 @@ fn fields_of_an_edition_are_redacted() {
     assert_eq!(
         format!("{:?}", Key::default()),
         r#"Key { explicit: [REDACTED], implicit: [REDACTED], delimited: [REDACTED], name: "" }"#
+    );
+}
+
+#[test]
+fn option_with_a_redacting_value_hides_its_field() {
+    let patient = Patient {
+        name: "ada".to_owned(),
+        diagnosis: SECRET.to_owned(),
+        level: Privacy::Secret.into(),
+    };
+
+    assert_eq!(
+        format!("{patient:?}"),
+        r#"Patient { name: "ada", diagnosis: [REDACTED], level: Secret }"#
     );
 }
 

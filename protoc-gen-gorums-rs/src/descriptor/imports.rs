@@ -1,0 +1,38 @@
+//! The imports between the input files.
+
+use std::collections::{HashMap, HashSet};
+
+use super::{Source, Sources};
+use crate::graph::reachable;
+
+/// The files that each file imports with `import public`, by name.
+#[derive(Debug)]
+pub(crate) struct Imports(HashMap<String, Vec<String>>);
+
+impl Imports {
+    pub(crate) fn new(sources: &Sources) -> Self {
+        let files = sources.iter().map(|source| {
+            let indexes = source.proto.public_dependency.iter();
+            let public = indexes
+                .filter_map(|index| source.proto.dependency.get(usize::try_from(*index).ok()?));
+            (source.name().to_owned(), public.cloned().collect())
+        });
+        Self(files.collect())
+    }
+
+    /// Returns whether the input has the descriptor of `file`.
+    pub(crate) fn knows(&self, file: &str) -> bool {
+        self.0.contains_key(file)
+    }
+
+    /// Returns the files whose options `source` can use: itself, its imports, and their public
+    /// imports.
+    pub(crate) fn visible<'a>(&'a self, source: &'a Source) -> HashSet<&'a str> {
+        let mut visible = reachable(source.imports(), |file| {
+            let public = self.0.get(file).into_iter().flatten();
+            public.map(String::as_str)
+        });
+        visible.insert(source.name());
+        visible
+    }
+}
