@@ -22,7 +22,7 @@ pub struct Request {
     #[prost(enumeration = "Mode", optional, tag = "5")]
     pub mode: ::core::option::Option<i32>,
     ///
-    #[prost(btree_map = "string, enumeration(Mode)", tag = "8")]
+    #[prost(btree_map = "string, int32", tag = "8")]
     pub modes: ::gorums_runtime::prost::alloc::collections::BTreeMap<
         ::gorums_runtime::prost::alloc::string::String,
         i32,
@@ -35,8 +35,45 @@ pub struct Request {
     pub choice: ::core::option::Option<request::Choice>,
 }
 
+#[allow(dead_code)]
+impl Request {
+    /// Returns the value of `key` in `modes`, or an error if its number is unknown.
+    pub fn try_modes(
+        &self,
+        key: &str,
+    ) -> ::core::result::Result<
+        ::core::option::Option<Mode>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.modes
+            .get(key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `modes`, and returns the previous value.
+    pub fn insert_modes(
+        &mut self,
+        key: ::gorums_runtime::prost::alloc::string::String,
+        value: Mode,
+    ) -> ::core::option::Option<
+        ::core::result::Result<Mode, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.modes
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+}
+
 impl ::core::fmt::Debug for Request {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
         fn named<E>(
             number: &i32,
         ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>

@@ -10,7 +10,7 @@ pub struct Member {
     #[prost(string, required, tag = "1")]
     pub key: ::gorums_runtime::prost::alloc::string::String,
     ///
-    #[prost(enumeration = "Role", optional, tag = "2", default = "Follower")]
+    #[prost(int32, optional, tag = "2", default = "2")]
     pub role: ::core::option::Option<i32>,
     ///
     #[prost(int32, repeated, packed = "false", tag = "3")]
@@ -37,8 +37,26 @@ pub struct Member {
     >,
 }
 
+#[allow(dead_code)]
+impl Member {
+    /// Returns `role`, or an error if its number is unknown.
+    pub fn try_role(
+        &self,
+    ) -> ::core::result::Result<Role, ::gorums_runtime::prost::UnknownEnumValue> {
+        let number = self.role();
+        ::core::convert::TryFrom::try_from(number)
+            .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+    }
+
+    /// Sets `role`.
+    pub fn set_role(&mut self, value: Role) {
+        self.role = ::core::option::Option::Some(value as i32);
+    }
+}
+
 impl ::core::fmt::Debug for Member {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
         fn named<E>(
             number: &i32,
         ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>

@@ -22,7 +22,7 @@ pub struct Everything {
         everything::Inner,
     >,
     ///
-    #[prost(btree_map = "int32, enumeration(Color)", tag = "4")]
+    #[prost(btree_map = "int32, int32", tag = "4")]
     pub colors: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(message, optional, tag = "10")]
@@ -68,9 +68,46 @@ pub struct Everything {
     pub documented: ::core::option::Option<everything::Documented>,
 }
 
+#[allow(dead_code)]
+impl Everything {
+    /// Returns the value of `key` in `colors`, or an error if its number is unknown.
+    pub fn try_colors(
+        &self,
+        key: i32,
+    ) -> ::core::result::Result<
+        ::core::option::Option<Color>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.colors
+            .get(&key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `colors`, and returns the previous value.
+    pub fn insert_colors(
+        &mut self,
+        key: i32,
+        value: Color,
+    ) -> ::core::option::Option<
+        ::core::result::Result<Color, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.colors
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+}
+
 #[allow(deprecated)]
 impl ::core::fmt::Debug for Everything {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
         fn named<E>(
             number: &i32,
         ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
@@ -133,10 +170,52 @@ pub mod everything {
         #[allow(clippy::empty_docs)]
         #[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
         #[prost(prost_path = "::gorums_runtime::prost")]
+        #[prost(skip_debug)]
         pub struct Deepest {
             ///
-            #[prost(enumeration = "Level", tag = "1")]
+            #[prost(int32, tag = "1")]
             pub level: i32,
+        }
+
+        #[allow(dead_code)]
+        impl Deepest {
+            /// Returns `level`, or an error if its number is unknown.
+            pub fn try_level(
+                &self,
+            ) -> ::core::result::Result<
+                Level,
+                ::gorums_runtime::prost::UnknownEnumValue,
+            > {
+                let number = self.level;
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            }
+
+            /// Sets `level`.
+            pub fn set_level(&mut self, value: Level) {
+                self.level = value as i32;
+            }
+        }
+
+        impl ::core::fmt::Debug for Deepest {
+            fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+                #[allow(dead_code)]
+                fn named<E>(
+                    number: &i32,
+                ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
+                where
+                    E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
+                {
+                    use ::gorums_runtime::prost::alloc::boxed::Box;
+                    match E::try_from(*number) {
+                        ::core::result::Result::Ok(value) => Box::new(value),
+                        ::core::result::Result::Err(_) => Box::new(*number),
+                    }
+                }
+                let mut builder = f.debug_struct("Deepest");
+                builder.field("level", &named::<Level>(&self.level));
+                builder.finish()
+            }
         }
 
         ///

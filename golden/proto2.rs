@@ -4,6 +4,7 @@
 #[allow(clippy::empty_docs)]
 #[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
 pub struct Request {
     ///
     #[prost(string, required, tag = "1")]
@@ -15,8 +16,49 @@ pub struct Request {
     #[prost(int32, repeated, packed = "false", tag = "3")]
     pub versions: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
     ///
-    #[prost(enumeration = "Mode", optional, tag = "4", default = "Fast")]
+    #[prost(int32, optional, tag = "4", default = "2")]
     pub mode: ::core::option::Option<i32>,
+}
+
+#[allow(dead_code)]
+impl Request {
+    /// Returns `mode`, or an error if its number is unknown.
+    pub fn try_mode(
+        &self,
+    ) -> ::core::result::Result<Mode, ::gorums_runtime::prost::UnknownEnumValue> {
+        let number = self.mode();
+        ::core::convert::TryFrom::try_from(number)
+            .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+    }
+
+    /// Sets `mode`.
+    pub fn set_mode(&mut self, value: Mode) {
+        self.mode = ::core::option::Option::Some(value as i32);
+    }
+}
+
+impl ::core::fmt::Debug for Request {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
+        fn named<E>(
+            number: &i32,
+        ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
+        where
+            E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
+        {
+            use ::gorums_runtime::prost::alloc::boxed::Box;
+            match E::try_from(*number) {
+                ::core::result::Result::Ok(value) => Box::new(value),
+                ::core::result::Result::Err(_) => Box::new(*number),
+            }
+        }
+        let mut builder = f.debug_struct("Request");
+        builder.field("key", &self.key);
+        builder.field("limit", &self.limit);
+        builder.field("versions", &self.versions);
+        builder.field("mode", &self.mode.as_ref().map(named::<Mode>));
+        builder.finish()
+    }
 }
 
 ///

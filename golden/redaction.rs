@@ -87,22 +87,113 @@ pub struct Shown {
     pub role: i32,
     #[prost(enumeration = "Role", optional, tag = "3")]
     pub maybe: ::core::option::Option<i32>,
-    #[prost(enumeration = "Role", repeated, tag = "4")]
+    #[prost(int32, repeated, tag = "4")]
     pub roles: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
-    #[prost(btree_map = "string, enumeration(Role)", tag = "5")]
+    #[prost(btree_map = "string, int32", tag = "5")]
     pub ordered: ::gorums_runtime::prost::alloc::collections::BTreeMap<
         ::gorums_runtime::prost::alloc::string::String,
         i32,
     >,
-    #[prost(map = "string, enumeration(Role)", tag = "6")]
+    #[prost(map = "string, int32", tag = "6")]
     pub hashed: ::std::collections::HashMap<
         ::gorums_runtime::prost::alloc::string::String,
         i32,
     >,
 }
 
+#[allow(dead_code)]
+impl Shown {
+    /// Returns `roles`, or an error if any number is unknown.
+    pub fn try_roles(
+        &self,
+    ) -> ::core::result::Result<
+        ::gorums_runtime::prost::alloc::vec::Vec<Role>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.roles
+            .iter()
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .collect()
+    }
+
+    /// Appends a value to `roles`.
+    pub fn push_roles(&mut self, value: Role) {
+        self.roles.push(value as i32);
+    }
+
+    /// Returns the value of `key` in `ordered`, or an error if its number is unknown.
+    pub fn try_ordered(
+        &self,
+        key: &str,
+    ) -> ::core::result::Result<
+        ::core::option::Option<Role>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.ordered
+            .get(key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `ordered`, and returns the previous value.
+    pub fn insert_ordered(
+        &mut self,
+        key: ::gorums_runtime::prost::alloc::string::String,
+        value: Role,
+    ) -> ::core::option::Option<
+        ::core::result::Result<Role, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.ordered
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+
+    /// Returns the value of `key` in `hashed`, or an error if its number is unknown.
+    pub fn try_hashed(
+        &self,
+        key: &str,
+    ) -> ::core::result::Result<
+        ::core::option::Option<Role>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.hashed
+            .get(key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `hashed`, and returns the previous value.
+    pub fn insert_hashed(
+        &mut self,
+        key: ::gorums_runtime::prost::alloc::string::String,
+        value: Role,
+    ) -> ::core::option::Option<
+        ::core::result::Result<Role, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.hashed
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+}
+
 impl ::core::fmt::Debug for Shown {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
         fn named<E>(
             number: &i32,
         ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
@@ -219,6 +310,7 @@ pub mod session {
 
     impl ::core::fmt::Debug for Proof {
         fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+            #[allow(dead_code)]
             fn named<E>(
                 number: &i32,
             ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
@@ -270,6 +362,44 @@ pub mod custom {
     }
 }
 
+/// Is redacted through the value of an option.
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
+pub struct Patient {
+    #[prost(string, tag = "1")]
+    pub name: ::gorums_runtime::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub diagnosis: ::gorums_runtime::prost::alloc::string::String,
+    /// A field's own value does not count.
+    #[prost(enumeration = "Privacy", tag = "3")]
+    pub level: i32,
+}
+
+impl ::core::fmt::Debug for Patient {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
+        fn named<E>(
+            number: &i32,
+        ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
+        where
+            E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
+        {
+            use ::gorums_runtime::prost::alloc::boxed::Box;
+            match E::try_from(*number) {
+                ::core::result::Result::Ok(value) => Box::new(value),
+                ::core::result::Result::Err(_) => Box::new(*number),
+            }
+        }
+        let mut builder = f.debug_struct("Patient");
+        builder.field("name", &self.name);
+        builder.field("diagnosis", &::core::format_args!("[REDACTED]"));
+        builder.field("level", &named::<Privacy>(&self.level));
+        builder.finish()
+    }
+}
+
 #[allow(missing_docs)]
 #[derive(
     Clone,
@@ -306,6 +436,50 @@ impl Role {
         match value {
             "ROLE_UNSPECIFIED" => Some(Self::Unspecified),
             "ROLE_ADMIN" => Some(Self::Admin),
+            _ => None,
+        }
+    }
+}
+
+#[allow(missing_docs)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    Hash,
+    PartialOrd,
+    Ord,
+    ::gorums_runtime::prost::Enumeration
+)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+#[repr(i32)]
+pub enum Privacy {
+    Unspecified = 0,
+    Public = 1,
+    Secret = 2,
+}
+
+impl Privacy {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "PRIVACY_UNSPECIFIED",
+            Self::Public => "PRIVACY_PUBLIC",
+            Self::Secret => "PRIVACY_SECRET",
+        }
+    }
+
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PRIVACY_UNSPECIFIED" => Some(Self::Unspecified),
+            "PRIVACY_PUBLIC" => Some(Self::Public),
+            "PRIVACY_SECRET" => Some(Self::Secret),
             _ => None,
         }
     }

@@ -11,7 +11,7 @@ pub struct Account {
     #[prost(string, required, tag = "1", default = "hunter2")]
     pub password: ::gorums_runtime::prost::alloc::string::String,
     ///
-    #[prost(enumeration = "Level", required, tag = "2")]
+    #[prost(int32, required, tag = "2", default = "1")]
     pub level: i32,
     ///
     #[prost(group, optional, tag = "3")]
@@ -25,8 +25,27 @@ pub struct Account {
 }
 
 #[allow(deprecated)]
+#[allow(dead_code)]
+impl Account {
+    /// Returns `level`, or an error if its number is unknown.
+    pub fn try_level(
+        &self,
+    ) -> ::core::result::Result<Level, ::gorums_runtime::prost::UnknownEnumValue> {
+        let number = self.level;
+        ::core::convert::TryFrom::try_from(number)
+            .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+    }
+
+    /// Sets `level`.
+    pub fn set_level(&mut self, value: Level) {
+        self.level = value as i32;
+    }
+}
+
+#[allow(deprecated)]
 impl ::core::fmt::Debug for Account {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
         fn named<E>(
             number: &i32,
         ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
@@ -124,9 +143,28 @@ pub mod account {
     }
 }
 
+#[allow(dead_code)]
+#[allow(deprecated)]
+impl Old {
+    /// Returns `level`, or an error if its number is unknown.
+    pub fn try_level(
+        &self,
+    ) -> ::core::result::Result<Level, ::gorums_runtime::prost::UnknownEnumValue> {
+        let number = self.level();
+        ::core::convert::TryFrom::try_from(number)
+            .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+    }
+
+    /// Sets `level`.
+    pub fn set_level(&mut self, value: Level) {
+        self.level = ::core::option::Option::Some(value as i32);
+    }
+}
+
 #[allow(deprecated)]
 impl ::core::fmt::Debug for Old {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
         fn named<E>(
             number: &i32,
         ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
@@ -187,7 +225,7 @@ mod deprecated_ {
             ::gorums_runtime::prost::alloc::string::String,
         >,
         ///
-        #[prost(enumeration = "Level", optional, tag = "2")]
+        #[prost(int32, optional, tag = "2", default = "1")]
         pub level: ::core::option::Option<i32>,
     }
 

@@ -687,93 +687,351 @@ pub struct Uses {
     #[prost(enumeration = "self::Inner", tag = "1")]
     pub a: i32,
     ///
-    #[prost(enumeration = "self::Inner", repeated, tag = "2")]
+    #[prost(int32, repeated, tag = "2")]
     pub b: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
     ///
     #[prost(enumeration = "self::Inner", optional, tag = "3")]
     pub c: ::core::option::Option<i32>,
     ///
-    #[prost(btree_map = "int32, enumeration(self::Inner)", tag = "4")]
+    #[prost(btree_map = "int32, int32", tag = "4")]
     pub d: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(enumeration = "self::ScalarWrapper", tag = "11")]
     pub a1: i32,
     ///
-    #[prost(enumeration = "self::ScalarWrapper", repeated, tag = "12")]
+    #[prost(int32, repeated, tag = "12")]
     pub b1: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
     ///
     #[prost(enumeration = "self::ScalarWrapper", optional, tag = "13")]
     pub c1: ::core::option::Option<i32>,
     ///
-    #[prost(btree_map = "int32, enumeration(self::ScalarWrapper)", tag = "14")]
+    #[prost(btree_map = "int32, int32", tag = "14")]
     pub d1: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
-    #[prost(enumeration = "self::MapWrapper", tag = "21")]
-    pub a2: i32,
-    ///
-    #[prost(enumeration = "self::MapWrapper", repeated, tag = "22")]
-    pub b2: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
-    ///
-    #[prost(enumeration = "self::MapWrapper", optional, tag = "23")]
-    pub c2: ::core::option::Option<i32>,
-    ///
-    #[prost(btree_map = "int32, enumeration(self::MapWrapper)", tag = "24")]
-    pub d2: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
-    ///
-    #[prost(enumeration = "self::KeyWrapper", tag = "31")]
-    pub a3: i32,
-    ///
-    #[prost(enumeration = "self::KeyWrapper", repeated, tag = "32")]
-    pub b3: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
-    ///
-    #[prost(enumeration = "self::KeyWrapper", optional, tag = "33")]
-    pub c3: ::core::option::Option<i32>,
-    ///
-    #[prost(btree_map = "int32, enumeration(self::KeyWrapper)", tag = "34")]
-    pub d3: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
-    ///
-    #[prost(enumeration = "self::ValueWrapper", tag = "41")]
-    pub a4: i32,
-    ///
-    #[prost(enumeration = "self::ValueWrapper", repeated, tag = "42")]
-    pub b4: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
-    ///
-    #[prost(enumeration = "self::ValueWrapper", optional, tag = "43")]
-    pub c4: ::core::option::Option<i32>,
-    ///
-    #[prost(btree_map = "int32, enumeration(self::ValueWrapper)", tag = "44")]
-    pub d4: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
-    ///
-    #[prost(enumeration = "OneofWrapper", tag = "51")]
+    #[prost(int32, tag = "51")]
     pub a5: i32,
     ///
-    #[prost(enumeration = "OneofWrapper", repeated, tag = "52")]
+    #[prost(int32, repeated, tag = "52")]
     pub b5: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
     ///
-    #[prost(enumeration = "OneofWrapper", optional, tag = "53")]
+    #[prost(int32, optional, tag = "53")]
     pub c5: ::core::option::Option<i32>,
     ///
-    #[prost(btree_map = "int32, enumeration(OneofWrapper)", tag = "54")]
+    #[prost(btree_map = "int32, int32", tag = "54")]
     pub d5: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
-    #[prost(enumeration = "HashMap", tag = "61")]
+    #[prost(int32, tag = "61")]
     pub a6: i32,
     ///
-    #[prost(btree_map = "int32, enumeration(HashMap)", tag = "64")]
+    #[prost(btree_map = "int32, int32", tag = "64")]
     pub d6: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
-    #[prost(enumeration = "BTreeMap", tag = "71")]
+    #[prost(int32, tag = "71")]
     pub a7: i32,
     ///
-    #[prost(btree_map = "int32, enumeration(BTreeMap)", tag = "74")]
+    #[prost(btree_map = "int32, int32", tag = "74")]
     pub d7: ::gorums_runtime::prost::alloc::collections::BTreeMap<i32, i32>,
     ///
     #[prost(oneof = "uses::E", tags = "80, 81")]
     pub e: ::core::option::Option<uses::E>,
 }
 
+#[allow(dead_code)]
+impl Uses {
+    /// Returns `b`, or an error if any number is unknown.
+    pub fn try_b(
+        &self,
+    ) -> ::core::result::Result<
+        ::gorums_runtime::prost::alloc::vec::Vec<self::Inner>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.b
+            .iter()
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .collect()
+    }
+
+    /// Appends a value to `b`.
+    pub fn push_b(&mut self, value: self::Inner) {
+        self.b.push(value as i32);
+    }
+
+    /// Returns the value of `key` in `d`, or an error if its number is unknown.
+    pub fn try_d(
+        &self,
+        key: i32,
+    ) -> ::core::result::Result<
+        ::core::option::Option<Inner>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.d
+            .get(&key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `d`, and returns the previous value.
+    pub fn insert_d(
+        &mut self,
+        key: i32,
+        value: Inner,
+    ) -> ::core::option::Option<
+        ::core::result::Result<Inner, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.d
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+
+    /// Returns `b1`, or an error if any number is unknown.
+    pub fn try_b1(
+        &self,
+    ) -> ::core::result::Result<
+        ::gorums_runtime::prost::alloc::vec::Vec<self::ScalarWrapper>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.b1
+            .iter()
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .collect()
+    }
+
+    /// Appends a value to `b1`.
+    pub fn push_b1(&mut self, value: self::ScalarWrapper) {
+        self.b1.push(value as i32);
+    }
+
+    /// Returns the value of `key` in `d1`, or an error if its number is unknown.
+    pub fn try_d1(
+        &self,
+        key: i32,
+    ) -> ::core::result::Result<
+        ::core::option::Option<ScalarWrapper>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.d1
+            .get(&key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `d1`, and returns the previous value.
+    pub fn insert_d1(
+        &mut self,
+        key: i32,
+        value: ScalarWrapper,
+    ) -> ::core::option::Option<
+        ::core::result::Result<ScalarWrapper, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.d1
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+
+    /// Returns `a5`, or an error if its number is unknown.
+    pub fn try_a5(
+        &self,
+    ) -> ::core::result::Result<
+        OneofWrapper,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        let number = self.a5;
+        ::core::convert::TryFrom::try_from(number)
+            .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+    }
+
+    /// Sets `a5`.
+    pub fn set_a5(&mut self, value: OneofWrapper) {
+        self.a5 = value as i32;
+    }
+
+    /// Returns `b5`, or an error if any number is unknown.
+    pub fn try_b5(
+        &self,
+    ) -> ::core::result::Result<
+        ::gorums_runtime::prost::alloc::vec::Vec<OneofWrapper>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.b5
+            .iter()
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .collect()
+    }
+
+    /// Appends a value to `b5`.
+    pub fn push_b5(&mut self, value: OneofWrapper) {
+        self.b5.push(value as i32);
+    }
+
+    /// Returns `c5`, or an error if its number is unknown.
+    pub fn try_c5(
+        &self,
+    ) -> ::core::result::Result<
+        OneofWrapper,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        let number = self.c5();
+        ::core::convert::TryFrom::try_from(number)
+            .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+    }
+
+    /// Sets `c5`.
+    pub fn set_c5(&mut self, value: OneofWrapper) {
+        self.c5 = ::core::option::Option::Some(value as i32);
+    }
+
+    /// Returns the value of `key` in `d5`, or an error if its number is unknown.
+    pub fn try_d5(
+        &self,
+        key: i32,
+    ) -> ::core::result::Result<
+        ::core::option::Option<OneofWrapper>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.d5
+            .get(&key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `d5`, and returns the previous value.
+    pub fn insert_d5(
+        &mut self,
+        key: i32,
+        value: OneofWrapper,
+    ) -> ::core::option::Option<
+        ::core::result::Result<OneofWrapper, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.d5
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+
+    /// Returns `a6`, or an error if its number is unknown.
+    pub fn try_a6(
+        &self,
+    ) -> ::core::result::Result<HashMap, ::gorums_runtime::prost::UnknownEnumValue> {
+        let number = self.a6;
+        ::core::convert::TryFrom::try_from(number)
+            .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+    }
+
+    /// Sets `a6`.
+    pub fn set_a6(&mut self, value: HashMap) {
+        self.a6 = value as i32;
+    }
+
+    /// Returns the value of `key` in `d6`, or an error if its number is unknown.
+    pub fn try_d6(
+        &self,
+        key: i32,
+    ) -> ::core::result::Result<
+        ::core::option::Option<HashMap>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.d6
+            .get(&key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `d6`, and returns the previous value.
+    pub fn insert_d6(
+        &mut self,
+        key: i32,
+        value: HashMap,
+    ) -> ::core::option::Option<
+        ::core::result::Result<HashMap, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.d6
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+
+    /// Returns `a7`, or an error if its number is unknown.
+    pub fn try_a7(
+        &self,
+    ) -> ::core::result::Result<BTreeMap, ::gorums_runtime::prost::UnknownEnumValue> {
+        let number = self.a7;
+        ::core::convert::TryFrom::try_from(number)
+            .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+    }
+
+    /// Sets `a7`.
+    pub fn set_a7(&mut self, value: BTreeMap) {
+        self.a7 = value as i32;
+    }
+
+    /// Returns the value of `key` in `d7`, or an error if its number is unknown.
+    pub fn try_d7(
+        &self,
+        key: i32,
+    ) -> ::core::result::Result<
+        ::core::option::Option<BTreeMap>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.d7
+            .get(&key)
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .transpose()
+    }
+
+    /// Inserts an entry into `d7`, and returns the previous value.
+    pub fn insert_d7(
+        &mut self,
+        key: i32,
+        value: BTreeMap,
+    ) -> ::core::option::Option<
+        ::core::result::Result<BTreeMap, ::gorums_runtime::prost::UnknownEnumValue>,
+    > {
+        self.d7
+            .insert(key, value as i32)
+            .map(|number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+    }
+}
+
 impl ::core::fmt::Debug for Uses {
     fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
         fn named<E>(
             number: &i32,
         ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
@@ -804,7 +1062,7 @@ impl ::core::fmt::Debug for Uses {
                 &self
                     .d
                     .iter()
-                    .map(|(key, number)| (key, named::<self::Inner>(number)))
+                    .map(|(key, number)| (key, named::<Inner>(number)))
                     .collect::<
                         ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
                     >(),
@@ -826,73 +1084,7 @@ impl ::core::fmt::Debug for Uses {
                 &self
                     .d1
                     .iter()
-                    .map(|(key, number)| (key, named::<self::ScalarWrapper>(number)))
-                    .collect::<
-                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
-                    >(),
-            );
-        builder.field("a2", &named::<self::MapWrapper>(&self.a2));
-        builder
-            .field(
-                "b2",
-                &self
-                    .b2
-                    .iter()
-                    .map(named::<self::MapWrapper>)
-                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
-            );
-        builder.field("c2", &self.c2.as_ref().map(named::<self::MapWrapper>));
-        builder
-            .field(
-                "d2",
-                &self
-                    .d2
-                    .iter()
-                    .map(|(key, number)| (key, named::<self::MapWrapper>(number)))
-                    .collect::<
-                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
-                    >(),
-            );
-        builder.field("a3", &named::<self::KeyWrapper>(&self.a3));
-        builder
-            .field(
-                "b3",
-                &self
-                    .b3
-                    .iter()
-                    .map(named::<self::KeyWrapper>)
-                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
-            );
-        builder.field("c3", &self.c3.as_ref().map(named::<self::KeyWrapper>));
-        builder
-            .field(
-                "d3",
-                &self
-                    .d3
-                    .iter()
-                    .map(|(key, number)| (key, named::<self::KeyWrapper>(number)))
-                    .collect::<
-                        ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
-                    >(),
-            );
-        builder.field("a4", &named::<self::ValueWrapper>(&self.a4));
-        builder
-            .field(
-                "b4",
-                &self
-                    .b4
-                    .iter()
-                    .map(named::<self::ValueWrapper>)
-                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
-            );
-        builder.field("c4", &self.c4.as_ref().map(named::<self::ValueWrapper>));
-        builder
-            .field(
-                "d4",
-                &self
-                    .d4
-                    .iter()
-                    .map(|(key, number)| (key, named::<self::ValueWrapper>(number)))
+                    .map(|(key, number)| (key, named::<ScalarWrapper>(number)))
                     .collect::<
                         ::gorums_runtime::prost::alloc::collections::BTreeMap<_, _>,
                     >(),
@@ -964,11 +1156,31 @@ pub mod uses {
     }
 }
 
+/// prost derives its `Debug`.
+#[allow(clippy::empty_docs)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Derived {
+    ///
+    #[prost(enumeration = "self::Inner", tag = "1")]
+    pub a: i32,
+    ///
+    #[prost(enumeration = "self::Inner", optional, tag = "2")]
+    pub b: ::core::option::Option<i32>,
+    ///
+    #[prost(enumeration = "self::ScalarWrapper", tag = "3")]
+    pub c: i32,
+    ///
+    #[prost(enumeration = "self::ScalarWrapper", optional, tag = "4")]
+    pub d: ::core::option::Option<i32>,
+}
+
 ///
 #[allow(clippy::empty_docs)]
 #[allow(clippy::len_without_is_empty)]
 #[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
+#[prost(skip_debug)]
 pub struct Fields {
     ///
     #[prost(int32, tag = "1")]
@@ -1022,7 +1234,7 @@ pub struct Fields {
     #[prost(int32, tag = "17")]
     pub f: i32,
     ///
-    #[prost(enumeration = "self::Inner", repeated, tag = "18")]
+    #[prost(int32, repeated, tag = "18")]
     pub decode: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
     ///
     #[prost(int32, optional, tag = "19")]
@@ -1058,10 +1270,10 @@ pub struct Fields {
     #[prost(int32, optional, tag = "29")]
     pub hash: ::core::option::Option<i32>,
     ///
-    #[prost(enumeration = "self::Inner", repeated, tag = "30")]
+    #[prost(int32, repeated, tag = "30")]
     pub iter: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
     ///
-    #[prost(enumeration = "self::Inner", repeated, tag = "31")]
+    #[prost(int32, repeated, tag = "31")]
     pub into_iter: ::gorums_runtime::prost::alloc::vec::Vec<i32>,
     ///
     #[prost(string, optional, tag = "32")]
@@ -1078,6 +1290,152 @@ pub struct Fields {
     ///
     #[prost(int32, optional, tag = "36")]
     pub deref: ::core::option::Option<i32>,
+}
+
+#[allow(dead_code)]
+impl Fields {
+    /// Returns `decode`, or an error if any number is unknown.
+    pub fn try_decode(
+        &self,
+    ) -> ::core::result::Result<
+        ::gorums_runtime::prost::alloc::vec::Vec<self::Inner>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.decode
+            .iter()
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .collect()
+    }
+
+    /// Appends a value to `decode`.
+    pub fn push_decode(&mut self, value: self::Inner) {
+        self.decode.push(value as i32);
+    }
+
+    /// Returns `iter`, or an error if any number is unknown.
+    pub fn try_iter(
+        &self,
+    ) -> ::core::result::Result<
+        ::gorums_runtime::prost::alloc::vec::Vec<self::Inner>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.iter
+            .iter()
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .collect()
+    }
+
+    /// Appends a value to `iter`.
+    pub fn push_iter(&mut self, value: self::Inner) {
+        self.iter.push(value as i32);
+    }
+
+    /// Returns `into_iter`, or an error if any number is unknown.
+    pub fn try_into_iter(
+        &self,
+    ) -> ::core::result::Result<
+        ::gorums_runtime::prost::alloc::vec::Vec<self::Inner>,
+        ::gorums_runtime::prost::UnknownEnumValue,
+    > {
+        self.into_iter
+            .iter()
+            .map(|&number| {
+                ::core::convert::TryFrom::try_from(number)
+                    .map_err(|_| ::gorums_runtime::prost::UnknownEnumValue(number))
+            })
+            .collect()
+    }
+
+    /// Appends a value to `into_iter`.
+    pub fn push_into_iter(&mut self, value: self::Inner) {
+        self.into_iter.push(value as i32);
+    }
+}
+
+impl ::core::fmt::Debug for Fields {
+    fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+        #[allow(dead_code)]
+        fn named<E>(
+            number: &i32,
+        ) -> ::gorums_runtime::prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
+        where
+            E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
+        {
+            use ::gorums_runtime::prost::alloc::boxed::Box;
+            match E::try_from(*number) {
+                ::core::result::Result::Ok(value) => Box::new(value),
+                ::core::result::Result::Err(_) => Box::new(*number),
+            }
+        }
+        let mut builder = f.debug_struct("Fields");
+        builder.field("encode", &self.encode);
+        builder.field("merge", &self.merge);
+        builder.field("clear", &named::<self::Inner>(&self.clear));
+        builder.field("clone", &self.clone);
+        builder.field("default", &self.default);
+        builder.field("fmt", &self.fmt);
+        builder.field("eq", &self.eq);
+        builder.field("buf", &self.buf);
+        builder.field("ctx", &self.ctx);
+        builder.field("tag", &self.tag);
+        builder.field("wire_type", &self.wire_type);
+        builder.field("encoded_len", &named::<self::Inner>(&self.encoded_len));
+        builder.field("encode_raw", &self.encode_raw);
+        builder.field("merge_field", &named::<self::Inner>(&self.merge_field));
+        builder.field("value", &self.value);
+        builder.field("builder", &self.builder);
+        builder.field("f", &self.f);
+        builder
+            .field(
+                "decode",
+                &self
+                    .decode
+                    .iter()
+                    .map(named::<self::Inner>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder.field("new", &self.new);
+        builder.field("from_x", &self.from_x);
+        builder.field("into_x", &self.into_x);
+        builder.field("to_x", &self.to_x);
+        builder.field("is_x", &self.is_x);
+        builder.field("as_x", &self.as_x);
+        builder.field("len", &self.len);
+        builder.field("next", &named::<self::Inner>(&self.next));
+        builder.field("add", &named::<self::Inner>(&self.add));
+        builder.field("not", &self.not);
+        builder.field("hash", &self.hash);
+        builder
+            .field(
+                "iter",
+                &self
+                    .iter
+                    .iter()
+                    .map(named::<self::Inner>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder
+            .field(
+                "into_iter",
+                &self
+                    .into_iter
+                    .iter()
+                    .map(named::<self::Inner>)
+                    .collect::<::gorums_runtime::prost::alloc::vec::Vec<_>>(),
+            );
+        builder.field("borrow", &self.borrow);
+        builder.field("as_ref", &self.as_ref);
+        builder.field("drop", &self.drop);
+        builder.field("neg", &self.neg);
+        builder.field("deref", &self.deref);
+        builder.finish()
+    }
 }
 
 ///
@@ -1097,7 +1455,7 @@ pub struct Fields {
 #[repr(i32)]
 pub enum Inner {
     ///
-    A = 0,
+    Unspecified = 0,
     ///
     B = 1,
 }
@@ -1109,7 +1467,7 @@ impl Inner {
     /// (if the ProtoBuf definition does not change) and safe for programmatic use.
     pub fn as_str_name(&self) -> &'static str {
         match self {
-            Self::A => "A",
+            Self::Unspecified => "INNER_UNSPECIFIED",
             Self::B => "B",
         }
     }
@@ -1117,7 +1475,7 @@ impl Inner {
     /// Creates an enum from field names used in the ProtoBuf definition.
     pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
         match value {
-            "A" => Some(Self::A),
+            "INNER_UNSPECIFIED" => Some(Self::Unspecified),
             "B" => Some(Self::B),
             _ => None,
         }
@@ -1141,7 +1499,7 @@ impl Inner {
 #[repr(i32)]
 pub enum ScalarWrapper {
     ///
-    C = 0,
+    Unspecified = 0,
 }
 
 impl ScalarWrapper {
@@ -1151,134 +1509,14 @@ impl ScalarWrapper {
     /// (if the ProtoBuf definition does not change) and safe for programmatic use.
     pub fn as_str_name(&self) -> &'static str {
         match self {
-            Self::C => "C",
+            Self::Unspecified => "SCALAR_WRAPPER_UNSPECIFIED",
         }
     }
 
     /// Creates an enum from field names used in the ProtoBuf definition.
     pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
         match value {
-            "C" => Some(Self::C),
-            _ => None,
-        }
-    }
-}
-
-///
-#[allow(clippy::empty_docs)]
-#[derive(
-    Clone,
-    Copy,
-    Debug,
-    PartialEq,
-    Eq,
-    Hash,
-    PartialOrd,
-    Ord,
-    ::gorums_runtime::prost::Enumeration
-)]
-#[prost(prost_path = "::gorums_runtime::prost")]
-#[repr(i32)]
-pub enum MapWrapper {
-    ///
-    D = 0,
-}
-
-impl MapWrapper {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::D => "D",
-        }
-    }
-
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "D" => Some(Self::D),
-            _ => None,
-        }
-    }
-}
-
-///
-#[allow(clippy::empty_docs)]
-#[derive(
-    Clone,
-    Copy,
-    Debug,
-    PartialEq,
-    Eq,
-    Hash,
-    PartialOrd,
-    Ord,
-    ::gorums_runtime::prost::Enumeration
-)]
-#[prost(prost_path = "::gorums_runtime::prost")]
-#[repr(i32)]
-pub enum KeyWrapper {
-    ///
-    E = 0,
-}
-
-impl KeyWrapper {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::E => "E",
-        }
-    }
-
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "E" => Some(Self::E),
-            _ => None,
-        }
-    }
-}
-
-///
-#[allow(clippy::empty_docs)]
-#[derive(
-    Clone,
-    Copy,
-    Debug,
-    PartialEq,
-    Eq,
-    Hash,
-    PartialOrd,
-    Ord,
-    ::gorums_runtime::prost::Enumeration
-)]
-#[prost(prost_path = "::gorums_runtime::prost")]
-#[repr(i32)]
-pub enum ValueWrapper {
-    ///
-    F = 0,
-}
-
-impl ValueWrapper {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::F => "F",
-        }
-    }
-
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "F" => Some(Self::F),
+            "SCALAR_WRAPPER_UNSPECIFIED" => Some(Self::Unspecified),
             _ => None,
         }
     }

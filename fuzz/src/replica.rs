@@ -85,7 +85,11 @@ impl Replica {
     async fn fulfil(&self, ctx: &Context, request: &Request) {
         // The metadata is parsed when it is first read.
         let _ = ctx.metadata();
-        match request.wish() {
+        // The fuzzer also sends unknown wishes, which ask for nothing.
+        let Ok(wish) = request.try_wish() else {
+            return;
+        };
+        match wish {
             Wish::Answer => {}
             Wish::Wait => self.wait(ctx).await,
             Wish::Release => {

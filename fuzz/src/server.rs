@@ -428,7 +428,7 @@ impl Expected {
         let (min, max) = match (method, request) {
             _ if message.has_excess => (1, 1),
             (None | Some(0..=4), _) => (1, 1),
-            (Some(5..=7), Ok(request)) if request.wish() == Wish::Panic => (1, 1),
+            (Some(5..=7), Ok(request)) if request.try_wish() == Ok(Wish::Panic) => (1, 1),
             (Some(5..=7), Ok(_)) => (0, 0),
             (Some(_), Err(_)) => (1, 1),
             (Some(_), Ok(request)) => {

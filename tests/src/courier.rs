@@ -87,7 +87,8 @@ impl Courier {
 impl CourierReplica for Courier {
     async fn call(&self, ctx: &Context, request: Parcel) -> Result<Parcel, Status> {
         self.started.fetch_add(1, Ordering::Relaxed);
-        if matches!(request.task(), Task::Release | Task::Forward | Task::Work) {
+        let task = request.try_task().expect("a known task");
+        if matches!(task, Task::Release | Task::Forward | Task::Work) {
             ctx.release();
         }
         let call = |node| CourierNode::new(node).call(Parcel::default());
@@ -98,7 +99,7 @@ impl CourierReplica for Courier {
                 .expect("a member")
                 .clone()
         };
-        match request.task() {
+        match task {
             Task::Answer => {}
             Task::Wait | Task::Release => self.gate.pass().await,
             Task::Poll => ctx.cancelled().await,

@@ -176,7 +176,7 @@ impl Replica {
     }
 
     async fn fulfil(&self, ctx: &Context, request: &Request) {
-        match request.wish() {
+        match request.try_wish().expect("a known wish") {
             Wish::Answer => {}
             Wish::Wait => self.gate.pass().await,
             Wish::Release => {

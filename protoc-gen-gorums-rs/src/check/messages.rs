@@ -8,19 +8,17 @@ use prost_types::{
 };
 
 use super::{Named, Scope};
-use crate::descriptor::{Element, Source, in_oneof, is_map_entry};
+use crate::descriptor::{CheckedEnum, Element, Enums, Source, in_oneof, is_map_entry};
 use crate::names;
 use crate::parameters::Parameters;
 use crate::problems::Problems;
-
-/// The field number of the value in a map entry.
-const MAP_VALUE: i32 = 2;
 
 /// Reports names that collide or are not valid in Rust. `proto` is the lowered file, and `scope` is
 /// the package's module.
 pub(super) fn check(
     source: &Source,
     proto: &FileDescriptorProto,
+    enums: &Enums<'_>,
     scope: &mut Scope,
     parameters: &Parameters,
     problems: &mut Problems,
@@ -28,6 +26,7 @@ pub(super) fn check(
     let mut walk = Walk {
         source,
         is_proto2: proto.syntax() == "proto2",
+        enums,
         parameters,
         problems,
     };
@@ -44,6 +43,7 @@ pub(super) fn check(
 struct Walk<'a> {
     source: &'a Source,
     is_proto2: bool,
+    enums: &'a Enums<'a>,
     parameters: &'a Parameters,
     problems: &'a mut Problems,
 }
@@ -101,13 +101,16 @@ impl<'a> Walk<'a> {
                 continue;
             }
 
-            match self.functions(message, field.proto) {
-                Some(names) => functions.companions("function", names, &named, self.problems),
-                None => named.report(
-                    "prost does not support a Rust keyword as the name of a map field with enum values; rename the field",
-                    self.problems,
-                ),
+            let checked = self.enums.checked(message, field.proto);
+            // protoc rejects such a map, but protox does not.
+            if checked.is_some_and(|checked| checked.is_map && checked.default != 0) {
+                let text =
+                    "the first value of a map's enum must be 0; add such a value to the enum";
+                named.report(text, self.problems);
             }
+
+            let names = self.functions(field.proto, checked);
+            functions.companions("function", names, &named, self.problems);
         }
     }
 
@@ -148,46 +151,29 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Returns the names of the accessors that prost derives for `field`, or `None` if they would
-    /// be invalid.
-    fn functions(
-        &self,
-        message: &Element<'_, DescriptorProto>,
-        field: &FieldDescriptorProto,
-    ) -> Option<Vec<String>> {
+    /// Returns the names of the accessors of `field`, except for [`names::checked_getter`], which
+    /// avoids all others.
+    fn functions(&self, field: &FieldDescriptorProto, checked: Option<CheckedEnum>) -> Vec<String> {
         let name = names::snake(field.name());
         let bare = name.strip_prefix("r#").unwrap_or(&name);
+        let is_enum = field.r#type() == Type::Enum;
 
-        let entry = message.messages().into_iter().find(|nested| {
-            is_map_entry(nested.proto) && field.type_name() == format!(".{}", nested.full_name)
-        });
-        if let Some(entry) = entry {
-            let has_enum_values = entry
-                .proto
-                .field
-                .iter()
-                .any(|member| member.number() == MAP_VALUE && member.r#type() == Type::Enum);
-            if !has_enum_values {
-                return Some(Vec::new());
-            }
-
-            let is_keyword = bare != name;
-            if is_keyword {
-                return None;
-            }
-            return Some(vec![format!("get_{name}"), format!("insert_{name}")]);
+        let mut functions = Vec::new();
+        if checked.is_some_and(|checked| checked.is_map) {
+            functions.push(format!("insert_{bare}"));
+        } else if is_enum && field.label() == Label::Repeated {
+            functions.push(format!("push_{bare}"));
+        } else if is_enum {
+            functions.push(format!("set_{bare}"));
         }
 
-        let is_repeated = field.label() == Label::Repeated;
+        let is_scalar = !matches!(field.r#type(), Type::Message | Type::Group);
         let is_optional =
             field.proto3_optional() || (self.is_proto2 && field.label() == Label::Optional);
-        Some(match field.r#type() {
-            Type::Enum if is_repeated => vec![format!("push_{bare}"), name],
-            Type::Enum => vec![format!("set_{bare}"), name],
-            Type::Message | Type::Group => Vec::new(),
-            _ if is_optional => vec![name],
-            _ => Vec::new(),
-        })
+        if (is_scalar && is_optional) || (is_enum && checked.is_none()) {
+            functions.push(name);
+        }
+        functions
     }
 
     fn enumeration(&mut self, item: &Element<'_, EnumDescriptorProto>, scope: &mut Scope) {

@@ -20,6 +20,9 @@ const MESSAGE_ONEOF: i32 = 8;
 const ENUM_VALUE: i32 = 2;
 const SERVICE_METHOD: i32 = 2;
 
+/// The field number of the value in a map entry.
+const MAP_VALUE: i32 = 2;
+
 /// A file or one of its declarations: a message, field, service and so on.
 #[derive(Debug)]
 pub(crate) struct Element<'a, T> {
@@ -129,6 +132,24 @@ impl<'a> Element<'a, DescriptorProto> {
             Some(oneof) => format!("{}.{}.{}", self.full_name, oneof.name(), field.name()),
             None => qualified(&self.full_name, field.name()),
         }
+    }
+
+    /// Returns the value field in the entries of `field`, or `None` if `field` is not a map.
+    pub(crate) fn map_value(
+        &self,
+        field: &FieldDescriptorProto,
+    ) -> Option<&'a FieldDescriptorProto> {
+        let (scope, name) = field.type_name().strip_prefix('.')?.rsplit_once('.')?;
+        if scope != self.full_name {
+            return None;
+        }
+
+        let mut nested = self.proto.nested_type.iter();
+        let entry = nested.find(|nested| is_map_entry(nested) && nested.name() == name)?;
+        entry
+            .field
+            .iter()
+            .find(|member| member.number() == MAP_VALUE)
     }
 
     pub(crate) fn oneofs(&self) -> Vec<Element<'a, OneofDescriptorProto>> {

@@ -2,6 +2,7 @@
 
 mod comments;
 mod element;
+mod enums;
 mod fields;
 mod imports;
 pub(crate) mod mirror;
@@ -10,6 +11,7 @@ mod source;
 mod sources;
 
 pub(crate) use element::{Element, decodable_types, embedded_message, in_oneof, is_map_entry};
+pub(crate) use enums::{CheckedEnum, Enums};
 pub(crate) use fields::{Value, read as read_fields};
 pub(crate) use imports::Imports;
 pub(crate) use redaction::{Redacted, redacted};

@@ -39,10 +39,14 @@ impl Deprecated {
         self.names.contains(full_name)
     }
 
-    /// Returns whether a deprecated type in any module has this Rust name.
-    pub(crate) fn has_rust_name(&self, rust_name: &str) -> bool {
+    /// Returns whether a deprecated type in any module has the Rust name that ends `path`.
+    pub(crate) fn may_contain(&self, path: &syn::Path) -> bool {
+        let Some(last) = path.segments.last() else {
+            return false;
+        };
+
         let mut names = self.names.iter().filter_map(|name| name.rsplit('.').next());
-        names.any(|name| upper_camel(name) == rust_name)
+        names.any(|name| last.ident == upper_camel(name))
     }
 
     /// Returns whether any of `fields` has a deprecated type or map value type.

@@ -1,11 +1,11 @@
 //! The user's attributes for tonic's stubs, and the `cfg` conditions among them.
 
-use proc_macro2::{TokenStream, TokenTree};
-use quote::{ToTokens, quote};
+use proc_macro2::TokenStream;
 use syn::Attribute;
 use syn::parse::Parser;
 use tonic_build::Attributes;
 
+use crate::conditions::condition;
 use crate::model::Service;
 use crate::parameters::{Parameters, matches};
 
@@ -32,13 +32,13 @@ impl StubAttributes {
 
     fn new(mut module: Vec<String>, structure: Vec<String>) -> Self {
         // The rest of the module does not compile without the struct.
-        module.extend(conditions(&structure).map(|condition| condition.to_string()));
+        module.extend(parse_conditions(&structure).map(|condition| condition.to_string()));
         Self { module, structure }
     }
 
     /// Returns the attributes that decide whether the stub is compiled.
     pub(crate) fn conditions(&self) -> TokenStream {
-        conditions(&self.module).collect()
+        parse_conditions(&self.module).collect()
     }
 
     pub(super) fn into_tonic(self) -> Attributes {
@@ -59,29 +59,10 @@ fn select(attributes: &[(String, String)], name: &str) -> Vec<String> {
     matching.map(|(_, text)| text.clone()).collect()
 }
 
-fn conditions(texts: &[String]) -> impl Iterator<Item = TokenStream> {
+/// Returns the `cfg`s among the attributes in `texts`.
+fn parse_conditions(texts: &[String]) -> impl Iterator<Item = TokenStream> {
     texts
         .iter()
         .flat_map(|text| Attribute::parse_outer.parse_str(text).unwrap_or_default())
-        .filter_map(|attribute| condition(&Vec::from_iter(attribute.meta.to_token_stream())))
-        .map(|cfg| quote!(#[#cfg]))
-}
-
-/// Reduces the content of an attribute to its `cfg`s, because the rest may not suit another item.
-fn condition(meta: &[TokenTree]) -> Option<TokenStream> {
-    match meta {
-        [TokenTree::Ident(name), predicate] if name == "cfg" => Some(quote!(cfg #predicate)),
-        [TokenTree::Ident(name), TokenTree::Group(list)] if name == "cfg_attr" => {
-            let tokens = Vec::from_iter(list.stream());
-            let mut parts = tokens.split(|token| token.to_string() == ",");
-            let predicate = parts.next()?;
-            let inner: Vec<_> = parts.filter_map(condition).collect();
-            if inner.is_empty() {
-                return None;
-            }
-
-            Some(quote!(cfg_attr(#(#predicate)*, #(#inner),*)))
-        }
-        _ => None,
-    }
+        .filter_map(|attribute| condition(&attribute))
 }

@@ -1,14 +1,17 @@
 //! Implements `Debug` for the messages and oneofs that cannot use prost's implementation.
 //!
-//! prost prints fields with `debug_redact`, and its code for a `BTreeMap` ignores `prost_path`.
-//! Apart from redacted values, the output is the same as prost's.
+//! prost prints fields with `debug_redact`, and its code for a `BTreeMap` ignores `prost_path`. It
+//! would also print numbers for the enum fields that [`enum_accessors`](super::enum_accessors)
+//! declares as `int32`. Apart from redacted values, the output is the same as prost's.
 
 use proc_macro2::TokenStream;
 use quote::quote;
 use syn::{Attribute, Item, ItemEnum, ItemStruct, Path, parse_quote};
 
 use super::deprecated::is_deprecated;
+use super::enum_accessors::is_checked;
 use super::prost_attribute::{EnumField, Shape, enum_field, has_prost};
+use crate::conditions::conditions;
 use crate::docs::Deprecated;
 use crate::messages::REDACT_MARKER;
 use crate::parameters::Parameters;
@@ -66,7 +69,9 @@ impl Writer<'_> {
         let redacted = take_markers(message.fields.iter_mut().map(|field| &mut field.attrs));
         let mut fields = message.fields.iter();
         let has_btree_map = fields.any(|field| has_prost(&field.attrs, "btree_map"));
-        let is_needed = redacted.contains(&true) || (has_btree_map && !has_usual_prost);
+        let has_checked_enum = message.fields.iter().any(is_checked);
+        let is_needed =
+            redacted.contains(&true) || has_checked_enum || (has_btree_map && !has_usual_prost);
         if !is_needed || has_prost(&message.attrs, "skip_debug") {
             return Ok(None);
         }
@@ -156,8 +161,7 @@ impl Writer<'_> {
 
     /// Returns the function that converts a number to its value in the enum at `path`.
     fn named(&mut self, path: &Path) -> TokenStream {
-        let name = path.segments.last().map(|last| last.ident.to_string());
-        self.uses_deprecated |= name.is_some_and(|name| self.deprecated.has_rust_name(&name));
+        self.uses_deprecated |= self.deprecated.may_contain(path);
         self.names_enums = true;
         quote!(named::<#path>)
     }
@@ -173,7 +177,9 @@ impl Writer<'_> {
 
         let prost = self.prost;
         let named = self.names_enums.then(|| {
+            // A `cfg` may remove each field that needs the function.
             quote! {
+                #[allow(dead_code)]
                 fn named<E>(number: &i32) -> #prost::alloc::boxed::Box<dyn ::core::fmt::Debug>
                 where
                     E: ::core::convert::TryFrom<i32> + ::core::fmt::Debug + 'static,
@@ -217,12 +223,4 @@ fn take_markers<'a>(fields: impl Iterator<Item = &'a mut Vec<Attribute>>) -> Vec
         attributes.len() < count
     };
     fields.map(take).collect()
-}
-
-/// Returns the `cfg`s among `attributes`. Code that uses their item needs them too.
-fn conditions(attributes: &[Attribute]) -> TokenStream {
-    let conditions = attributes
-        .iter()
-        .filter(|attribute| attribute.path().is_ident("cfg"));
-    quote!(#(#conditions)*)
 }

@@ -3,6 +3,7 @@
 mod debug;
 mod deprecated;
 mod derives;
+mod enum_accessors;
 mod file;
 mod include;
 mod insertion;

@@ -168,7 +168,8 @@ mod serves_proto2 {
     /// Answers with the limit and the mode that it received.
     impl Proto2Replica for Replica<Get> {
         async fn get(&self, _: &Context, request: Get) -> Result<Reply, Status> {
-            let packed = vec![request.limit(), request.mode().into()];
+            let mode = request.try_mode().expect("a known mode");
+            let packed = vec![request.limit(), mode.into()];
             self.received.push(request);
             let value = Some(vec![self.number]);
             Ok(Reply { value, packed })

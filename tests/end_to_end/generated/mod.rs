@@ -7,6 +7,7 @@ mod compiler_messages;
 mod debug;
 mod deprecated;
 mod editions;
+mod enums;
 mod first_quorum_function;
 mod keywords;
 mod linked;

@@ -172,7 +172,7 @@ async fn a_removed_method_fails_once_fewer_replicas_than_a_quorum_have_it() {
 }
 
 #[test]
-fn unknown_enum_value_is_kept_but_its_getter_returns_the_first_value() {
+fn unknown_enum_value_is_kept_and_reads_as_unspecified() {
     let sent = Shown {
         role: 77,
         ..Shown::default()

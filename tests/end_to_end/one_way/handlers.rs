@@ -85,10 +85,11 @@ impl Relay {
     }
 
     async fn handle(&self, kind: Kind, ctx: &Context, message: Request) {
-        if matches!(message.wish(), Wish::Release | Wish::Cancelled) {
+        let wish = message.try_wish().expect("a known wish");
+        if matches!(wish, Wish::Release | Wish::Cancelled) {
             ctx.release();
         }
-        let outcome = match message.wish() {
+        let outcome = match wish {
             // A token, with `number` hops to go.
             Wish::Answer => {
                 sleep(Duration::from_millis(50)).await;

@@ -165,7 +165,7 @@ impl Replica {
     async fn handle(self, context: Context, request: Request) -> Result<(), Status> {
         let message = (request.number, token_number(&context));
         self.handled.lock().unwrap().push(message);
-        match request.wish() {
+        match request.try_wish().expect("a known wish") {
             Wish::Wait => self.gate.pass().await,
             Wish::Cancelled => context.cancelled().await,
             _ => {}

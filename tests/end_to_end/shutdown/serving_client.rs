@@ -37,7 +37,7 @@ impl Fixture {
             let state = Arc::clone(&state);
             let gate = gate.clone();
             async move {
-                match request.wish() {
+                match request.try_wish().expect("a known wish") {
                     Wish::Wait => gate.pass().await,
                     Wish::Cancelled => ctx.cancelled().await,
                     _ => {}

@@ -88,7 +88,7 @@ mod tests {
     #[test]
     fn groups_and_default_values_of_proto2_are_there() {
         assert_eq!(Request::default().limit(), 10);
-        assert_eq!(Request::default().mode(), Mode::Fast);
+        assert_eq!(Request::default().try_mode(), Ok(Mode::Fast));
         assert_eq!(Defaults::default().whole(), 1.0);
         let group = Grouped {
             apart: Some(grouped::Apart { x: Some(7) }),

@@ -101,7 +101,7 @@ impl Deployment {
 }
 
 async fn handle(ctx: Context, request: Request) -> Result<(), Status> {
-    if request.wish() == Wish::Cancelled {
+    if request.try_wish() == Ok(Wish::Cancelled) {
         ctx.release();
         ctx.cancelled().await;
     }

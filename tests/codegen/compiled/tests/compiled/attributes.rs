@@ -76,12 +76,14 @@ fn stubs_can_be_behind_a_feature() {
 }
 
 #[test]
-fn debug_builds_with_attributes_on_redacted_types() {
+fn debug_and_accessors_build_with_attributes_on_their_types() {
     let shows = "pub fn f(it: Secret) -> String { format!(\"{it:?}\") }";
     check(&[
         ("message_attribute=Secret=#[cfg(feature = \"on\")]", ""),
         ("field_attribute=key=#[cfg(feature = \"on\")]", shows),
         ("field_attribute=by_name=#[deprecated]", shows),
+        ("field_attribute=by_name=#[cfg(feature = \"on\")]", shows),
+        (r"field_attribute=e=#[cfg_attr(true\, cfg(false))]", shows),
         ("type_attribute=.=#[derive(Debug)]", shows),
         ("skip_debug=.,type_attribute=.=#[derive(Debug)]", shows),
         ("client=false,replica=false", "#![forbid(deprecated)]"),

@@ -52,7 +52,7 @@ impl CourierReplica for Replica {
 
 impl Replica {
     async fn pass(&self, request: &Parcel) {
-        let may_pass = |is_stalled: &bool| !is_stalled || request.task() != Task::Wait;
+        let may_pass = |is_stalled: &bool| !is_stalled || request.try_task() != Ok(Task::Wait);
         self.is_stalled
             .subscribe()
             .wait_for(may_pass)

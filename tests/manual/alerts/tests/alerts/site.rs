@@ -154,7 +154,7 @@ async fn handle(behavior: Behavior, ctx: Context, request: Request) -> Result<()
         Behavior::Fail(code) => return Err(Status::new(code, "as wished")),
         // Unlike `panic!`, this spends no time on a backtrace.
         Behavior::Panic => std::panic::resume_unwind(Box::new("as wished")),
-        Behavior::Hang if request.wish() == Wish::Wait => pending().await,
+        Behavior::Hang if request.try_wish() == Ok(Wish::Wait) => pending().await,
         Behavior::Hang => sleep(10 * MS).await,
         Behavior::Answer | Behavior::RefuseToken => {}
     }

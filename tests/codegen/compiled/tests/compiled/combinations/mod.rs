@@ -33,6 +33,17 @@ pub struct Bare {}
 #[derive(Clone, PartialEq, Eq, Hash, vendored::Message)]
 #[prost(prost_path = "vendored")]
 pub struct Key {}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub enum Foreign { #[default] Inner1, Inner2 }
+
+impl TryFrom<i32> for Foreign {
+    type Error = ();
+
+    fn try_from(number: i32) -> Result<Self, ()> {
+        [Self::Inner1, Self::Inner2].get(number as usize).copied().ok_or(())
+    }
+}
 "#;
 
 /// The parameters to choose from. Each `PATH` is replaced with one of [`PATHS`].
@@ -47,6 +58,7 @@ const PARAMETERS: &[&str] = &[
     "enable_type_names,type_name_domain=PATH=example.org",
     "enum_attribute=PATH=#[non_exhaustive]",
     "extern_path=.base.Id=crate::Bare,extern_traits=.base.Id=none",
+    "extern_path=.base.M0.Inner=crate::Foreign",
     "extern_path=.app.v1.Id=crate::Key,extern_traits=v1.Id=Eq+Hash",
     "extern_path=.google.protobuf.Empty=()",
     "extern_path=.google.protobuf.Timestamp=crate::Bare,extern_traits=Timestamp=none",
