@@ -15,7 +15,7 @@ mod service;
 pub(crate) use call_type::CallType;
 pub(crate) use message_names::MessageNames;
 pub(crate) use method::{Form, Method, Shape, Start};
-pub(crate) use package::{Package, is_one_way};
+pub(crate) use package::{Package, declared_types, is_one_way};
 pub(crate) use read::read;
 pub(crate) use return_type::ReturnType;
 pub(crate) use service::Service;
