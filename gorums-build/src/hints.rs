@@ -6,6 +6,7 @@ use crate::error::PROTOC_FOR_EDITIONS;
 use crate::lexer::{Token, tokens};
 use crate::option_numbers::{collisions, extensions};
 use crate::proto_file::{ProtoFile, declares_edition};
+use crate::protoc::{RECENT_RELEASE, Version};
 
 /// The start of the error for a panic in protox.
 pub(crate) const INTERNAL_ERROR: &str = "internal error";
@@ -15,11 +16,24 @@ const NO_INCLUDE_FILES: &str = "protoc cannot find a file in google/protobuf; ch
                                 protoc's include files (libprotobuf-dev on Debian)";
 
 /// Returns a compiler's `message` about `files`, followed by a line for each known remedy.
-pub(crate) fn with_hints(mut message: String, files: &[ProtoFile]) -> String {
-    let hints: BTreeSet<String> = message
+/// `version` is that of the compiler, if it is a protoc.
+pub(crate) fn with_hints(
+    mut message: String,
+    files: &[ProtoFile],
+    version: Option<&Version>,
+) -> String {
+    let mut hints: BTreeSet<String> = message
         .lines()
-        .flat_map(|line| hints(line, files))
+        .flat_map(|line| hints(line, files, version))
         .collect();
+    if let Some(version) = version
+        && may_be_too_old(&message, version)
+    {
+        hints.insert(format!(
+            "{version} may be too old for these files; if they have no mistake, use protoc \
+             {RECENT_RELEASE} or later"
+        ));
+    }
 
     for hint in hints {
         message.push('\n');
@@ -37,7 +51,20 @@ pub(crate) fn lacks_include_file(message: &str) -> bool {
         .any(|line| line.contains("google/protobuf/") && contains_any(line, &symptoms))
 }
 
-fn hints(line: &str, files: &[ProtoFile]) -> Vec<String> {
+/// Returns whether an old protoc's `message` rejects something that a later release may have added:
+/// a built-in option such as `debug_redact`, a well-known type, or `optional` in proto3.
+pub(crate) fn may_be_too_old(message: &str, version: &Version) -> bool {
+    let is_symptom = |line: &str| {
+        let name = first_quoted(line).unwrap_or_default();
+        // The name of a custom option is in parentheses.
+        let is_option = line.contains("\" unknown") && !name.starts_with('(');
+        let is_type = line.contains("\" is not defined") && name.contains("google.protobuf.");
+        is_option || is_type || line.contains("'optional' labels are disallowed")
+    };
+    version.is_old() && message.lines().any(is_symptom)
+}
+
+fn hints(line: &str, files: &[ProtoFile], version: Option<&Version>) -> Vec<String> {
     if contains_any(line, &["already set", "already been set", INTERNAL_ERROR]) {
         return collision_hints(files);
     }
@@ -47,7 +74,7 @@ fn hints(line: &str, files: &[ProtoFile]) -> Vec<String> {
     } else if lacks_include_file(line) {
         Some(NO_INCLUDE_FILES.to_owned())
     } else {
-        edition_hint(line, files).or_else(|| encoding_hint(line, files))
+        edition_hint(line, files, version).or_else(|| encoding_hint(line, files))
     };
     Vec::from_iter(hint)
 }
@@ -118,7 +145,7 @@ fn undefined_option_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
 }
 
 /// Explains the errors of a protoc that is too old for an edition. They differ between versions.
-fn edition_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
+fn edition_hint(line: &str, files: &[ProtoFile], version: Option<&Version>) -> Option<String> {
     let symptoms = [
         "Expected top-level statement",
         "Unknown edition",
@@ -131,8 +158,9 @@ fn edition_hint(line: &str, files: &[ProtoFile]) -> Option<String> {
 
     let file = named_in(line, files).find(|file| declares_edition(&file.source))?;
     Some(format!(
-        "{} declares an edition, which needs {PROTOC_FOR_EDITIONS}; check `protoc --version`",
-        file.path.display()
+        "{} declares an edition, which needs {PROTOC_FOR_EDITIONS}; this is {}",
+        file.path.display(),
+        version?
     ))
 }
 

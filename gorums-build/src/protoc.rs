@@ -3,13 +3,45 @@
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Command, Output};
-use std::{env, fs, io};
+use std::{env, fmt, fs, io};
 
 use crate::error::Error;
 use crate::proto_file::ProtoFile;
 
 /// The flag that protoc 3.12 to 3.14 need for `optional` in proto3. Older versions reject it.
 const ALLOW_OPTIONAL: &str = "--experimental_allow_proto3_optional";
+
+/// A release that knows all of the built-in options and types that protox knows.
+pub(crate) const RECENT_RELEASE: u32 = 27;
+
+/// The version of a protoc, such as `3.21.12` or `36.2`.
+pub(crate) struct Version(String);
+
+impl Version {
+    /// Asks `protoc` for its version.
+    pub(crate) fn of(protoc: &Path) -> Option<Self> {
+        let output = Command::new(protoc).arg("--version").output().ok()?;
+        let text = String::from_utf8_lossy(&output.stdout);
+        let version = text.strip_prefix("libprotoc ")?;
+        Some(Self(version.trim_end().to_owned()))
+    }
+
+    /// Returns whether this is older than [`RECENT_RELEASE`]. Releases up to 21 start with `3.`.
+    pub(crate) fn is_old(&self) -> bool {
+        let major = self
+            .0
+            .split('.')
+            .next()
+            .and_then(|major| major.parse().ok());
+        major.is_some_and(|major: u32| major < RECENT_RELEASE)
+    }
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "protoc {}", self.0)
+    }
+}
 
 /// Runs protoc and returns the encoded descriptor set. The inner error means that protoc could not
 /// be started.

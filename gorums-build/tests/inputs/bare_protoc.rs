@@ -1,37 +1,23 @@
 //! Tests for a protoc on the `PATH` that lacks its include files.
 
-use std::process::Command;
-use std::{env, fs};
+use std::fs;
+use std::path::Path;
 
 use gorums_build::{Error, configure};
 
-use crate::{Project, protox};
+use crate::{Project, protox, with_path};
 
 /// An import that needs the include files indirectly, and one that needs them directly.
 const IMPORTS: [&str; 2] = ["gorums.proto", "google/protobuf/timestamp.proto"];
 
 /// Runs `script` in a child process that repeats `test`, with only such a protoc on the `PATH`.
 fn with_bare_protoc(test: &str, script: fn()) {
-    const CHILD: &str = "GORUMS_TEST_BUILD_SCRIPT";
-    if env::var_os(CHILD).is_some() {
-        return script();
-    }
-
     // protoc looks for its include files beside its real path, so a link would not do.
-    let directory = tempfile::tempdir().unwrap();
-    let protoc = protoc_bin_vendored::protoc_bin_path().unwrap();
-    fs::copy(&protoc, directory.path().join(protoc.file_name().unwrap())).unwrap();
-
-    let output = Command::new(env::current_exe().unwrap())
-        .args(["--exact", &format!("bare_protoc::{test}")])
-        .env(CHILD, "1")
-        .env("PATH", directory.path())
-        .env_remove("PROTOC")
-        .env_remove("PROTOC_INCLUDE")
-        .output()
-        .unwrap();
-    let stdout = String::from_utf8_lossy(&output.stdout);
-    assert!(stdout.contains("1 passed"), "{stdout}");
+    let install = |directory: &Path| {
+        let protoc = protoc_bin_vendored::protoc_bin_path().unwrap();
+        fs::copy(&protoc, directory.join(protoc.file_name().unwrap())).unwrap();
+    };
+    with_path(&format!("bare_protoc::{test}"), install, script);
 }
 
 #[test]

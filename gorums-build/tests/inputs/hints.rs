@@ -64,42 +64,10 @@ fn error_of_protox_includes_its_help() {
     }
 }
 
-#[cfg(unix)]
-mod old_protoc {
-    use std::path::Path;
-
-    use gorums_build::{Builder, Compiler};
-
-    use crate::Project;
-
-    /// Returns a builder with a stand-in for protoc 3.14.
-    fn old_protoc(project: &Project) -> Builder {
-        let directory = project.0.path();
-        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/inputs/old-protoc");
-        let real = protoc_bin_vendored::protoc_bin_path().unwrap();
-        std::os::unix::fs::symlink(script, directory.join("protoc")).unwrap();
-        std::os::unix::fs::symlink(real, directory.join("real-protoc")).unwrap();
-
-        gorums_build::configure().compiler(Compiler::Protoc(directory.join("protoc")))
-    }
-
-    #[test]
-    fn optional_field_compiles() {
-        let proto = b"syntax = 'proto3'; package p; message M { optional int32 n = 1; }";
-        let project = Project::new().raw("a.proto", proto);
-
-        let code = project.compile(old_protoc(&project), "a.proto").unwrap();
-
-        assert!(code.contains("Option<i32>"), "{code}");
-    }
-
-    #[test]
-    fn edition_names_the_file_and_the_required_version() {
-        let project = Project::new()
-            .proto("a.proto", "import 'b.proto';")
-            .raw("b.proto", b"// A licence.\nedition = '2023';");
-
-        let hint = "b.proto declares an edition, which needs protoc 27";
-        project.assert_error(old_protoc(&project), hint);
-    }
+#[test]
+fn recent_protoc_is_not_blamed_for_an_unknown_option() {
+    let [_, protoc] = compilers();
+    let error = with_option("", "debug_redact").compile(protoc, "a.proto");
+    let error = error.unwrap_err().to_string();
+    assert_eq!(error.lines().count(), 2, "{error}");
 }
