@@ -1,13 +1,13 @@
 //! Generated code builds with the user's `cfg` and lint attributes.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::{fs, thread};
 
 use crate::support::{cargo_check, generate, written};
 
 const MANIFEST: &str = r#"
 [package]
-name = "attributes"
+name = "NAME"
 edition = "2024"
 
 [dependencies]
@@ -34,7 +34,9 @@ const PROTO: &str = "syntax = 'proto3'; package p; import 'gorums.proto';
 fn check(cases: &[(impl AsRef<str>, &str)]) {
     let directory = tempfile::tempdir().expect("a temporary directory");
     fs::write(directory.path().join("p.proto"), PROTO).expect("a writable directory");
-    let mut files = BTreeMap::from([("Cargo.toml".to_owned(), MANIFEST.to_owned())]);
+    // The tests share a target directory, so cargo would reuse the result of a crate of this name.
+    let test = thread::current().name().expect("a test").replace("::", "-");
+    let mut files = BTreeMap::from([("Cargo.toml".to_owned(), MANIFEST.replace("NAME", &test))]);
     let mut root = String::new();
     for (index, (parameters, start)) in cases.iter().enumerate() {
         let code = generate(directory.path(), &["p.proto"], parameters.as_ref());
