@@ -1,5 +1,9 @@
 //! Custom options whose enum values have `debug_redact`.
 
+use std::process::Command;
+
+use gorums_build::{Builder, Parameters, configure};
+
 use crate::{Project, compilers};
 
 const LEVELS: &str = "syntax = 'proto2'; package levels;
@@ -106,4 +110,142 @@ fn unrelated_option_with_the_same_number_leaves_the_field_visible() {
     });
 
     assert_eq!(with_option, expected);
+}
+
+/// Returns a builder that reads a descriptor set of only the `files` of `project`.
+fn with_set(project: &Project, files: &[&str]) -> Builder {
+    let folder = project.0.path();
+    let status = Command::new(protoc_bin_vendored::protoc_bin_path().unwrap())
+        .current_dir(folder)
+        .args(["-I.", "-oset"])
+        .args(files)
+        .status();
+    assert!(status.unwrap().success());
+
+    configure().descriptor_set(folder.join("set"))
+}
+
+/// Returns a project whose field has the `option`, which the `declarations` define.
+fn with_declarations(declarations: &str, option: &str) -> Project {
+    let declarations = format!(
+        "package s; import 'google/protobuf/descriptor.proto'; import 'levels.proto'; {declarations}"
+    );
+    let body = format!("import 's.proto'; message M {{ optional string a = 1 [{option}]; }}");
+    project()
+        .raw("s.proto", declarations.as_bytes())
+        .proto("a.proto", body)
+}
+
+#[test]
+fn redacting_option_with_source_retention_is_refused() {
+    let extend = "extend google.protobuf.FieldOptions";
+    let source = "[retention = RETENTION_SOURCE]";
+    for (declarations, option) in [
+        (
+            format!("{extend} {{ optional levels.Level x = 50200 {source}; }}"),
+            "(s.x) = SECRET",
+        ),
+        (
+            format!("message In {{ {extend} {{ optional levels.Rule x = 50200 {source}; }} }}"),
+            "(s.In.x).part.level = SECRET",
+        ),
+        (
+            format!(
+                "message Tag {{ optional levels.Level x = 1 {source}; }}
+                 {extend} {{ optional Tag tag = 50200; }}"
+            ),
+            "(s.tag).x = SECRET",
+        ),
+    ] {
+        let project = with_declarations(&declarations, option);
+        let set = with_set(&project, &["levels.proto", "s.proto", "a.proto"]);
+
+        for builder in compilers().into_iter().chain([set]) {
+            project.assert_error(builder, "remove `retention = RETENTION_SOURCE` from `x`");
+        }
+    }
+}
+
+#[test]
+fn source_retention_is_accepted_if_no_secret_can_be_printed() {
+    let declaration = |value_type: &str| {
+        format!(
+            "extend google.protobuf.FieldOptions {{
+                 optional {value_type} x = 50200 [retention = RETENTION_SOURCE];
+             }}"
+        )
+    };
+    with_declarations(&declaration("int32"), "(s.x) = 0").code();
+    with_declarations(&declaration("levels.Level"), REDACTED).code();
+
+    let project = with_declarations(&declaration("levels.Level"), "(s.x) = SECRET");
+    for builder in compilers() {
+        let builder = builder.parameters(Parameters::new().skip_debug(".p"));
+        project.compile(builder, "a.proto").unwrap();
+    }
+}
+
+#[test]
+fn option_that_a_missing_descriptor_defines_is_refused() {
+    let unrelated = "import 'google/protobuf/descriptor.proto';
+        extend google.protobuf.FieldOptions { optional int32 width = 50100; }";
+    for (option, others, missing) in [
+        ("(o.level) = SECRET", &[][..], "common.proto"),
+        ("(o.level) = SECRET", &["common.proto"], "options.proto"),
+        (
+            "(o.level) = SECRET",
+            &["common.proto", "options.proto"],
+            "levels.proto",
+        ),
+        (
+            "(o.rule).level = SECRET",
+            &["common.proto", "options.proto"],
+            "levels.proto",
+        ),
+        ("(o.level) = SECRET", &["unrelated.proto"], "common.proto"),
+    ] {
+        let body =
+            format!("import 'common.proto'; message M {{ optional string a = 1 [{option}]; }}");
+        let project = project()
+            .proto("unrelated.proto", unrelated)
+            .proto("a.proto", body);
+        let builder = with_set(&project, &[others, &["a.proto"]].concat());
+
+        project.assert_error(builder.clone(), &format!("`{missing}` is missing"));
+        project.assert_error(builder, "--include_imports");
+    }
+}
+
+#[test]
+fn option_of_a_missing_option_import_is_refused() {
+    let source = b"edition = '2024'; package p; import option 'options.proto';
+        message M { string a = 1 [(o.level) = SECRET]; }";
+    let project = project().raw("a.proto", source);
+
+    let builder = with_set(&project, &["a.proto"]);
+
+    project.assert_error(builder, "instead of `import option`");
+}
+
+#[test]
+fn missing_descriptor_is_accepted_if_it_can_hide_no_secret() {
+    let built_in = "import 'gorums.proto';
+        import 'google/protobuf/descriptor.proto'; import 'google/protobuf/duration.proto';
+        extend google.protobuf.FieldOptions { optional google.protobuf.Duration ttl = 50200; }";
+    for (header, option) in [
+        (built_in, "(ttl).seconds = 1"),
+        ("import 'common.proto';", "deprecated = true"),
+        (
+            "import 'common.proto';",
+            "(o.level) = SECRET, debug_redact = true",
+        ),
+    ] {
+        let body = format!("{header} message M {{ optional string a = 1 [{option}]; }}");
+        let gorums = protoc_gen_gorums_rs::GORUMS_PROTO.as_bytes();
+        let project = project().raw("gorums.proto", gorums).proto("a.proto", body);
+
+        let builder = with_set(&project, &["a.proto"]);
+
+        project.compile(builder, "a.proto").unwrap();
+    }
 }

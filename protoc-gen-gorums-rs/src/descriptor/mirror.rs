@@ -45,6 +45,8 @@ pub(crate) struct File {
     pub(crate) enum_type: Vec<EnumType>,
     #[prost(message, repeated, tag = "6")]
     pub(crate) service: Vec<Service>,
+    #[prost(message, repeated, tag = "7")]
+    pub(crate) extension: Vec<Field>,
     #[prost(message, optional, tag = "8")]
     pub(crate) options: Option<FileOptions>,
     #[prost(int32, tag = "14")]
@@ -124,6 +126,8 @@ pub(crate) struct MessageType {
     pub(crate) nested_type: Vec<MessageType>,
     #[prost(message, repeated, tag = "4")]
     pub(crate) enum_type: Vec<EnumType>,
+    #[prost(message, repeated, tag = "6")]
+    pub(crate) extension: Vec<Field>,
     #[prost(message, repeated, tag = "8")]
     pub(crate) oneof_decl: Vec<Oneof>,
     #[prost(message, optional, tag = "7")]
@@ -154,6 +158,8 @@ impl Field {
 pub(crate) struct FieldOptions {
     #[prost(bool, tag = "16")]
     pub(crate) debug_redact: bool,
+    #[prost(int32, tag = "17")]
+    pub(crate) retention: i32,
     #[prost(message, optional, tag = "21")]
     features: Option<FeatureSet>,
 }

@@ -14,7 +14,7 @@ pub(crate) use element::{Element, decodable_types, embedded_message, in_oneof, i
 pub(crate) use enums::{CheckedEnum, Enums};
 pub(crate) use fields::{Value, read as read_fields};
 pub(crate) use imports::Imports;
-pub(crate) use redaction::{Redacted, redacted};
+pub(crate) use redaction::{Redacted, Schema, Secrecy, messages as mirrored_messages, redacted};
 pub(crate) use source::{Source, qualified};
 pub use sources::split_descriptor_set;
 pub(crate) use sources::{Sources, WELL_KNOWN};

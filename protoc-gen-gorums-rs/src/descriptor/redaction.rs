@@ -3,7 +3,7 @@
 //! As in protobuf for C++, a field is redacted if it has `debug_redact`, or if one of its custom
 //! options holds an enum value that has it, at any depth.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::iter;
 
 use prost::encoding::decode_varint;
@@ -11,8 +11,24 @@ use prost_types::field_descriptor_proto::Type;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto};
 
 use super::{Element, Imports, Source, Sources, Value, mirror, read_fields};
+use crate::graph::reachable;
 
 const FIELD_OPTIONS: &str = ".google.protobuf.FieldOptions";
+
+/// The first number of an extension in `FieldOptions`.
+const FIRST_EXTENSION: u32 = 1000;
+
+/// The `retention` of an option that protoc removes from its descriptors.
+const RETENTION_SOURCE: i32 = 2;
+
+/// The effect of a field's options on `Debug`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Secrecy {
+    Redacted,
+    Shown,
+    /// The input lacks the declaration of an option or of its type.
+    Unknown,
+}
 
 /// A message, and its redacted fields.
 pub(crate) struct Redacted<'a> {
@@ -29,9 +45,7 @@ pub(crate) fn redacted(sources: &Sources) -> Vec<Redacted<'_>> {
     let mut redacted = Vec::new();
     for source in sources.iter() {
         let visible = imports.visible(source);
-        let is_redacted = |field: &mirror::Field| {
-            field.built_in_options().debug_redact || schema.redacts(&field.options, &visible)
-        };
+        let is_redacted = |field| schema.secrecy(field, &visible) == Secrecy::Redacted;
 
         for (message, mirror) in messages(source) {
             let fields = message.fields().into_iter().zip(&mirror.field);
@@ -52,7 +66,7 @@ pub(crate) fn redacted(sources: &Sources) -> Vec<Redacted<'_>> {
 
 /// The declarations that give encoded options their meaning. Type names have a leading dot.
 #[derive(Default)]
-struct Schema<'a> {
+pub(crate) struct Schema<'a> {
     /// The fields and extensions of each message.
     fields: HashMap<String, Vec<Declaration<'a>>>,
     /// The numbers of each enum's values with `debug_redact`.
@@ -63,34 +77,44 @@ struct Schema<'a> {
 struct Declaration<'a> {
     file: &'a str,
     field: &'a FieldDescriptorProto,
+    has_source_retention: bool,
 }
 
 impl<'a> Schema<'a> {
-    fn new(sources: &'a Sources) -> Self {
+    pub(crate) fn new(sources: &'a Sources) -> Self {
         let mut schema = Self::default();
         for source in sources.iter() {
             schema.add_enums(source.element().enums(), &source.mirror.enum_type);
-            for extension in &source.proto.extension {
-                schema.add_field(extension.extendee().to_owned(), extension, source);
-            }
+            let mut extensions =
+                Vec::from_iter(iter::zip(&source.proto.extension, &source.mirror.extension));
 
             for (message, mirror) in messages(source) {
                 schema.add_enums(message.enums(), &mirror.enum_type);
-                for extension in &message.proto.extension {
-                    schema.add_field(extension.extendee().to_owned(), extension, source);
+                extensions.extend(iter::zip(&message.proto.extension, &mirror.extension));
+                for (field, mirror) in iter::zip(&message.proto.field, &mirror.field) {
+                    schema.add_field(format!(".{}", message.full_name), field, mirror, source);
                 }
-                for field in &message.proto.field {
-                    schema.add_field(format!(".{}", message.full_name), field, source);
-                }
+            }
+
+            for (extension, mirror) in extensions {
+                schema.add_field(extension.extendee().to_owned(), extension, mirror, source);
             }
         }
         schema
     }
 
-    fn add_field(&mut self, message: String, field: &'a FieldDescriptorProto, source: &'a Source) {
-        let file = source.name();
-        let fields = self.fields.entry(message).or_default();
-        fields.push(Declaration { file, field });
+    fn add_field(
+        &mut self,
+        message: String,
+        field: &'a FieldDescriptorProto,
+        mirror: &mirror::Field,
+        source: &'a Source,
+    ) {
+        self.fields.entry(message).or_default().push(Declaration {
+            file: source.name(),
+            field,
+            has_source_retention: mirror.built_in_options().retention == RETENTION_SOURCE,
+        });
     }
 
     fn add_enums(
@@ -108,16 +132,26 @@ impl<'a> Schema<'a> {
         }
     }
 
-    /// Returns whether a field's encoded `options` hold a value with `debug_redact`. The field's
-    /// file can use the options of the `visible` files.
-    fn redacts(&self, options: &[u8], visible: &HashSet<&str>) -> bool {
-        let mut pending = vec![(FIELD_OPTIONS, options)];
+    /// Reads the options of `field`, whose file can use the options of the `visible` files.
+    pub(crate) fn secrecy(&self, field: &mirror::Field, visible: &HashSet<&str>) -> Secrecy {
+        if field.built_in_options().debug_redact {
+            return Secrecy::Redacted;
+        }
+
+        let mut secrecy = Secrecy::Shown;
+        let mut pending = vec![(FIELD_OPTIONS, field.options.as_slice())];
         while let Some((message, encoded)) = pending.pop() {
             for (number, value) in read_fields(encoded).unwrap_or_default() {
-                for field in self.declared(message, number, visible) {
+                let declared = self.declared(message, number, visible);
+                let is_built_in = message == FIELD_OPTIONS && number < FIRST_EXTENSION;
+                if !is_built_in && !declared.iter().any(|option| self.knows(option, visible)) {
+                    secrecy = Secrecy::Unknown;
+                }
+
+                for Declaration { field, .. } in declared {
                     match (field.r#type(), value) {
                         (Type::Enum, _) if self.has_redacting(field.type_name(), value) => {
-                            return true;
+                            return Secrecy::Redacted;
                         }
                         (
                             Type::Message | Type::Group,
@@ -128,7 +162,56 @@ impl<'a> Schema<'a> {
                 }
             }
         }
-        false
+        secrecy
+    }
+
+    /// Finds the field options of the `visible` files, and the fields inside them, that have source
+    /// retention and can hold a value with `debug_redact`. Returns the file and the name of each.
+    pub(crate) fn stripped_secrets(&self, visible: &HashSet<&str>) -> BTreeSet<(&'a str, &'a str)> {
+        let options = self.fields_of(FIELD_OPTIONS);
+        let mut stripped = BTreeSet::new();
+        for option in options.filter(|option| visible.contains(option.file)) {
+            let types = self.types_in(option.field);
+            let inner = types.into_iter().flat_map(|name| self.fields_of(name));
+            let secrets = inner.chain([option]).filter(|declared| {
+                declared.has_source_retention && self.can_redact(declared.field)
+            });
+            stripped.extend(secrets.map(|secret| (secret.file, secret.field.name())));
+        }
+        stripped
+    }
+
+    fn fields_of(&self, message: &str) -> std::slice::Iter<'_, Declaration<'a>> {
+        self.fields
+            .get(message)
+            .map_or(&[][..], Vec::as_slice)
+            .iter()
+    }
+
+    /// Returns the names of the types that a value of `field` can hold, at any depth.
+    fn types_in(&self, field: &'a FieldDescriptorProto) -> HashSet<&'a str> {
+        reachable([field.type_name()], |message| {
+            self.fields_of(message).map(|inner| inner.field.type_name())
+        })
+    }
+
+    /// Returns whether `field` can hold an enum value with `debug_redact`.
+    fn can_redact(&self, field: &'a FieldDescriptorProto) -> bool {
+        let types = self.types_in(field);
+        let mut enums = types
+            .into_iter()
+            .filter_map(|name| self.redacting.get(name));
+        enums.any(|numbers| !numbers.is_empty())
+    }
+
+    /// Returns whether `declared` explains a value: it is no extension of an unrelated file, and the
+    /// input has its enum.
+    fn knows(&self, declared: &Declaration<'_>, visible: &HashSet<&str>) -> bool {
+        let field = declared.field;
+        let is_unrelated = field.extendee.is_some() && !visible.contains(declared.file);
+        let lacks_enum =
+            field.r#type() == Type::Enum && !self.redacting.contains_key(field.type_name());
+        !is_unrelated && !lacks_enum
     }
 
     /// Returns the declarations of the field `number` in `message`. Unrelated files may declare
@@ -138,14 +221,13 @@ impl<'a> Schema<'a> {
         message: &str,
         number: u32,
         visible: &HashSet<&str>,
-    ) -> Vec<&'a FieldDescriptorProto> {
-        let declarations = self.fields.get(message).into_iter().flatten();
-        let (near, far): (Vec<_>, Vec<_>) = declarations
+    ) -> Vec<&Declaration<'a>> {
+        let (near, far): (Vec<_>, Vec<_>) = self
+            .fields_of(message)
             .filter(|declared| declared.field.number() == number.cast_signed())
             .partition(|declared| visible.contains(declared.file));
 
-        let chosen = if near.is_empty() { far } else { near };
-        chosen.iter().map(|declared| declared.field).collect()
+        if near.is_empty() { far } else { near }
     }
 
     /// Returns whether `value`, which may be a packed list, has a redacting number of the enum.
@@ -163,7 +245,9 @@ impl<'a> Schema<'a> {
 }
 
 /// Returns all messages of `source`, including nested ones, each with its mirror.
-fn messages(source: &Source) -> Vec<(Element<'_, DescriptorProto>, &mirror::MessageType)> {
+pub(crate) fn messages(
+    source: &Source,
+) -> Vec<(Element<'_, DescriptorProto>, &mirror::MessageType)> {
     let outermost = source.element().messages().into_iter();
     let mut messages = Vec::from_iter(outermost.zip(&source.mirror.message_type));
 

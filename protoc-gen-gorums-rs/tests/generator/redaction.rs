@@ -1,4 +1,4 @@
-//! Warnings about `debug_redact` in messages that another generator writes.
+//! Warnings and errors about a `debug_redact` that may have no effect.
 
 use std::fs;
 
@@ -58,4 +58,20 @@ fn own_messages_and_those_with_skip_debug_do_not_warn() {
         let warnings = warnings(&["app.proto", "types.proto"], parameters);
         assert!(warnings.is_empty(), "{parameters}: {warnings:?}");
     }
+}
+
+#[test]
+fn redacting_option_with_source_retention_is_refused() {
+    let proto = "syntax = 'proto3'; package app; import 'google/protobuf/descriptor.proto';
+        enum Level { PUBLIC = 0; SECRET = 1 [debug_redact = true]; }
+        extend google.protobuf.FieldOptions { Level level = 50100 [retention = RETENTION_SOURCE]; }
+        message Login { string password = 1 [(level) = SECRET]; }";
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    fs::write(directory.path().join("app.proto"), proto).expect("a writable directory");
+
+    let generated = generate_with_warnings(directory.path(), &["app.proto"], "");
+
+    let error = generated.expect_err("a secret that would be printed");
+    let remedy = "remove `retention = RETENTION_SOURCE` from `level`";
+    assert!(error.contains(remedy), "{error}");
 }
