@@ -6,15 +6,46 @@
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote};
 use syn::ext::IdentExt;
-use syn::{Field, GenericArgument, Ident, Item, ItemStruct, Path, PathArguments, Type};
+use syn::{
+    Field, GenericArgument, Ident, Item, ItemStruct, Path, PathArguments, Type, parse_quote,
+};
 
 use super::deprecated::is_deprecated;
 use super::prost_attribute::{EnumField, Shape, declare_as_int32, enum_field, string_value};
 use crate::conditions::conditions;
 use crate::docs::Deprecated;
-use crate::messages::CHECKED_ENUM_MARKER;
+use crate::messages::CheckedEnums;
 use crate::names;
 use crate::parameters::Parameters;
+
+/// The name of the attribute that marks an enum field until its accessors are replaced. Its value
+/// is the number of the field's default, as a string.
+const CHECKED_ENUM_MARKER: &str = "gorums_checked_enum";
+
+/// Marks the `checked` fields in `items`. `modules` is the path to the items, such as `outer::`.
+pub(super) fn mark(items: &mut [Item], modules: &str, checked: &CheckedEnums) {
+    let marker = format_ident!("{CHECKED_ENUM_MARKER}");
+    for item in items {
+        match item {
+            Item::Struct(message) => {
+                for field in &mut message.fields {
+                    let Some(ident) = &field.ident else { continue };
+                    let path = format!("{modules}{}::{ident}", message.ident);
+                    if let Some(default) = checked.default_number(&path) {
+                        let default = default.to_string();
+                        field.attrs.push(parse_quote!(#[#marker = #default]));
+                    }
+                }
+            }
+            Item::Mod(module) => {
+                if let Some((_, inner)) = &mut module.content {
+                    mark(inner, &format!("{modules}{}::", module.ident), checked);
+                }
+            }
+            _ => {}
+        }
+    }
+}
 
 /// Adds the accessors to `items` and their modules, and removes each [`CHECKED_ENUM_MARKER`].
 pub(super) fn replace(
