@@ -77,8 +77,10 @@ fn errors_with_a_protoc_on_the_path_name_the_real_cause() {
     with_path(test, install, || {
         let mistake = "message M { optional Unknown field = 1; }";
         let project = Project::new().proto("a.proto", format!("{REDACTED} {mistake}"));
-        project.assert_error(configure(), "'Unknown' is not defined");
-        project.assert_error(configure(), "protoc 3.14.0 may be too old");
+        let error = project.compile(configure(), "a.proto").unwrap_err();
+        let error = error.to_string();
+        assert!(error.contains("'Unknown' is not defined"), "{error}");
+        assert!(!error.contains("too old"), "{error}");
 
         let project = Project::new().proto("a.proto", mistake);
         let error = project.compile(configure(), "a.proto").unwrap_err();
