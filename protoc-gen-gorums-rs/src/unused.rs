@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use crate::descriptor::{Source, Sources};
+use crate::descriptor::{Imports, Source, Sources};
 use crate::graph::reachable;
 use crate::model::{self, declared_types};
 use crate::output;
@@ -10,7 +10,8 @@ use crate::parameters::Parameters;
 use crate::problems::Problems;
 
 /// Returns the names of the output files that the code of the `listed` files does not need, not
-/// even indirectly. A file that no other imports counts as listed. The other arguments are those of
+/// even indirectly. A file that no other imports counts as listed, and so do the public imports of
+/// a listed file. An include file needs all outputs. The other arguments are those of
 /// [`generate`](crate::generate).
 ///
 /// # Errors
@@ -22,6 +23,11 @@ pub fn unused_outputs(
     listed: &[&str],
     parameters: &Parameters,
 ) -> Result<HashSet<String>, Problems> {
+    // Another version of an included package may lack a type, or use a package that is not included.
+    if parameters.included_by().is_some() {
+        return Ok(HashSet::new());
+    }
+
     let sources = Sources::decode(files, files_to_generate)?;
     let packages = model::read(&sources, parameters, &mut Problems::default());
 
@@ -34,9 +40,16 @@ pub fn unused_outputs(
     }
 
     let imported: HashSet<&str> = sources.iter().flat_map(Source::imports).collect();
+    let roots = sources
+        .iter()
+        .map(Source::name)
+        .filter(|name| listed.contains(name) || !imported.contains(name));
+    let imports = Imports::new(&sources);
+    let exported = imports.with_public(roots);
+
     let named = sources
         .iter()
-        .filter(|file| listed.contains(&file.name()) || !imported.contains(file.name()))
+        .filter(|file| exported.contains(file.name()))
         .map(Source::package);
     let needed = reachable(named, |package| {
         uses.get(package).into_iter().flatten().copied()

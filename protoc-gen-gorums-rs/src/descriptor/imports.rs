@@ -25,13 +25,21 @@ impl Imports {
         self.0.contains_key(file)
     }
 
+    /// Returns `files` and their public imports, including the indirect ones.
+    pub(crate) fn with_public<'a>(
+        &'a self,
+        files: impl Iterator<Item = &'a str>,
+    ) -> HashSet<&'a str> {
+        reachable(files, |file| {
+            let public = self.0.get(file).into_iter().flatten();
+            public.map(String::as_str)
+        })
+    }
+
     /// Returns the files whose options `source` can use: itself, its imports, and their public
     /// imports.
     pub(crate) fn visible<'a>(&'a self, source: &'a Source) -> HashSet<&'a str> {
-        let mut visible = reachable(source.imports(), |file| {
-            let public = self.0.get(file).into_iter().flatten();
-            public.map(String::as_str)
-        });
+        let mut visible = self.with_public(source.imports());
         visible.insert(source.name());
         visible
     }
