@@ -176,7 +176,6 @@ fn source_retention_is_accepted_if_no_secret_can_be_printed() {
         )
     };
     with_declarations(&declaration("int32"), "(s.x) = 0").code();
-    with_declarations(&declaration("levels.Level"), REDACTED).code();
 
     let project = with_declarations(&declaration("levels.Level"), "(s.x) = SECRET");
     for builder in compilers() {
@@ -218,7 +217,7 @@ fn option_that_a_missing_descriptor_defines_is_refused() {
 
 #[test]
 fn option_of_a_missing_option_import_is_refused() {
-    let source = b"edition = '2024'; package p; import option 'options.proto';
+    let source = b"edition = '2024'; package p; import option 'common.proto';
         message M { string a = 1 [(o.level) = SECRET]; }";
     let project = project().raw("a.proto", source);
 

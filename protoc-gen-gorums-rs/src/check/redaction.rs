@@ -22,11 +22,11 @@ pub(super) fn unreadable_options(
     let imports = Imports::new(sources);
 
     let mut problems = Vec::new();
-    let mut visible_to_printed = HashSet::new();
+    let mut usable_files = HashSet::new();
     for &source in packages.iter().flat_map(|package| &package.files) {
         let visible = imports.visible(source);
 
-        let mut printed = Vec::new();
+        let mut fields = Vec::new();
         for (message, mirror) in mirrored_messages(source) {
             let name = &message.full_name;
             let has_other_debug =
@@ -36,31 +36,32 @@ pub(super) fn unreadable_options(
                     .field
                     .iter()
                     .map(|field| schema.secrecy(field, &visible));
-                printed.extend(iter::zip(message.fields(), secrecies));
+                fields.extend(iter::zip(message.fields(), secrecies));
             }
         }
-        printed.retain(|(_, secrecy)| *secrecy != Secrecy::Redacted);
 
-        if let Some((field, _)) = printed
+        let unknown = fields
             .iter()
-            .find(|(_, secrecy)| *secrecy == Secrecy::Unknown)
+            .find(|(_, secrecy)| *secrecy == Secrecy::Unknown);
+        if let Some((field, _)) = unknown
             && let Some(missing) = missing_import(source, sources)
         {
             let text = format!(
                 "an option may redact this field, but cannot be read because the descriptor of \
                  `{missing}` is missing; include the descriptors of all imports (protoc \
-                 --include_imports), or write `import` instead of `import option`"
+                 --include_imports), and if that does not help, write `import` instead of \
+                 `import option`"
             );
             problems.push(source.problem_of(field, text));
         }
 
-        if !printed.is_empty() {
-            visible_to_printed.extend(visible);
+        if !fields.is_empty() {
+            usable_files.extend(visible);
         }
     }
 
     // protoc leaves no trace of such an option on a field, so only its declaration can be refused.
-    for (file, name) in schema.stripped_secrets(&visible_to_printed) {
+    for (file, name) in schema.stripped_secrets(&usable_files) {
         let text = format!(
             "`{name}` can hold an enum value with `debug_redact`, but protoc removes it from a \
              field's options, so `Debug` would print the field; remove `retention = \
