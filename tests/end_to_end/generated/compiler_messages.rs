@@ -215,11 +215,11 @@ fn code_for_a_newer_runtime_fails_with_the_required_version() {
             "error[E0425]: cannot find value `NEEDS_GORUMS_RUNTIME_{version}_OR_LATER` in module `gorums_runtime::codegen`"
         )
     };
-    assert!(TROUBLESHOOTING.contains(&error("0_2_0")));
+    assert!(TROUBLESHOOTING.contains(&error("0_3_0")));
 
     // A newer generator also implements methods that this runtime's traits lack.
     let code = include_str!("../../../golden/progress.rs")
-        .replace("_RUNTIME_0_2_0_", "_RUNTIME_99_0_0_")
+        .replace("_RUNTIME_0_3_0_", "_RUNTIME_99_0_0_")
         .replace("fn decider(", "fn later_method(");
     let code = format!(
         "extern crate self as gorums_runtime; pub use tests::gorums_runtime::*; mod generated {{ {code} }}"
