@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use gorums_faults::{CheckError, Disk, Fault, Simulation, seeds};
 use gorums_runtime::{NodeId, System};
 
-use crate::register::{clients, replica, simulation};
-use crate::report;
+use super::register::{clients, replica, simulation};
+use super::report;
 
 #[test]
 fn majority_register_loses_a_write_only_with_lost_disks() {

@@ -46,5 +46,5 @@ fn check(page: &str) -> Outcome {
 
 #[test]
 fn readme_output_is_up_to_date() -> Outcome {
-    check(include_str!("../README.md"))
+    check(include_str!("../../README.md"))
 }

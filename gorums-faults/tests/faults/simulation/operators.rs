@@ -6,8 +6,8 @@ use std::time::Duration;
 use gorums_faults::{Fault, Simulation};
 use tokio::time::{Instant, sleep};
 
-use crate::register::{User, call_within, raise, simulation};
-use crate::report;
+use super::register::{User, call_within, raise, simulation};
+use super::report;
 
 const UNREST: Duration = Duration::from_secs(2);
 

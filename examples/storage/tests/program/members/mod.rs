@@ -1,9 +1,5 @@
 //! Tests of cluster members in separate processes.
 
-#![cfg(unix)]
-
-#[path = "../signals/mod.rs"]
-mod signals;
 #[cfg(target_os = "linux")]
 mod terminal;
 mod tls;
@@ -17,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use self::signals::Signal;
+use crate::signals::{self, Signal};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_storage");
 

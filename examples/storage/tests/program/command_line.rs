@@ -1,10 +1,10 @@
 //! End-to-end tests of the command line and the prompt.
 
-#[cfg(unix)]
-mod signals;
-
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Output, Stdio};
+
+#[cfg(unix)]
+use crate::signals;
 
 /// Runs the program with `script` on its standard input.
 fn run(arguments: &[&str], script: &str) -> Output {

@@ -1,0 +1,5 @@
+//! Tests of the store, in one binary, so that openraft's generic code is compiled once.
+
+mod groups;
+mod simulation;
+mod storage;
