@@ -210,7 +210,7 @@ fn option_that_a_missing_descriptor_defines_is_refused() {
             .proto("a.proto", body);
         let builder = with_set(&project, &[others, &["a.proto"]].concat());
 
-        project.assert_error(builder.clone(), &format!("`{missing}` is missing"));
+        project.assert_error(builder.clone(), &format!("such as that of `{missing}`"));
         project.assert_error(builder, "--include_imports");
     }
 }
@@ -223,7 +223,8 @@ fn option_of_a_missing_option_import_is_refused() {
 
     let builder = with_set(&project, &["a.proto"]);
 
-    project.assert_error(builder, "instead of `import option`");
+    project.assert_error(builder.clone(), "instead of `import option`");
+    project.assert_error(builder, "protoc 33.1 or later");
 }
 
 #[test]

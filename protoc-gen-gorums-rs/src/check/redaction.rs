@@ -47,10 +47,10 @@ pub(super) fn unreadable_options(
             && let Some(missing) = missing_import(source, sources)
         {
             let text = format!(
-                "an option may redact this field, but cannot be read because the descriptor of \
-                 `{missing}` is missing; include the descriptors of all imports (protoc \
-                 --include_imports), and if that does not help, write `import` instead of \
-                 `import option`"
+                "an option may redact this field, but cannot be read because descriptors are \
+                 missing, such as that of `{missing}`; include the descriptors of all imports \
+                 (protoc --include_imports); with protoc 32, which omits some, write `import` \
+                 instead of `import option`, or use protoc 33.1 or later"
             );
             problems.push(source.problem_of(field, text));
         }
