@@ -1,4 +1,4 @@
-//! Samples of slow tables, which keep a plain `cargo test` short.
+//! Samples of slow tables, which keep `cargo test -p tests` short.
 
 use std::env;
 
