@@ -22,8 +22,19 @@ defaults:
 
 jobs:
   linux:
+    strategy:
+      fail-fast: false
+      # Together, these are the steps of `.ci/run`. A test of the package `repository` checks that.
+      matrix:
+        steps:
+          - format lints features deny macos windows docs packages
+          - tests aws_lc libraries
+          - proxies end_to_end direct go
+          - examples
+          - others
+          - simulation starter
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
       # The minimum version. It is pinned, because warnings are errors, and each release of clippy has new ones.
@@ -32,16 +43,21 @@ jobs:
           rustup toolchain install "$version" --profile default --target aarch64-apple-darwin,x86_64-pc-windows-msvc
           rustup default "$version"
       # The step `proxies` installs these only as root in a container.
-      - run: |
+      - if: contains(matrix.steps, 'end_to_end') || contains(matrix.steps, 'others')
+        run: |
           sudo apt-get update
           sudo apt-get install --yes --no-install-recommends nginx haproxy prometheus
-      - uses: actions/setup-go@v6
+      - if: contains(matrix.steps, 'go')
+        uses: actions/setup-go@v6
         with:
           go-version-file: examples/go/go.mod
           cache-dependency-path: examples/go/go.sum
-      - uses: taiki-e/install-action@cargo-deny
+      - if: contains(matrix.steps, 'deny')
+        uses: taiki-e/install-action@cargo-deny
       - uses: Swatinem/rust-cache@v2
-      - run: .ci/run --no-skips
+        with:
+          key: ${{ strategy.job-index }}
+      - run: .ci/run --no-skips ${{ matrix.steps }}
 
   other-systems:
     strategy:
@@ -58,7 +74,7 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run systems
 
-  # These can start to fail without a change to the code, so they do not block a pull request.
+  # These do not block a pull request. `packaged_tests` repeats tests, and the others can start to fail without a change to the code.
   weekly:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
@@ -74,3 +90,5 @@ jobs:
         run: .ci/run updated
       - if: ${{ !cancelled() }}
         run: .ci/run lowest
+      - if: ${{ !cancelled() }}
+        run: .ci/run packaged_tests
