@@ -106,11 +106,18 @@ mod tests {
         assert_eq!(cpu_of(u32::MAX), None);
     }
 
+    /// Linux counts pages approximately, and other tests allocate too, so two readings cannot be
+    /// compared exactly.
+    #[cfg(target_os = "linux")]
     #[test]
-    fn peak_memory_is_at_least_current_memory() {
-        if let Some(memory) = memory() {
-            assert!(memory > 0);
-            assert!(peak_memory() >= Some(memory));
-        }
+    fn peak_memory_includes_a_freed_buffer() {
+        const BUFFER_BYTES: usize = 128 * 1024 * 1024;
+        let half = Some(BUFFER_BYTES as u64 / 2);
+
+        let buffer = std::hint::black_box(vec![1_u8; BUFFER_BYTES]);
+        assert!(memory() > half);
+
+        drop(buffer);
+        assert!(peak_memory() > half);
     }
 }
