@@ -98,7 +98,7 @@ impl<F: Fn(Status) -> Status + Unpin> http_body::Body for SanitizedBody<F> {
                 self.messages.advance(data);
             } else if let Some(trailers) = frame.trailers_mut() {
                 sanitize_headers(trailers);
-                // tonic 0.14.11 would report the truncated message, and discard the reason for it.
+                // tonic 0.14 would report the truncated message, and discard the reason for it.
                 if self.messages.is_inside_message()
                     && let Some(status) = status::failure(trailers)
                 {

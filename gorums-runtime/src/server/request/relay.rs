@@ -1,9 +1,8 @@
-//! Presents a request stream as a tonic `Streaming` that ends at its first error.
+//! Presents a request stream as a tonic `Streaming`.
 //!
-//! tonic 0.14 yields an error of the body twice, and after any other error it resumes in the middle
-//! of the message. So its body has only an empty message for each request or error, and its decoder
-//! returns the real item. After an error, the body reports `Cancelled`, which tonic treats as the
-//! end of a request stream.
+//! tonic 0.14 would copy each message, and takes the error `Cancelled` from a body for the normal
+//! end of a request stream. So its body has only an empty message for each request or error, and
+//! its decoder returns the real item.
 
 use std::marker::PhantomData;
 use std::pin::Pin;
@@ -25,21 +24,17 @@ use crate::util::Mutex;
 
 /// Decodes `input` as the requests of `M`.
 pub(super) fn requests<M: Method>(input: Messages) -> Streaming<M::Request> {
-    let relay = Arc::default();
+    let relay = Relay::default();
     let decoder = RelayDecoder::<M>(Arc::clone(&relay), PhantomData);
     Streaming::new_request(decoder, RelayBody { input, relay }, None, None)
 }
 
-/// The shared state of a body and its decoder.
-#[derive(Default)]
-struct Relay {
-    item: Option<Result<Bytes, Status>>,
-    has_failed: bool,
-}
+/// The item that a body passes to its decoder.
+type Relay = Arc<Mutex<Option<Result<Bytes, Status>>>>;
 
 struct RelayBody {
     input: Messages,
-    relay: Arc<Mutex<Relay>>,
+    relay: Relay,
 }
 
 impl http_body::Body for RelayBody {
@@ -47,22 +42,18 @@ impl http_body::Body for RelayBody {
     type Error = Status;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> PolledFrame {
-        if self.relay.lock().has_failed {
-            return Poll::Ready(Some(Err(Status::cancelled("an earlier request failed"))));
-        }
-
         let item = match ready!(self.input.poll_frame(cx)) {
             Some(Ok(frame)) if frame.is_data() => frame.into_data().ok().map(Ok),
             Some(Err(status)) => Some(Err(status)),
             end => return Poll::Ready(end),
         };
 
-        self.relay.lock().item = item;
+        *self.relay.lock() = item;
         Poll::Ready(Some(Ok(Frame::data(Bytes::from_static(EMPTY_MESSAGE)))))
     }
 }
 
-struct RelayDecoder<M>(Arc<Mutex<Relay>>, PhantomData<fn() -> M>);
+struct RelayDecoder<M>(Relay, PhantomData<fn() -> M>);
 
 impl<M: Method> Decoder for RelayDecoder<M> {
     type Item = M::Request;
@@ -70,18 +61,9 @@ impl<M: Method> Decoder for RelayDecoder<M> {
 
     #[inline]
     fn decode(&mut self, _: &mut DecodeBuf<'_>) -> Result<Option<M::Request>, Status> {
-        let item = self.0.lock().item.take();
-        let request = match item {
-            Some(Ok(message)) => decode_request(&M::DESCRIPTOR, || M::Request::decode(message)),
-            Some(Err(status)) => Err(status),
-            // tonic is asking for the failed message again. `None` makes it poll the body.
-            None => return Ok(None),
-        };
-
-        if request.is_err() {
-            self.0.lock().has_failed = true;
-        }
-        request.map(Some)
+        let item = self.0.lock().take();
+        let message = item.expect("the body stores an item with each message")?;
+        decode_request(&M::DESCRIPTOR, || M::Request::decode(message)).map(Some)
     }
 
     fn buffer_settings(&self) -> BufferSettings {
