@@ -30,7 +30,7 @@ use crate::server::handler::{
 };
 use crate::server::peer::address;
 use crate::server::request::{Assembler, CallMemory, ReadAhead, RequestStream};
-use crate::wire::{ANNOUNCES_STOP, FAILURES, MAX_SMALL_REPLY_BYTES, ReplySize, RpcStatus};
+use crate::wire::{FAILURES, MAX_SMALL_REPLY_BYTES, ReplySize, RpcStatus};
 
 /// Handler of a method with one reply. `I` is the encoded request, or a request stream.
 type WithReply<I> = Arc<dyn Fn(Context, I, Option<&Interceptors>) -> HandlerFuture + Send + Sync>;
@@ -152,7 +152,6 @@ impl PlainHandler {
                 Box::pin(response.map(|mut response| {
                     let headers = response.headers_mut();
                     headers.insert(FAILURES, HeaderValue::from_static("1"));
-                    headers.insert(ANNOUNCES_STOP, HeaderValue::from_static("1"));
                     response
                 }))
             }
