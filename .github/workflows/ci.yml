@@ -33,10 +33,10 @@ jobs:
           - examples
           - others
           - simulation starter
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       # The minimum version. It is pinned, because warnings are errors, and each release of clippy has new ones.
       - run: |
           version=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
@@ -48,7 +48,7 @@ jobs:
           sudo apt-get update
           sudo apt-get install --yes --no-install-recommends nginx haproxy prometheus
       - if: contains(matrix.steps, 'go')
-        uses: actions/setup-go@v6
+        uses: actions/setup-go@v7
         with:
           go-version-file: examples/go/go.mod
           cache-dependency-path: examples/go/go.sum
@@ -67,7 +67,7 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: |
           rustup toolchain install stable --profile minimal --no-self-update
           rustup default stable
@@ -77,10 +77,10 @@ jobs:
   # These do not block a pull request. `packaged_tests` repeats tests, and the others can start to fail without a change to the code.
   weekly:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-24.04
+    runs-on: ubuntu-26.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: |
           rustup toolchain install stable --profile minimal
           rustup default stable
