@@ -33,7 +33,7 @@ jobs:
           - examples
           - others
           - simulation starter
-    runs-on: ubuntu-26.04
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
@@ -77,7 +77,7 @@ jobs:
   # These do not block a pull request. `packaged_tests` repeats tests, and the others can start to fail without a change to the code.
   weekly:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-    runs-on: ubuntu-26.04
+    runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
