@@ -1,7 +1,9 @@
 //! prost definitions of the node stream messages, used as a reference codec.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use http::{HeaderMap, HeaderName, HeaderValue};
 use prost::Message as _;
+use tonic::metadata::MetadataMap;
 
 /// `stream.Message`. The method may be any bytes: it is only compared with known names.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -24,8 +26,21 @@ pub(crate) struct Envelope {
 pub(crate) struct MetadataEntry {
     #[prost(string, tag = "1")]
     pub(crate) key: String,
-    #[prost(string, tag = "2")]
-    pub(crate) value: String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) value: Vec<u8>,
+}
+
+impl MetadataEntry {
+    /// Returns the key and the value, if a handler can read that value.
+    pub(crate) fn into_valid(self) -> Option<(String, String)> {
+        let header = HeaderValue::from_bytes(&self.value).ok()?;
+        if self.key.to_ascii_lowercase().ends_with("-bin") {
+            let name = HeaderName::from_static("value-bin");
+            let metadata = MetadataMap::from_headers(HeaderMap::from_iter([(name, header)]));
+            metadata.get_bin("value-bin")?.to_bytes().ok()?;
+        }
+        Some((self.key, String::from_utf8(self.value).ok()?))
+    }
 }
 
 /// `google.rpc.Status`
@@ -43,7 +58,7 @@ pub(crate) struct RpcStatus {
 impl Envelope {
     /// Appends a metadata entry.
     pub(crate) fn with_entry(mut self, key: &str, value: &str) -> Self {
-        let (key, value) = (key.to_string(), value.to_string());
+        let (key, value) = (key.to_string(), value.into());
         self.entries
             .push(MetadataEntry { key, value }.encode_to_vec());
         self

@@ -88,7 +88,7 @@ fn check_decoded(bytes: &[u8]) {
         Err(error) if error.to_string().contains("recursion limit") => return,
         Err(error) => {
             // Details and entries beyond the limits are ignored.
-            let kept = ours.is_none_or(|message| message.has_excess);
+            let kept = ours.is_none_or(|message| message.has_bad_metadata);
             assert!(
                 kept || bytes.len() > MAX_DETAILS,
                 "only we decode it: {error}"
@@ -102,21 +102,22 @@ fn check_decoded(bytes: &[u8]) {
         kept_bytes <= MAX_METADATA_BYTES
     });
     let entries: Result<Vec<_>, _> = kept
-        .map(|entry| MetadataEntry::decode(&entry[..]).map(|entry| (entry.key, entry.value)))
+        .map(|entry| MetadataEntry::decode(&entry[..]).map(MetadataEntry::into_valid))
         .collect();
     let Some(ours) = ours else {
         assert!(entries.is_err(), "only prost decodes it: {theirs:?}");
         return;
     };
     let entries = entries.expect("our decoder accepted a malformed entry");
+    let entries: Vec<_> = entries.into_iter().flatten().collect();
     assert_eq!(
         (ours.number, &ours.method, &ours.payload),
         (theirs.number, &theirs.method, &theirs.payload)
     );
-    assert_eq!(ours.has_excess, entries.len() < theirs.entries.len());
+    assert_eq!(ours.has_bad_metadata, entries.len() < theirs.entries.len());
     assert_eq!(ours.entries, entries);
     let failure = theirs.status.filter(|status| status.code != 0);
-    if let Some(failure) = failure.filter(|_| !ours.has_excess) {
+    if let Some(failure) = failure.filter(|_| !ours.has_bad_metadata) {
         let (code, message) = ours.failure.expect("it failed");
         assert_eq!(code, Code::from_i32(failure.code));
         let text = String::from_utf8_lossy(&failure.message);
@@ -131,7 +132,7 @@ fn check_decoded(bytes: &[u8]) {
 /// Checks that a message round-trips.
 fn check_encoded(message: &Message) {
     let mut expected = message.clone();
-    if message.has_excess {
+    if message.has_bad_metadata {
         return;
     }
     expected.entries.truncate(1);

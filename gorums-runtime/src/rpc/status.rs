@@ -75,15 +75,16 @@ pub(crate) fn sanitize(headers: &mut HeaderMap) {
 
 /// Returns whether the status details are absent or valid base64.
 fn has_valid_details(headers: &HeaderMap) -> bool {
-    let Some(details) = headers.get(DETAILS) else {
-        return true;
-    };
+    headers.get(DETAILS).is_none_or(is_base64)
+}
 
+/// Returns whether `value` is valid for a key that ends in `-bin`.
+pub(crate) fn is_base64(value: &HeaderValue) -> bool {
     // Use tonic's own decoder, which it exposes through binary metadata.
-    let only_details = HeaderMap::from_iter([(DETAILS, details.clone())]);
-    let metadata = MetadataMap::from_headers(only_details);
-    let value = metadata.get_bin(DETAILS.as_str());
-    value.is_some_and(|value| value.to_bytes().is_ok())
+    let headers = HeaderMap::from_iter([(DETAILS, value.clone())]);
+    let metadata = MetadataMap::from_headers(headers);
+    let binary = metadata.get_bin(DETAILS.as_str());
+    binary.is_some_and(|binary| binary.to_bytes().is_ok())
 }
 
 /// Returns a lossy conversion of the status message if it is not UTF-8.

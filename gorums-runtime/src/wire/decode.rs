@@ -10,14 +10,17 @@ use tonic::{Code, Status};
 use super::buffer::Payload;
 use super::encode::END;
 use super::fields::{
-    EntryIter, MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata, field, key, split_field,
-    split_varint, tag,
+    EntryIter, MAX_METADATA_BYTES, MAX_METADATA_ENTRIES, RawMetadata, field, is_binary_key, key,
+    split_field, split_varint, tag,
 };
 use crate::rpc::MethodDescriptor;
-use crate::rpc::status::{bounded, shortened};
+use crate::rpc::status::{bounded, is_base64, shortened};
 
 /// Further details of a received status are dropped.
 const MAX_STATUS_DETAILS: usize = 256;
+
+/// An error quotes this much of a metadata key.
+const MAX_QUOTED_KEY_BYTES: usize = 64;
 
 /// A received request or reply: a `stream.Message`.
 ///
@@ -43,6 +46,8 @@ struct Extras {
     entry_bytes: usize,
     /// Whether the metadata exceeded the limits. The excess is dropped.
     has_excess: bool,
+    /// The key of the first entry whose value is not valid. Such entries are dropped.
+    invalid_key: Option<String>,
 }
 
 /// One entry of a message's metadata: `stream.MetadataEntry`.
@@ -50,8 +55,9 @@ struct Extras {
 pub(crate) struct MetadataEntry {
     #[prost(string, tag = "1")]
     pub(crate) key: String,
-    #[prost(string, tag = "2")]
-    pub(crate) value: String,
+    /// Declared as bytes, because Go does not check that a value is UTF-8.
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) value: Vec<u8>,
 }
 
 /// `google.rpc.Status`
@@ -166,11 +172,10 @@ impl<'a> StreamMessage<'a> {
         }
     }
 
-    /// Returns an error if the metadata exceeded the limits.
+    /// Returns the error for a request whose metadata exceeded the limits or has an invalid value.
     #[inline]
-    pub(crate) fn excess(&self) -> Option<Status> {
-        let extras = self.extras.as_ref()?;
-        extras.has_excess.then(too_much_metadata)
+    pub(crate) fn metadata_error(&self) -> Option<Status> {
+        self.extras.as_ref()?.metadata_error(Code::InvalidArgument)
     }
 
     /// Returns whether the metadata contains `key`.
@@ -178,7 +183,7 @@ impl<'a> StreamMessage<'a> {
         self.entries().value_of(key).is_some()
     }
 
-    /// Returns the error that the message carries, or the error for excess metadata.
+    /// Returns the error that a reply carries, or the error for its metadata.
     #[inline]
     pub(crate) fn failure(&self) -> Option<Status> {
         self.extras.as_ref()?.failure(self.entries())
@@ -227,12 +232,43 @@ pub(super) fn too_much_metadata() -> Status {
     ))
 }
 
+/// Returns a metadata value as text, if it is valid for `key`.
+fn valid_value<'a>(key: &str, value: &'a [u8]) -> Option<&'a str> {
+    let header = HeaderValue::from_bytes(value).ok()?;
+    if is_binary_key(key.as_bytes()) && !is_base64(&header) {
+        return None;
+    }
+    str::from_utf8(value).ok()
+}
+
+/// Describes an invalid value of `key`. The text omits the value, which may be a secret.
+fn invalid_value_message(key: &str) -> String {
+    let problem = if is_binary_key(key.as_bytes()) {
+        "is not base64; Gorums for Go sends raw bytes, so encode the value first"
+    } else {
+        "is not UTF-8 without control characters; use base64 and a key that ends in -bin"
+    };
+    let key = &key[..key.floor_char_boundary(MAX_QUOTED_KEY_BYTES)];
+    format!("the value of the metadata {key:?} {problem}")
+}
+
 impl Extras {
+    /// Returns the error for excess metadata, or one with `code` for an invalid value.
+    #[cold]
+    fn metadata_error(&self, code: Code) -> Option<Status> {
+        if self.has_excess {
+            return Some(too_much_metadata());
+        }
+
+        let key = self.invalid_key.as_ref()?;
+        Some(Status::new(code, invalid_value_message(key)))
+    }
+
     /// See [`StreamMessage::failure`].
     #[cold]
     fn failure(&self, entries: EntryIter<'_>) -> Option<Status> {
-        if self.has_excess {
-            return Some(too_much_metadata());
+        if let Some(error) = self.metadata_error(Code::Internal) {
+            return Some(error);
         }
 
         let status = self.status.as_ref()?;
@@ -256,11 +292,17 @@ impl Extras {
         self.has_excess |=
             self.entry_count >= MAX_METADATA_ENTRIES || self.entry_bytes > MAX_METADATA_BYTES;
 
-        if !self.has_excess {
-            let MetadataEntry { key, value } = MetadataEntry::decode(entry)?;
-            self.entries.push(&key, &value);
-            self.entry_count += 1;
+        if self.has_excess {
+            return Ok(());
         }
+
+        let MetadataEntry { key, value } = MetadataEntry::decode(entry)?;
+        if let Some(value) = valid_value(&key, &value) {
+            self.entries.push(&key, value);
+        } else {
+            self.invalid_key.get_or_insert(key);
+        }
+        self.entry_count += 1;
         Ok(())
     }
 }
@@ -327,8 +369,8 @@ impl RpcStatus {
     }
 }
 
-/// Adds `entries` to `metadata`, replacing values with the same keys. Skips entries that are not
-/// valid headers.
+/// Adds `entries` to `metadata`, replacing values with the same keys. Skips entries whose keys
+/// are not header names, because no handler can ask for them.
 pub(crate) fn replace_entries<'a>(
     metadata: &mut MetadataMap,
     entries: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -414,9 +456,9 @@ mod tests {
     }
 
     /// Encodes a metadata entry as a message field.
-    fn entry(key: &str, value: &str) -> Vec<u8> {
+    fn entry(key: &str, value: impl AsRef<[u8]>) -> Vec<u8> {
         let key = key.to_string();
-        let value = value.to_string();
+        let value = value.as_ref().to_vec();
         let mut field = vec![key::ENTRY];
         let encoded = MetadataEntry { key, value }.encode_length_delimited_to_vec();
         field.extend(encoded);
@@ -435,7 +477,7 @@ mod tests {
             if text().len() % 4 > 0 {
                 encoding::string::encode(2, &text(), &mut bytes);
             }
-            bytes.extend([entry(&text(), &text()), entry("grpc-timeout", "5S")].concat());
+            bytes.extend([entry(&text(), text()), entry("grpc-timeout", "5S")].concat());
             encoding::string::encode(5, &text(), &mut bytes);
 
             match rng.u8(..3) {
@@ -472,7 +514,7 @@ mod tests {
     fn metadata_entry_count_is_limited() {
         let at_limit = Bytes::from(entry("k", "").repeat(MAX_METADATA_ENTRIES));
         let message = decode(&at_limit).expect("it is well-formed");
-        assert!(message.excess().is_none() && message.failure().is_none());
+        assert!(message.metadata_error().is_none() && message.failure().is_none());
         assert_eq!(message.entries().count(), MAX_METADATA_ENTRIES);
 
         let many = Bytes::from(entry("", "").repeat(100 * MAX_METADATA_ENTRIES));
@@ -490,17 +532,29 @@ mod tests {
         assert!(
             decode(&message)
                 .expect("it is well-formed")
-                .excess()
+                .metadata_error()
                 .is_none()
         );
 
-        let message = Bytes::from(entry("k", &(fits + "v")));
+        let message = Bytes::from(entry("k", fits + "v"));
         assert!(
             decode(&message)
                 .expect("it is well-formed")
-                .excess()
+                .metadata_error()
                 .is_some()
         );
+    }
+
+    #[test]
+    fn error_for_an_invalid_value_quotes_only_the_start_of_its_key() {
+        let key = format!("k{}-bin", "é".repeat(10_000));
+        let bytes = Bytes::from(entry(&key, "a secret"));
+        let message = decode(&bytes).expect("it is well-formed");
+
+        let error = message.metadata_error().expect("it is not base64");
+        let text = error.message();
+        assert!(text.contains("kéé") && text.len() < 200, "{text}");
+        assert!(!text.contains("secret"), "{text}");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use tonic::codec::CompressionEncoding;
 use tonic::{Code, Status};
 
 use crate::wire::bytes::hex;
-use crate::wire::message::Message;
+use crate::wire::message::{INVALID_ENTRIES, Message};
 use crate::wire::raw_server::{Kind, RawNode, RawStream};
 use crate::wire::{key, storage, value};
 
@@ -285,4 +285,19 @@ async fn reply_is_delivered_if_the_next_message_breaks_the_stream() {
     assert_eq!(reply.expect("a reply"), value("v"));
     let failure = soon("the failure", unanswered).await.expect("no panic");
     failure.expect_err("the stream broke");
+}
+
+#[tokio::test(start_paused = true)]
+async fn invalid_metadata_value_fails_only_its_reply() {
+    let mut pair = Pair::new().await;
+    for (name, invalid) in INVALID_ENTRIES {
+        let (call, request) = pair.call().await;
+        let reply = Message::reply_to(&request).with(&value("v"));
+        pair.stream.reply(&reply.entry(name, invalid));
+
+        let error = call.await.expect("no panic").expect_err(name);
+        assert_eq!(error.status().code(), Code::Internal, "{invalid:?}");
+        assert!(error.to_string().contains(name), "{error}");
+    }
+    assert_eq!(pair.finish().await, 0);
 }

@@ -32,8 +32,8 @@ pub(crate) struct Status {
 pub(crate) struct MetadataEntry {
     #[prost(string, tag = "1")]
     pub(crate) key: String,
-    #[prost(string, tag = "2")]
-    pub(crate) value: String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) value: Vec<u8>,
 }
 
 impl Message {
@@ -70,10 +70,10 @@ impl Message {
     }
 
     /// Appends a metadata entry.
-    pub(crate) fn entry(mut self, key: &str, value: &str) -> Self {
+    pub(crate) fn entry(mut self, key: &str, value: &(impl AsRef<[u8]> + ?Sized)) -> Self {
         self.entry.push(MetadataEntry {
             key: key.to_string(),
-            value: value.to_string(),
+            value: value.as_ref().to_vec(),
         });
         self
     }
@@ -101,3 +101,14 @@ pub(crate) fn cancel(number: u64) -> Message {
     };
     message.entry("gorums-cancel", "")
 }
+
+/// Metadata entries that Go can send, and whose values a handler cannot read.
+pub(crate) const INVALID_ENTRIES: [(&str, &[u8]); 7] = [
+    ("trace-bin", b"\xff\xfe"),
+    ("trace-bin", b"\x00\x01"),
+    ("trace-bin", b"printable text"),
+    ("trace-bin", b"AAAAA"),
+    ("Trace-BIN", b"%"),
+    ("trace", b"\xff"),
+    ("trace", b"two\nlines"),
+];

@@ -1,10 +1,10 @@
-//! The server's limits on request metadata.
+//! The server's checks of request metadata.
 
 use gorums_runtime::server::StreamLimits;
 use tonic::Code;
 
 use crate::wire::key;
-use crate::wire::message::{Message, request};
+use crate::wire::message::{INVALID_ENTRIES, Message, request};
 use crate::wire::raw_client::{EXTENDED, RawClient};
 use crate::wire::replica::Replica;
 
@@ -74,4 +74,34 @@ async fn cancel_with_too_many_entries_still_cancels() {
     assert_eq!(events.next().await, "cancelled");
     client.half_close();
     client.end().await.expect("no reply");
+}
+
+#[tokio::test(start_paused = true)]
+async fn invalid_metadata_value_fails_only_its_request() {
+    let (replica, mut events) = Replica::new();
+    let replicas = replica.start().await;
+    let mut client = RawClient::open(&replicas, &[]).await.expect("a stream");
+
+    for (name, value) in INVALID_ENTRIES {
+        for method in ["ReadQC", "WriteMulticast"] {
+            let invalid = request(1, method).with(&key("context")).entry(name, value);
+            client.send(invalid.bytes());
+
+            let reply = Message::of(&client.reply().await);
+            let status = reply.status.expect("the request is refused");
+            assert_eq!(status.code, Code::InvalidArgument as i32, "{value:?}");
+            assert!(status.message.contains(name), "{}", status.message);
+        }
+    }
+    assert!(events.past().is_empty(), "a request was handled");
+
+    let padded_or_not = [
+        ("trace-bin", "//4="),
+        ("trace-bin", "//4"),
+        ("trace-bin", ""),
+    ];
+    for (name, value) in padded_or_not.into_iter().chain([("trace", "æ\tø")]) {
+        client.send(request(2, "ReadQC").entry(name, value).bytes());
+        assert_eq!(client.reply().await, request(2, "ReadQC").bytes());
+    }
 }

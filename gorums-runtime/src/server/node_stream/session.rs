@@ -526,8 +526,8 @@ impl Session {
         if scheduler.state.is_rejecting() {
             return self.reject(message, &self.rejection(), scheduler);
         }
-        if let Some(excess) = message.excess() {
-            return self.reject(message, &excess, scheduler);
+        if let Some(error) = message.metadata_error() {
+            return self.reject(message, &error, scheduler);
         }
 
         // Most requests call the same method as the one before.
