@@ -42,7 +42,7 @@ impl StreamHeaders {
     pub(super) fn take(headers: &mut MetadataMap) -> Result<Self, Status> {
         let node_id = claimed_id(headers.as_ref())?;
         let client = header(headers, CLIENT, "32 lower-case hex digits", client_name)?;
-        // Gorums after v0.11.0 sends `gorums-stream` in another format, without `gorums-client`.
+        // A stream's number has a meaning only among the streams of a named client.
         let stream = match client {
             Some(_) => header(
                 headers,
