@@ -86,6 +86,18 @@ fn files_of_format_3_keep_their_view_and_their_registers() {
 }
 
 #[test]
+fn files_of_0_2_0_keep_their_view_and_their_registers() {
+    for name in ["0.2.0-closed", "0.2.0-killed"] {
+        let mut site = start(name);
+        let view = "view 1: 1=unix:1.sock,2=unix:2.sock,3=unix:3.sock\n";
+        assert_eq!(success(site.members("")), view);
+        assert_whole(&site, name);
+
+        assert_whole_after_replacements(&mut site, name);
+    }
+}
+
+#[test]
 fn short_list_is_refused_before_init() {
     let site = start("0.1.2");
     let client = "client --peers 1=unix:1.sock --cluster test --timeout 10000";

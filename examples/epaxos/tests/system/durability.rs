@@ -37,6 +37,12 @@ fn files_of_0_1_2_are_opened() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
+fn files_of_0_2_0_are_opened() -> Result<(), Box<dyn Error>> {
+    CHECKS.opens_format_2(&data("0.2.0-closed"))?;
+    CHECKS.opens_format_2(&data("0.2.0-killed"))
+}
+
+#[test]
 fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> {
     CHECKS.accepts_unknown_members(&data("format-1"))
 }

@@ -7,8 +7,8 @@ use std::path::Path;
 use flate2::read::GzDecoder;
 use tempfile::TempDir;
 
-use super::cluster::{Setup, open};
-use crate::StoreError;
+use super::cluster::{Setup, open, owner};
+use crate::{Owner, Store, StoreError};
 
 /// Returns a directory in which the stored file `name` is the file of member `id`.
 fn unpack(name: &str, id: u32) -> TempDir {
@@ -19,6 +19,12 @@ fn unpack(name: &str, id: u32) -> TempDir {
     let mut file = File::create(dir.path().join(format!("{id}.redb"))).unwrap();
     io::copy(&mut GzDecoder::new(packed), &mut file).unwrap();
     dir
+}
+
+/// Opens a stored file that member 1 of the `reconfigurable` example wrote.
+fn open_reconfigurable(dir: &TempDir) -> Store {
+    let system = "reconfigurable";
+    Store::open(dir.path().join("1.redb"), Owner { system, ..owner(1) }).unwrap()
 }
 
 #[test]
@@ -98,4 +104,28 @@ fn listed_file_keeps_its_disk_id_and_its_records() {
 
     let pairs = store.disk().load().unwrap();
     assert_eq!(pairs, [(b"key".to_vec(), b"value".to_vec())]);
+}
+
+#[test]
+fn new_file_of_0_2_0_serves_only_after_witnesses_answer() {
+    let dir = unpack("0.2.0/new", 1);
+
+    Setup::default().run(3, async |members| {
+        members.start(open_reconfigurable(&dir)).await.unwrap();
+        for (id, serving) in [(2, &[][..]), (3, &[1, 2, 3])] {
+            members.start(open(&dir, id)).await.unwrap();
+            assert_eq!(members.serving().await, serving);
+        }
+    });
+}
+
+#[test]
+fn rejected_file_of_0_2_0_stays_rejected_without_its_witness() {
+    let dir = unpack("0.2.0/rejected", 1);
+    let store = open_reconfigurable(&dir);
+
+    let served = Setup::default().run(3, async |members| members.serve(store).await);
+
+    let text = served.unwrap_err().to_string();
+    assert!(text.contains("member 2 has seen a later state"), "{text}");
 }
