@@ -83,14 +83,14 @@ pub struct Label {
     /// a view lists the file, so that a program without views still takes the file as new.
     #[prost(bool, tag = "10")]
     pub awaits_witnesses: bool,
-    /// The last value of each run's counter. The list ends with the latest run. It can be shorter than `runs`, because version 0.1.2
-    /// erases it.
+    /// The last value of each run's counter. The list ends with the latest run. It is shorter than `runs` in a file from version
+    /// 0.1.2, which had no counters.
     #[prost(uint64, repeated, tag = "11")]
     pub counters: ::gorums_runtime::prost::alloc::vec::Vec<u64>,
     /// The random id that a new file draws in a program with views, or 0. In format 2, a program without views erases it.
     #[prost(fixed64, tag = "12")]
     pub disk_id: u64,
-    /// The records of nonzero disk ids. Version 0.1.2 erases them. In `met`, it would take them for records of the disk id 0.
+    /// The records of nonzero disk ids. `met` has those of the disk id 0.
     #[prost(message, repeated, tag = "13")]
     pub disk_met: ::gorums_runtime::prost::alloc::vec::Vec<Met>,
     /// The latest `ViewRecord`. Only format 3 has these two fields.
@@ -120,8 +120,8 @@ pub struct Member {
 /// Each run also has a counter, which the member raises after it has changed its data. A file with a lower counter than the recorded
 /// one was copied during that run.
 ///
-/// With views, a member can have several disks over time, and only runs of one disk id are compared. Version 0.1.2 knows no disk
-/// ids, so the announcements and records of nonzero ids have fields of their own, which it ignores.
+/// With views, a member can have several disks over time, and only runs of one disk id are compared. The announcements and records
+/// of nonzero ids have fields of their own.
 pub mod members_gorums {
     #![allow(dead_code)]
     const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
@@ -308,8 +308,8 @@ pub mod members_client {
     /// Each run also has a counter, which the member raises after it has changed its data. A file with a lower counter than the recorded
     /// one was copied during that run.
     ///
-    /// With views, a member can have several disks over time, and only runs of one disk id are compared. Version 0.1.2 knows no disk
-    /// ids, so the announcements and records of nonzero ids have fields of their own, which it ignores.
+    /// With views, a member can have several disks over time, and only runs of one disk id are compared. The announcements and records
+    /// of nonzero ids have fields of their own.
     #[derive(Debug, Clone)]
     pub struct MembersClient<T> {
         inner: tonic::client::Grpc<T>,

@@ -90,7 +90,7 @@ impl Inner {
             );
         }
 
-        // Version 0.1.2 erases the id too. The file is then new again, and waits for witnesses.
+        // Without its id, the file is new again, and waits for witnesses.
         label.disk_id = NO_DISK_ID;
         Ok(())
     }

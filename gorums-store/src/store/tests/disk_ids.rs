@@ -3,7 +3,6 @@
 use super::cluster::{Cluster, owner, view};
 use crate::store::Label;
 use crate::store::label::{MAX_MEMBERS, NO_DISK_ID, Runs};
-use crate::store::proto::Greeting;
 
 /// Restarts all members with views, and stores a view at each.
 fn restart_and_list(cluster: &Cluster) {
@@ -19,19 +18,6 @@ fn listed(member: u32, disk_id: u64) -> Label {
     label.set_view_record(view());
     label.push_run(7);
     label
-}
-
-/// Returns the fields of `greeting` that version 0.1.2 knows.
-fn as_seen_by_0_1_2(greeting: Greeting) -> Greeting {
-    let mut seen = Greeting {
-        sender: greeting.sender,
-        runs: greeting.runs,
-        met: greeting.met,
-        incarnation: greeting.incarnation,
-        ..Greeting::default()
-    };
-    seen.met.iter_mut().for_each(|met| met.disk_id = NO_DISK_ID);
-    seen
 }
 
 #[test]
@@ -59,21 +45,16 @@ fn each_disk_of_a_member_is_checked_against_its_own_record() {
 }
 
 #[test]
-fn version_0_1_2_sees_only_runs_of_the_disk_id_0() {
+fn greeting_has_the_disk_id_0_and_other_ids_in_separate_fields() {
     let mut witness = listed(1, 11);
-    for disk_id in [22, NO_DISK_ID, 33] {
-        let mut disk = listed(2, disk_id);
-        disk.push_run(100 + disk_id);
-        let greeting = disk.greeting(Some(0), Runs::All);
+    for (disk_id, senders) in [(22, (0, 2)), (NO_DISK_ID, (2, 0)), (33, (0, 2))] {
+        let greeting = listed(2, disk_id).greeting(Some(0), Runs::All);
+        assert_eq!((greeting.sender, greeting.disk_sender), senders);
         assert!(witness.record(2, &greeting));
-
-        let is_announced = as_seen_by_0_1_2(greeting).sender == 2;
-        assert_eq!(is_announced, disk_id == NO_DISK_ID);
     }
 
-    let seen = as_seen_by_0_1_2(witness.greeting(Some(0), Runs::All));
-    let runs: Vec<u64> = seen.met.iter().map(|met| met.run).collect();
-    assert_eq!(runs, [100]);
+    let greeting = witness.greeting(Some(0), Runs::All);
+    assert_eq!((greeting.met.len(), greeting.disk_met.len()), (1, 2));
 }
 
 #[test]
@@ -82,7 +63,7 @@ fn file_is_new_again_after_a_rollback() {
     cluster.wipe(1);
     assert_eq!(cluster.serving_with_views(&[1, 2, 3]), [1, 2, 3]);
     let unlisted = cluster.label(1);
-    // Version 0.1.2 takes a file as new only with this flag.
+    // A program without views takes a file as new only with this flag.
     assert!(unlisted.awaits_witnesses);
 
     // It waits for witnesses, which compare it with the member's earlier file.

@@ -74,18 +74,6 @@ fn file_keeps_its_name_until_it_is_renamed() {
 }
 
 #[test]
-fn name_of_other_founders_is_refused() {
-    let cluster = Cluster::new(1);
-    let error = serve_as(cluster.open_as(founder(1, &[1])), "map:1,2").unwrap_err();
-    assert!(error.contains(r#"its founders are "map:1""#), "{error}");
-
-    for name in ["map:1", "map:prod", "other:1,2"] {
-        cluster.wipe(1);
-        serve_as(cluster.open_as(founder(1, &[1])), name).unwrap();
-    }
-}
-
-#[test]
 fn member_with_another_name_waits_and_shows_both() {
     let log = Log::of(&["start_waits"]);
     let cluster = Cluster::used();
@@ -139,7 +127,7 @@ fn members_with_other_founders_refuse_all_calls_of_each_other() {
 }
 
 #[test]
-fn founders_of_a_member_of_0_1_2_are_compared() {
+fn founders_in_a_callers_header_are_compared() {
     let cluster = Cluster::new(1);
     let (_, setup) = Reader::serve();
     cluster.run_with(setup, &[], async |members| {

@@ -23,7 +23,7 @@ fn copy_before_a_commit(cluster: &Cluster) -> Label {
     })
 }
 
-/// Rewrites a file as version 0.1.2 does, which drops the fields that it does not know.
+/// Makes a file like one from version 0.1.2, which has no counters.
 fn erase_counters(cluster: &Cluster, id: u32) {
     let mut label = cluster.label(id);
     label.counters.clear();

@@ -75,7 +75,7 @@ fn unlisted_file_vouches_for_no_member() {
     assert_eq!(cluster.serving_with_views(&[1, 3]), [3]);
 }
 
-/// A program without views counts each reply, as version 0.1.2 does.
+/// A program without views counts each reply.
 #[test]
 fn unlisted_files_are_no_witnesses_of_a_new_file_without_views() {
     let cluster = Cluster::new(3);
