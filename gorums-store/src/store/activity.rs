@@ -1,11 +1,10 @@
 //! Tracks the operations below redb, to tell the disk's time from redb's computing.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 /// A shared count of the disk operations in progress on one file.
 #[derive(Clone, Debug, Default)]
@@ -39,23 +38,23 @@ pub(super) struct Tracked<S> {
 }
 
 impl<S: StorageBackend> StorageBackend for Tracked<S> {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.activity.count(|| self.storage.len())
     }
 
-    fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
-        self.activity.count(|| self.storage.read(offset, len))
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        self.activity.count(|| self.storage.read(offset, out))
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.activity.count(|| self.storage.set_len(len))
     }
 
-    fn sync_data(&self, eventual: bool) -> io::Result<()> {
-        self.activity.count(|| self.storage.sync_data(eventual))
+    fn sync_data(&self) -> Result<(), BackendError> {
+        self.activity.count(|| self.storage.sync_data())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.activity.count(|| self.storage.write(offset, data))
     }
 }

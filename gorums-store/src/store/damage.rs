@@ -1,7 +1,7 @@
 //! Distinguishes a damaged file from an I/O error.
 //!
-//! redb's errors do not: it reports some damage as an I/O error, and panics on other damage. So the
-//! errors of the operating system are recorded below redb, and a failure counts as damage only if
+//! redb's errors do not: it reports some damage as an I/O error, and may panic on other damage. So
+//! the errors of the operating system are recorded below redb, and a failure counts as damage only if
 //! there was none.
 
 use std::io;
@@ -10,7 +10,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use super::error::{ReadError, StoreError};
 use crate::BoxError;
@@ -45,8 +45,8 @@ pub(super) struct ErrorRecorder<S> {
 }
 
 impl<S> ErrorRecorder<S> {
-    fn record<T>(&self, result: io::Result<T>) -> io::Result<T> {
-        if let Err(error) = &result {
+    fn record<T>(&self, result: Result<T, BackendError>) -> Result<T, BackendError> {
+        if let Err(BackendError::Io(error)) = &result {
             let _ = self.first_error.set(copy(error));
         }
         result
@@ -54,28 +54,32 @@ impl<S> ErrorRecorder<S> {
 }
 
 impl<S: StorageBackend> StorageBackend for ErrorRecorder<S> {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.record(self.storage.len())
     }
 
-    fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
-        match self.storage.read(offset, len) {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        match self.storage.read(offset, out) {
             // The file is truncated, or contains a wrong offset. redb's in-memory backend reports
             // that as invalid input.
-            Err(error) if matches!(error.kind(), UnexpectedEof | InvalidInput) => Err(error),
+            Err(BackendError::Io(error))
+                if matches!(error.kind(), UnexpectedEof | InvalidInput) =>
+            {
+                Err(error.into())
+            }
             result => self.record(result),
         }
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.record(self.storage.set_len(len))
     }
 
-    fn sync_data(&self, eventual: bool) -> io::Result<()> {
-        self.record(self.storage.sync_data(eventual))
+    fn sync_data(&self) -> Result<(), BackendError> {
+        self.record(self.storage.sync_data())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.record(self.storage.write(offset, data))
     }
 }

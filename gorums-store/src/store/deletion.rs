@@ -117,7 +117,7 @@ fn copy(mut source: &fs::File, destination: &impl StorageBackend) -> io::Result<
         destination.write(offset, &chunk[..len])?;
         offset += len as u64;
     }
-    destination.sync_data(false)
+    Ok(destination.sync_data()?)
 }
 
 /// Like `Path::try_exists`, but counts a dangling link.

@@ -1,6 +1,8 @@
 //! The redb tables of all formats. Format 3 differs from format 2 only in its label.
 
-use redb::{Database, ReadableTable, TableDefinition, TableError, TypeName, Value};
+use redb::{
+    Database, ReadableDatabase, ReadableTable, TableDefinition, TableError, TypeName, Value,
+};
 
 use crate::{BoxError, Pair};
 

@@ -13,7 +13,7 @@ use redb::backends::{FileBackend, InMemoryBackend};
 
 use super::StoreError;
 use super::file::{self, File, IfMissing};
-use super::guard::was_closed;
+use super::header::Header;
 use super::label::NO_DISK_ID;
 use super::proto::Label;
 use crate::{BoxError, ViewRecord};
@@ -157,7 +157,8 @@ fn verify_all(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<Verif
         let storage =
             file::lock(path, IfMissing::Fail).map_err(|error| StoreError::open(path, error))?;
         let label = read_label(path, &storage)?;
-        if !was_closed(&storage).map_err(|error| StoreError::open(path, error))? {
+        let header = Header::read(&storage).map_err(|error| StoreError::open(path, error))?;
+        if !header.was_closed() {
             unclosed.push(path.to_owned());
         }
 
@@ -273,7 +274,8 @@ fn in_memory(storage: &FileBackend) -> Result<InMemoryBackend, BoxError> {
     copy.set_len(len)?;
 
     for offset in (0..len).step_by(CHUNK_BYTES as usize) {
-        let chunk = storage.read(offset, CHUNK_BYTES.min(len - offset) as usize)?;
+        let mut chunk = vec![0; CHUNK_BYTES.min(len - offset) as usize];
+        storage.read(offset, &mut chunk)?;
         copy.write(offset, &chunk)?;
     }
     Ok(copy)

@@ -1,16 +1,19 @@
 //! Records the writes to a file, and opens the images that a power cut can leave.
 
+mod rollback;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::{env, fs, io, mem};
 
 use fastrand::Rng;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
+use tokio::runtime::Runtime;
 
 use super::error::ReadError;
 use super::file::File;
-use super::guard::{SLOT_BYTES, SLOTS_OFFSET};
+use super::header::{SLOT_BYTES, SLOTS_OFFSET};
 use crate::{Backend, Batch, Disk, Pair};
 
 const PAGE_BYTES: usize = 4096;
@@ -79,10 +82,19 @@ impl Machine {
 
     /// Loses a random subset of the unsynced pages, length changes and words of the header.
     fn cut_power(&self, rng: &mut Rng) -> Self {
-        let mut image = self.durable.clone();
         let page_survival = [0.0, 0.5, 0.9, 1.0][rng.usize(..4)];
         let word_survival = [0.0, 0.5, 1.0, 1.0][rng.usize(..4)];
+        self.keep_parts(page_survival, word_survival, rng)
+    }
 
+    /// Cuts the power so that half of the header's unsynced words are lost.
+    fn tear_header(&self, rng: &mut Rng) -> Self {
+        self.keep_parts(1.0, 0.5, rng)
+    }
+
+    /// Keeps each unsynced page, and each such word of the header, with the given probability.
+    fn keep_parts(&self, page_survival: f64, word_survival: f64, rng: &mut Rng) -> Self {
+        let mut image = self.durable.clone();
         for change in &self.unsynced {
             match change {
                 Change::SetLen(_) if rng.bool() => change.apply(&mut image),
@@ -141,29 +153,72 @@ impl Recorder {
 }
 
 impl StorageBackend for Recorder {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.lock().unwrap().image.len() as u64)
     }
 
-    fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let recording = self.0.lock().unwrap();
-        let data = recording.image.get(offset as usize..offset as usize + len);
-        Ok(data.ok_or(io::ErrorKind::UnexpectedEof)?.to_vec())
+        let data = recording
+            .image
+            .get(offset as usize..offset as usize + out.len());
+        out.copy_from_slice(data.ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?);
+        Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.push(Event::Change(Change::SetLen(len as usize)));
         Ok(())
     }
 
-    fn sync_data(&self, _: bool) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.push(Event::Sync);
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         self.push(Event::Change(Change::Write(offset as usize, data.into())));
         Ok(())
+    }
+}
+
+/// A process that has a file open.
+trait Program {
+    fn open(recorder: Recorder) -> Self;
+    fn load(&self) -> Vec<Pair>;
+    /// Prepares for commits.
+    fn start(&self) {}
+    fn commit(&self, batch: Batch);
+}
+
+/// A process of this release.
+struct Member {
+    file: Arc<File>,
+    runtime: Runtime,
+}
+
+impl Program for Member {
+    fn open(recorder: Recorder) -> Self {
+        let file = recorder.open().unwrap_or_else(|error| panic!("{error}"));
+        let runtime = tokio::runtime::Builder::new_current_thread().build();
+        Self {
+            file: Arc::new(file),
+            runtime: runtime.unwrap(),
+        }
+    }
+
+    fn load(&self) -> Vec<Pair> {
+        self.file.load().unwrap()
+    }
+
+    fn start(&self) {
+        self.file.start(b"label").unwrap();
+        self.file.writer().release();
+    }
+
+    fn commit(&self, batch: Batch) {
+        let disk = Disk::new(Arc::clone(&self.file) as _);
+        self.runtime.block_on(disk.commit(batch)).unwrap();
     }
 }
 
@@ -177,29 +232,27 @@ struct Run {
 impl Run {
     /// Opens the file, asserts that its content is allowed, commits `batches`, and closes it.
     fn record(machine: Machine, allowed: Allowed, batches: Vec<Batch>) -> Self {
+        Self::record_with::<Member>(machine, allowed, batches)
+    }
+
+    fn record_with<P: Program>(machine: Machine, allowed: Allowed, batches: Vec<Batch>) -> Self {
         let recorder = Recorder::new(machine.cached());
-        let file = Arc::new(recorder.open().unwrap_or_else(|error| panic!("{error}")));
-        let disk = Disk::new(Arc::clone(&file) as _);
-        let mut pairs = Arc::new(disk.load().unwrap());
+        let program = P::open(recorder.clone());
+        let mut pairs = Arc::new(program.load());
         assert!(allowed.contains(&pairs), "a commit is lost or partial");
         recorder.push(Event::Allow(vec![Arc::clone(&pairs)]));
 
-        file.start(b"label").unwrap();
-        file.writer().release();
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .build()
-            .unwrap();
-
+        program.start();
         for batch in batches {
             let mut table: BTreeMap<_, _> = pairs.iter().cloned().collect();
             batch.clone().apply_to(&mut table);
             let before = mem::replace(&mut pairs, Arc::new(table.into_iter().collect()));
             recorder.push(Event::Allow(vec![before, Arc::clone(&pairs)]));
-            runtime.block_on(disk.commit(batch)).unwrap();
+            program.commit(batch);
             recorder.push(Event::Allow(vec![Arc::clone(&pairs)]));
         }
 
-        drop((disk, file));
+        drop(program);
         let events = mem::take(&mut recorder.0.lock().unwrap().events);
         Self {
             machine,
@@ -263,12 +316,17 @@ fn crash(machine: &Machine, allowed: &Allowed, crashes: u32, rng: &mut Rng) {
     }
 }
 
+/// Returns the seed in the variable `SEED`, or as many as `SEEDS` asks for, and prints each.
+fn seeds() -> impl Iterator<Item = u64> {
+    let number = |name| Some(env::var(name).ok()?.parse::<u64>().expect(name));
+    let all = 0..number("SEEDS").unwrap_or(1);
+    let seeds = number("SEED").map_or(all, |seed| seed..seed + 1);
+    seeds.inspect(|seed| println!("SEED={seed}"))
+}
+
 #[test]
 fn acknowledged_commits_survive_power_cuts() {
-    let number = |name| Some(env::var(name).ok()?.parse::<u64>().expect(name));
-    let seeds = number("SEED").map_or(0..number("SEEDS").unwrap_or(1), |seed| seed..seed + 1);
-    for seed in seeds {
-        println!("SEED={seed}");
+    for seed in seeds() {
         let rng = &mut Rng::with_seed(seed);
         let mut machine = Machine::with_new_file();
         let mut allowed = vec![Arc::default()];
@@ -362,4 +420,21 @@ fn truncated_file_never_opens_with_fewer_commits() {
             Err(error) => assert!(matches!(error, ReadError::Damaged { .. }), "{error}"),
         }
     });
+}
+
+/// The file is a copy from a killed process, and its cut removes only the last commit.
+#[test]
+fn truncation_is_not_taken_for_an_unfinished_commit() {
+    let recorder = Recorder::new(Machine::with_new_file().durable);
+    let image = || recorder.0.lock().unwrap().image.clone();
+    let member = Member::open(recorder.clone());
+    member.start();
+
+    let len_before = image().len();
+    member.commit(Batch::new().put("large", vec![1; 2 * len_before]));
+    let mut truncated = image();
+    truncated.truncate(len_before);
+
+    let error = Recorder::new(truncated).open().unwrap_err();
+    assert!(matches!(error, ReadError::Damaged { .. }), "{error}");
 }

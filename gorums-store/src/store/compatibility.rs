@@ -1,0 +1,101 @@
+//! Keeps a file readable by both redb 5 and redb 2.6, which the releases up to 0.2.0 use.
+//!
+//! Both store tables alike, but neither can read all of the other's records of free pages. redb
+//! rebuilds those records when it verifies a file, as it does at each of our starts. So the header
+//! never refers to them.
+
+use redb::{BackendError, StorageBackend};
+
+use super::header::{Header, Layout, SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION, Slot};
+
+/// The layout of a new file. redb 2.6 panics when it resizes a file with regions of another size.
+const FIRST_LAYOUT: Layout = Layout {
+    region_header_pages: 130,
+    region_pages: 1 << 20,
+    full_regions: 0,
+    partial_region_pages: 256,
+};
+
+/// Writes a database without tables to an empty file.
+pub(super) fn initialize(storage: &impl StorageBackend) -> Result<(), BackendError> {
+    storage.set_len(FIRST_LAYOUT.file_bytes() as u64)?;
+    Header::empty(FIRST_LAYOUT).write_durably(storage)
+}
+
+/// Converts a file that redb 2.6 has written, and leaves any other unchanged. `header` must be the
+/// file's durable header. This needs no space, and takes the same time for any file.
+///
+/// A power cut can tear a write, so each part of the slots has its own. After any prefix of these
+/// writes, the next call can tell which slots were intact, and continues.
+pub(super) fn migrate(
+    storage: &impl StorageBackend,
+    mut header: Header,
+) -> Result<(), BackendError> {
+    for part in [SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION] {
+        let next = header.map_slots(|mut slot| {
+            let target = migrated(slot);
+            slot.0[part.clone()].copy_from_slice(&target.0[part.clone()]);
+            slot
+        });
+
+        if next != header {
+            next.write_durably(storage)?;
+            header = next;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the final form of a slot. It is intact only if the slot was before the migration began.
+fn migrated(slot: Slot) -> Slot {
+    let mut target = slot.with_tables_only();
+
+    // An interrupted migration may have replaced any bytes of the checksum.
+    let stored = &slot.0[SLOT_CHECKSUM];
+    let candidates = slot.checksum().into_iter().zip(target.checksum());
+    let mut bytes = stored.iter().zip(candidates);
+    let was_intact = bytes.all(|(&stored, (old, new))| stored == old || stored == new);
+
+    if !was_intact {
+        target.0[SLOT_CHECKSUM].copy_from_slice(stored);
+    }
+    target
+}
+
+/// A redb backend that removes the records of free pages from each header that redb writes.
+#[derive(Debug)]
+pub(super) struct TablesOnly<S>(pub(super) S);
+
+impl<S: StorageBackend> StorageBackend for TablesOnly<S> {
+    fn len(&self) -> Result<u64, BackendError> {
+        self.0.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        self.0.read(offset, out)
+    }
+
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        self.0.set_len(len)
+    }
+
+    fn sync_data(&self) -> Result<(), BackendError> {
+        self.0.sync_data()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        let (0, Some((header, rest))) = (offset, data.split_first_chunk()) else {
+            return self.0.write(offset, data);
+        };
+
+        // redb writes a torn slot back unchanged, and that slot must stay invalid.
+        let header = Header(*header).map_slots(|slot| {
+            if slot.is_intact() {
+                slot.with_tables_only()
+            } else {
+                slot
+            }
+        });
+        self.0.write(0, &[&header.0, rest].concat())
+    }
+}
