@@ -6,31 +6,42 @@
 
 use redb::{BackendError, StorageBackend};
 
-use super::header::{Header, Layout, SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION, Slot};
+use super::header::{Header, SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION, Slot};
 
-/// The layout of a new file. redb 2.6 panics when it resizes a file with regions of another size.
-const FIRST_LAYOUT: Layout = Layout {
-    region_header_pages: 130,
-    region_pages: 1 << 20,
-    full_regions: 0,
-    partial_region_pages: 256,
-};
-
-/// Writes a database without tables to an empty file.
+/// Writes a database without tables to an empty file. Its regions have the size that redb 2.6 gives
+/// them, because that version panics when it resizes any other.
 pub(super) fn initialize(storage: &impl StorageBackend) -> Result<(), BackendError> {
-    storage.set_len(FIRST_LAYOUT.file_bytes() as u64)?;
-    Header::empty(FIRST_LAYOUT).write_durably(storage)
+    const PAGE_BYTES: u32 = 4096;
+    const FILE_HEADER_PAGES: u32 = 1;
+    const REGION_HEADER_PAGES: u32 = 130;
+    const FULL_REGION_PAGES: u32 = 1 << 20;
+    const FULL_REGIONS: u32 = 0;
+    const FIRST_REGION_PAGES: u32 = 256;
+
+    let pages = FILE_HEADER_PAGES + REGION_HEADER_PAGES + FIRST_REGION_PAGES;
+    storage.set_len(u64::from(pages * PAGE_BYTES))?;
+
+    let layout = [
+        PAGE_BYTES,
+        REGION_HEADER_PAGES,
+        FULL_REGION_PAGES,
+        FULL_REGIONS,
+        FIRST_REGION_PAGES,
+    ];
+    Header::empty(layout).write_durably(storage)
 }
 
-/// Converts a file that redb 2.6 has written, and leaves any other unchanged. `header` must be the
-/// file's durable header. This needs no space, and takes the same time for any file.
+/// Converts a synced file that redb 2.6 has written, and leaves any other unchanged. This needs no
+/// space, and takes the same time for any file.
 ///
 /// A power cut can tear a write, so each part of the slots has its own. After any prefix of these
 /// writes, the next call can tell which slots were intact, and continues.
-pub(super) fn migrate(
-    storage: &impl StorageBackend,
-    mut header: Header,
-) -> Result<(), BackendError> {
+pub(super) fn migrate(storage: &impl StorageBackend) -> Result<(), BackendError> {
+    let mut header = Header::read(storage)?;
+    if !header.is_redb() {
+        return Ok(());
+    }
+
     for part in [SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION] {
         let next = header.map_slots(|mut slot| {
             let target = migrated(slot);
@@ -48,6 +59,9 @@ pub(super) fn migrate(
 
 /// Returns the final form of a slot. It is intact only if the slot was before the migration began.
 fn migrated(slot: Slot) -> Slot {
+    if !slot.has_known_version() {
+        return slot;
+    }
     let mut target = slot.with_tables_only();
 
     // An interrupted migration may have replaced any bytes of the checksum.

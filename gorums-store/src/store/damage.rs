@@ -65,7 +65,7 @@ impl<S: StorageBackend> StorageBackend for ErrorRecorder<S> {
             Err(BackendError::Io(error))
                 if matches!(error.kind(), UnexpectedEof | InvalidInput) =>
             {
-                Err(error.into())
+                Err(io::Error::new(UnexpectedEof, "the file is truncated").into())
             }
             result => self.record(result),
         }

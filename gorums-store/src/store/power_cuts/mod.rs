@@ -437,4 +437,19 @@ fn truncation_is_not_taken_for_an_unfinished_commit() {
 
     let error = Recorder::new(truncated).open().unwrap_err();
     assert!(matches!(error, ReadError::Damaged { .. }), "{error}");
+    assert!(error.to_string().contains("is truncated"), "{error}");
+}
+
+#[test]
+fn file_of_another_program_or_a_later_redb_is_refused_unchanged() {
+    let mut later = Machine::with_new_file().durable;
+    for slot in [SLOTS_OFFSET, SLOTS_OFFSET + SLOT_BYTES] {
+        later[slot] += 1;
+    }
+
+    for image in [vec![2; PAGE_BYTES], later] {
+        let recorder = Recorder::new(image.clone());
+        recorder.open().unwrap_err();
+        assert!(recorder.0.lock().unwrap().image == image);
+    }
 }
