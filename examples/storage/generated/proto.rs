@@ -48,36 +48,6 @@ pub struct WriteResponse {
     pub new: bool,
 }
 
-/// The members of a replica's system.
-#[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
-#[prost(prost_path = "::gorums_runtime::prost")]
-pub struct PeersResponse {
-    /// In the order of their ids. Empty if the replica has no peers.
-    #[prost(message, repeated, tag = "1")]
-    pub peers: ::gorums_runtime::prost::alloc::vec::Vec<Peer>,
-}
-
-/// One member's view of another.
-#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
-#[prost(prost_path = "::gorums_runtime::prost")]
-pub struct Peer {
-    /// The member's id.
-    #[prost(uint32, tag = "1")]
-    pub id: u32,
-    /// The member's address.
-    #[prost(string, tag = "2")]
-    pub address: ::gorums_runtime::prost::alloc::string::String,
-    /// Whether it is connected now.
-    #[prost(bool, tag = "3")]
-    pub connected: bool,
-    /// The time at which `connected` last changed.
-    #[prost(message, optional, tag = "4")]
-    pub since: ::core::option::Option<::gorums_runtime::prost_types::Timestamp>,
-    /// Why the last attempt to connect failed, or the last connection ended.
-    #[prost(string, tag = "5")]
-    pub failure: ::gorums_runtime::prost::alloc::string::String,
-}
-
 /// A request to watch a register.
 #[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
 #[prost(prost_path = "::gorums_runtime::prost")]
@@ -1350,7 +1320,7 @@ pub mod bulk_client {
 
 /// Quorum calls and single-node calls for the `proto.Membership` service.
 ///
-/// A replica's connectivity, and subscriptions to its keys.
+/// Subscriptions to a replica's keys.
 pub mod membership_gorums {
     #![allow(dead_code)]
     const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
@@ -1413,14 +1383,6 @@ pub mod membership_gorums {
                 move |node| steps(MembershipNode(node)),
             )
         }
-
-        /// Lists the members of the replica's system, and which of them it is connected to.
-        pub fn peers(
-            &self,
-            request: (),
-        ) -> gorums_runtime::AggregateCall<methods::Peers> {
-            gorums_runtime::AggregateCall::new(&self.0, request)
-        }
     }
 
     /// A client that calls the `proto.Membership` service on one node.
@@ -1463,11 +1425,6 @@ pub mod membership_gorums {
             super::membership_client::MembershipClient::new(self.0.channel())
         }
 
-        /// Calls `proto.Membership/Peers` on the node.
-        pub fn peers(&self, request: ()) -> gorums_runtime::NodeCall<methods::Peers> {
-            gorums_runtime::NodeCall::new(&self.0, request)
-        }
-
         /// Reports each new value of a key to the caller from now on, as a call of `Written`.
         pub fn watch(
             &self,
@@ -1481,15 +1438,6 @@ pub mod membership_gorums {
     ///
     /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
     pub trait MembershipReplica: Send + Sync + 'static {
-        /// Lists the members of the replica's system, and which of them it is connected to.
-        fn peers(
-            &self,
-            ctx: &gorums_runtime::Context,
-            request: (),
-        ) -> impl std::future::Future<
-            Output = Result<super::PeersResponse, gorums_runtime::tonic::Status>,
-        > + Send;
-
         /// Reports each new value of a key to the caller from now on, as a call of `Written`.
         fn watch(
             &self,
@@ -1510,7 +1458,7 @@ pub mod membership_gorums {
 
     impl<T: MembershipReplica> gorums_runtime::codegen::Serve<T> for MembershipService {
         fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
-            handlers.unary(methods::Peers, T::peers).unary(methods::Watch, T::watch);
+            handlers.unary(methods::Watch, T::watch);
         }
     }
 
@@ -1521,19 +1469,9 @@ pub mod membership_gorums {
 
     /// Marker types for the service's methods.
     pub mod methods {
-        /// `proto.Membership/Peers`
-        #[derive(Clone, Copy, Debug)]
-        pub struct Peers;
-
         /// `proto.Membership/Watch`
         #[derive(Clone, Copy, Debug)]
         pub struct Watch;
-    }
-
-    impl gorums_runtime::Method for methods::Peers {
-        type Request = ();
-        type Reply = super::PeersResponse;
-        const PATH: &'static str = "/proto.Membership/Peers";
     }
 
     impl gorums_runtime::Method for methods::Watch {
@@ -1557,7 +1495,7 @@ pub mod membership_client {
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
 
-    /// A replica's connectivity, and subscriptions to its keys.
+    /// Subscriptions to a replica's keys.
     #[derive(Debug, Clone)]
     pub struct MembershipClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1645,26 +1583,6 @@ pub mod membership_client {
         pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
-        }
-
-        /// Lists the members of the replica's system, and which of them it is connected to.
-        pub async fn peers(
-            &mut self,
-            request: impl tonic::IntoRequest<()>,
-        ) -> std::result::Result<tonic::Response<super::PeersResponse>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = gorums_runtime::codegen::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/proto.Membership/Peers");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("proto.Membership", "Peers"));
-            self.inner.unary(req, path, codec).await
         }
 
         /// Reports each new value of a key to the caller from now on, as a call of `Written`.

@@ -6,15 +6,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use gorums_runtime::prost_types::Timestamp;
 use gorums_runtime::server::{Clients, Router};
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Context, Manager, ReplySink, System};
+use gorums_runtime::{Context, ReplySink, System};
 
-use crate::peers;
 use crate::proto::bulk_gorums::{BulkReplica, BulkReplicaServer};
 use crate::proto::membership_gorums::{MembershipReplica, MembershipReplicaServer};
 use crate::proto::storage_gorums::{StorageConfiguration, StorageReplica, StorageReplicaServer};
-use crate::proto::{
-    PeersResponse, ReadRequest, ReadResponse, WatchRequest, WriteRequest, WriteResponse,
-};
+use crate::proto::{ReadRequest, ReadResponse, WatchRequest, WriteRequest, WriteResponse};
 use crate::quorum::{Majority, written_at};
 use crate::watchers::Watchers;
 
@@ -28,7 +25,6 @@ struct State {
     watchers: Watchers,
     /// The stub for all members, including this one. `None` in a standalone replica.
     members: Option<StorageConfiguration<Majority>>,
-    manager: Option<Manager>,
 }
 
 #[derive(Clone, Debug)]
@@ -147,11 +143,6 @@ impl BulkReplica for Replica {
 }
 
 impl MembershipReplica for Replica {
-    async fn peers(&self, _: &Context, _: ()) -> Result<PeersResponse, Status> {
-        let snapshot = self.0.manager.as_ref().map(Manager::status);
-        Ok(peers::response(snapshot.unwrap_or_default()))
-    }
-
     async fn watch(&self, ctx: &Context, request: WatchRequest) -> Result<(), Status> {
         self.0.watchers.add(ctx, request.key)
     }
@@ -169,7 +160,6 @@ pub(crate) fn services(clients: Clients, system: Option<&System>) -> Router {
         registers: Mutex::default(),
         watchers: Watchers::new(clients.clone()),
         members,
-        manager: system.map(System::manager).cloned(),
     }));
 
     Router::new()
