@@ -65,7 +65,8 @@ fn requirements_lock_file_and_changelog_have_the_current_version() {
     // The crates use hidden items of each other, which any release can change.
     let workspace = read("Cargo.toml");
     for package in PUBLISHED {
-        let requirement = format!("\n{package} = {{ path = \"{package}\", version = \"={version}\"");
+        let requirement =
+            format!("\n{package} = {{ path = \"{package}\", version = \"={version}\"");
         // No crate depends on this program, and Cargo warns of unused requirements.
         let is_required = package != "gorums-quorums";
         assert_eq!(workspace.contains(&requirement), is_required, "{package}");
