@@ -4,9 +4,25 @@
 //! rebuilds those records when it verifies a file, as it does at each of our starts. So the header
 //! never refers to them.
 
+use std::ops::Range;
+
 use redb::{BackendError, StorageBackend};
 
-use super::header::{Header, SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION, Slot};
+use super::header::{Header, Role, SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION, Slot};
+
+/// The writes of a migration. A power cut can tear each of them.
+///
+/// A slot's checksum changes first, so that a later migration can still tell whether the slot was
+/// intact. The secondary slot is invalid while the primary one changes, so that redb 2.6 refuses a
+/// half-migrated file instead of dropping its latest commit.
+const MIGRATION_STEPS: [(Role, Range<usize>); 6] = [
+    (Role::Secondary, SLOT_CHECKSUM),
+    (Role::Primary, SLOT_CHECKSUM),
+    (Role::Primary, SLOT_CONTENT),
+    (Role::Primary, SLOT_VERSION),
+    (Role::Secondary, SLOT_CONTENT),
+    (Role::Secondary, SLOT_VERSION),
+];
 
 /// Writes a database without tables to an empty file. Its regions have the size that redb 2.6 gives
 /// them, because that version panics when it resizes any other.
@@ -32,26 +48,21 @@ pub(super) fn initialize(storage: &impl StorageBackend) -> Result<(), BackendErr
 }
 
 /// Converts a synced file that redb 2.6 has written, and leaves any other unchanged. This needs no
-/// space, and takes the same time for any file.
-///
-/// A power cut can tear a write, so each part of the slots has its own. After any prefix of these
-/// writes, the next call can tell which slots were intact, and continues.
+/// space, and takes the same time for any file. It also continues an interrupted migration.
 pub(super) fn migrate(storage: &impl StorageBackend) -> Result<(), BackendError> {
     let mut header = Header::read(storage)?;
     if !header.is_redb() {
         return Ok(());
     }
 
-    for part in [SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION] {
-        let next = header.map_slots(|mut slot| {
-            let target = migrated(slot);
-            slot.0[part.clone()].copy_from_slice(&target.0[part.clone()]);
-            slot
-        });
+    for (role, part) in MIGRATION_STEPS {
+        let mut slot = header.slot(role);
+        let target = migrated(slot);
+        slot.0[part.clone()].copy_from_slice(&target.0[part]);
 
-        if next != header {
-            next.write_durably(storage)?;
-            header = next;
+        if slot != header.slot(role) {
+            header.set_slot(role, slot);
+            header.write_durably(storage)?;
         }
     }
     Ok(())
@@ -102,14 +113,14 @@ impl<S: StorageBackend> StorageBackend for TablesOnly<S> {
             return self.0.write(offset, data);
         };
 
-        // redb writes a torn slot back unchanged, and that slot must stay invalid.
-        let header = Header(*header).map_slots(|slot| {
+        let mut header = Header(*header);
+        for role in Role::BOTH {
+            let slot = header.slot(role);
+            // redb writes a torn slot back unchanged, and that slot must stay invalid.
             if slot.is_intact() {
-                slot.with_tables_only()
-            } else {
-                slot
+                header.set_slot(role, slot.with_tables_only());
             }
-        });
+        }
         self.0.write(0, &[&header.0, rest].concat())
     }
 }

@@ -8,6 +8,7 @@ use twox_hash::XxHash3_128;
 const MAGIC: &[u8] = b"redb\x1a\n\xa9\r\n";
 
 pub(super) const FLAGS_OFFSET: usize = 9;
+const SECOND_SLOT_IS_PRIMARY: u8 = 1;
 pub(super) const RECOVERY_REQUIRED: u8 = 2;
 
 /// Five 32-bit numbers, which determine the file's length.
@@ -30,7 +31,7 @@ const OLD_VERSION: u8 = 2;
 const VERSION: u8 = 3;
 
 /// The first bytes of a file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub(super) struct Header(pub(super) [u8; HEADER_BYTES]);
 
 impl Header {
@@ -46,8 +47,10 @@ impl Header {
         header.0[..MAGIC.len()].copy_from_slice(MAGIC);
         header.0[LAYOUT].copy_from_slice(layout.map(u32::to_le_bytes).as_flattened());
 
-        let slot = Slot([0; SLOT_BYTES]).with_tables_only();
-        header.map_slots(|_| slot)
+        for role in Role::BOTH {
+            header.set_slot(role, Slot([0; SLOT_BYTES]).with_tables_only());
+        }
+        header
     }
 
     pub(super) fn write_durably(&self, storage: &impl StorageBackend) -> Result<(), BackendError> {
@@ -64,15 +67,37 @@ impl Header {
         self.0[FLAGS_OFFSET] & RECOVERY_REQUIRED == 0
     }
 
-    /// Returns a copy in which `change` has replaced each of the two slots.
-    pub(super) fn map_slots(&self, change: impl Fn(Slot) -> Slot) -> Self {
-        let mut changed = self.clone();
-        let (slots, _) = changed.0[SLOTS_OFFSET..].as_chunks_mut();
-        for slot in slots {
-            *slot = change(Slot(*slot)).0;
-        }
-        changed
+    pub(super) fn slot(&self, role: Role) -> Slot {
+        let (slots, _) = self.0[SLOTS_OFFSET..].as_chunks();
+        Slot(slots[self.index_of(role)])
     }
+
+    pub(super) fn set_slot(&mut self, role: Role, slot: Slot) {
+        let index = self.index_of(role);
+        let (slots, _) = self.0[SLOTS_OFFSET..].as_chunks_mut();
+        slots[index] = slot.0;
+    }
+
+    fn index_of(&self, role: Role) -> usize {
+        let primary = usize::from(self.0[FLAGS_OFFSET] & SECOND_SLOT_IS_PRIMARY);
+        match role {
+            Role::Primary => primary,
+            Role::Secondary => 1 - primary,
+        }
+    }
+}
+
+/// The use of one of the header's two slots. They swap their roles in each commit.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Role {
+    /// The latest commit.
+    Primary,
+    /// The commit before it. After a crash, redb returns to this one if the primary is not valid.
+    Secondary,
+}
+
+impl Role {
+    pub(super) const BOTH: [Self; 2] = [Self::Primary, Self::Secondary];
 }
 
 /// A commit slot: the roots of one transaction, and their checksum.

@@ -1,16 +1,14 @@
 //! Passes files between this release and redb 2.6, which 0.2.0 uses.
 
-use std::{fs, io};
+use std::{fs, io, panic};
 
 use fastrand::Rng;
 use flate2::read::GzDecoder;
 use redb::StorageBackend as _;
 use redb2::{Database, ReadableTable, TableDefinition};
 
-use super::{
-    Allowed, Change, Machine, Program, Recorder, Run, crash, seeds, small_batch, workload,
-};
-use crate::store::header::{FLAGS_OFFSET, RECOVERY_REQUIRED, SLOTS_OFFSET};
+use super::{Allowed, Machine, Program, Recorder, Run, crash, seeds, small_batch, workload};
+use crate::store::header::{FLAGS_OFFSET, Header, RECOVERY_REQUIRED, Role};
 use crate::{Batch, Pair};
 
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
@@ -52,7 +50,7 @@ impl Program for OldRelease {
     }
 }
 
-/// The backend of 0.2.0, which forces a recovery at each start, and syncs a larger length.
+/// The backend of 0.2.0, which corrects the header that redb reads, and syncs a larger length.
 #[derive(Debug)]
 struct OldBackend(Recorder);
 
@@ -64,8 +62,8 @@ impl redb2::StorageBackend for OldBackend {
     fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         let mut data = vec![0; len];
         self.0.read(offset, &mut data)?;
-        if offset == 0 && len > SLOTS_OFFSET {
-            data[FLAGS_OFFSET] |= RECOVERY_REQUIRED;
+        if let (0, Some(header)) = (offset, data.first_chunk_mut()) {
+            *header = corrected(Header(*header)).0;
         }
         Ok(data)
     }
@@ -88,6 +86,21 @@ impl redb2::StorageBackend for OldBackend {
     }
 }
 
+/// Forces a recovery, and replaces a torn slot with the other one.
+fn corrected(mut header: Header) -> Header {
+    const TWO_PHASE_COMMIT: u8 = 4;
+    let is_two_phase = header.0[FLAGS_OFFSET] & TWO_PHASE_COMMIT != 0;
+    header.0[FLAGS_OFFSET] |= RECOVERY_REQUIRED;
+
+    let [primary, secondary] = Role::BOTH.map(|role| header.slot(role));
+    match (primary.is_intact(), secondary.is_intact()) {
+        (true, false) => header.set_slot(Role::Secondary, primary),
+        (false, true) if !is_two_phase => header.set_slot(Role::Primary, secondary),
+        _ => {}
+    }
+    header
+}
+
 /// Returns a file that 0.2.0 has created, and its content.
 fn old_file() -> (Machine, Allowed) {
     let path = concat!(
@@ -108,9 +121,44 @@ fn migrated_file() -> (Machine, Allowed) {
     Run::record(machine, allowed, Vec::new()).replay(|_, _| {})
 }
 
-/// Returns whether a write to the header is all that a power cut can lose.
-fn has_only_an_unsynced_header(machine: &Machine) -> bool {
-    matches!(machine.unsynced[..], [Change::Write(0, _)])
+/// Returns the file of a 0.2.0 that is killed after its commits, and its content.
+fn killed_by_0_2_0((machine, allowed): (Machine, Allowed), rng: &mut Rng) -> (Machine, Allowed) {
+    let recorder = Recorder::new(machine.cached());
+    let program = OldRelease::open(recorder.clone());
+    assert!(allowed.contains(&program.load().into()));
+    (0..3).for_each(|_| program.commit(small_batch(rng)));
+
+    let image = recorder.0.lock().unwrap().image.clone();
+    (Machine::with(image), vec![program.load().into()])
+}
+
+/// Returns the states in which a power cut can interrupt the migration of a file.
+fn interrupted_migrations(machine: &Machine, allowed: &Allowed) -> Vec<Machine> {
+    let is_migrated = |machine: &Machine| {
+        let header = Header(*machine.durable.first_chunk().unwrap());
+        let slots = Role::BOTH.map(|role| header.slot(role));
+        slots.iter().all(|slot| *slot == slot.with_tables_only())
+    };
+
+    let mut states = Vec::new();
+    Run::record(machine.clone(), allowed.clone(), Vec::new()).replay(|machine, _| {
+        if !is_migrated(machine) {
+            states.push(machine.clone());
+        }
+    });
+    states
+}
+
+/// Returns a batch whose keys fill several levels of pages. The two versions split those
+/// differently.
+fn many_keys(rng: &mut Rng) -> Batch {
+    (0..300).fold(Batch::new(), |batch, _| {
+        let key = format!("{}{:0>400}", rng.u8(..2), rng.u16(..200));
+        match rng.u8(..4) {
+            0 => batch.delete(key),
+            _ => batch.put(key, [rng.u8(..)]),
+        }
+    })
 }
 
 #[test]
@@ -129,33 +177,43 @@ fn commits_of_0_2_0_survive_its_crash() {
 fn migration_survives_power_cuts() {
     for seed in seeds() {
         let rng = &mut Rng::with_seed(seed);
-        for ((machine, allowed), steps) in [(old_file(), 3), (migrated_file(), 2)] {
-            let old = Run::record_with::<OldRelease>(machine, allowed, vec![small_batch(rng)]);
-            let (machine, allowed) = old.replay(|_, _| {});
+        for file in [old_file(), migrated_file()] {
+            let (machine, allowed) = killed_by_0_2_0(file, rng);
+            let states = interrupted_migrations(&machine, &allowed);
+            assert!(!states.is_empty());
 
-            let mut cuts = 0;
-            Run::record(machine, allowed, Vec::new()).replay(|machine, allowed| {
-                if cuts == steps {
-                    return;
-                }
-                cuts += 1;
-                assert!(has_only_an_unsynced_header(machine));
-
+            for state in states {
                 // The first is a killed process, whose write reaches the disk later or never.
-                let torn = [machine.clone(), machine.tear_header(rng)];
-                for machine in torn {
-                    let next = Run::record(machine, allowed.clone(), Vec::new());
-                    next.replay(|machine, allowed| {
-                        Run::record(machine.tear_header(rng), allowed.clone(), Vec::new());
-                    });
+                for machine in [state.clone(), state.tear_header(rng)] {
+                    for next in interrupted_migrations(&machine, &allowed) {
+                        Run::record(next.tear_header(rng), allowed.clone(), Vec::new());
+                    }
                 }
-            });
-            assert_eq!(cuts, steps);
+            }
         }
     }
 }
 
-/// Kills this release before each sync, also while it opens and closes the file.
+#[test]
+fn release_0_2_0_loses_no_commit_of_a_half_migrated_file() {
+    for seed in seeds() {
+        let rng = &mut Rng::with_seed(seed);
+        for file in [old_file(), migrated_file()] {
+            let (machine, allowed) = killed_by_0_2_0(file, rng);
+            for state in interrupted_migrations(&machine, &allowed) {
+                for _ in 0..8 {
+                    let recorder = Recorder::new(state.tear_header(rng).durable);
+                    // That release may refuse the file.
+                    if let Ok(pairs) = panic::catch_unwind(|| OldRelease::open(recorder).load()) {
+                        assert!(allowed.contains(&pairs.into()), "a commit is lost");
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Kills this release or cuts the power before each sync, also while it opens and closes the file.
 #[test]
 fn release_0_2_0_can_continue_with_a_killed_or_closed_file() {
     let roll_back = |machine: &Machine, allowed: &Allowed, batches: Vec<Batch>| {
@@ -168,10 +226,19 @@ fn release_0_2_0_can_continue_with_a_killed_or_closed_file() {
         let rng = &mut Rng::with_seed(seed);
         let new_file = (Machine::with_new_file(), vec![Vec::new().into()]);
         for (machine, allowed) in [new_file, migrated_file()] {
-            let run = Run::record(machine, allowed, workload(rng));
-            let (closed, allowed) =
-                run.replay(|machine, allowed| roll_back(machine, allowed, vec![small_batch(rng)]));
-            roll_back(&closed, &allowed, workload(rng));
+            let batches = [workload(rng), vec![many_keys(rng), many_keys(rng)]].concat();
+            let run = Run::record(machine, allowed, batches);
+            let (closed, allowed) = run.replay(|machine, allowed| {
+                let crashed = if rng.bool() {
+                    machine.clone()
+                } else {
+                    machine.cut_power(rng)
+                };
+                roll_back(&crashed, allowed, vec![small_batch(rng)]);
+            });
+
+            let batches = [vec![many_keys(rng)], workload(rng)].concat();
+            roll_back(&closed, &allowed, batches);
         }
     }
 }

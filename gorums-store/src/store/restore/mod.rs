@@ -9,12 +9,13 @@ use std::path::{Path, PathBuf};
 
 use gorums_runtime::prost::Message;
 use redb::StorageBackend;
-use redb::backends::{FileBackend, InMemoryBackend};
+use redb::backends::InMemoryBackend;
 
 use super::StoreError;
-use super::file::{self, File, IfMissing};
+use super::file::File;
 use super::header::Header;
 use super::label::NO_DISK_ID;
+use super::locked_file::{IfMissing, LockedFile};
 use super::proto::Label;
 use crate::{BoxError, ViewRecord};
 pub use error::RestoreError;
@@ -154,8 +155,8 @@ fn verify_all(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<Verif
             }
         }
 
-        let storage =
-            file::lock(path, IfMissing::Fail).map_err(|error| StoreError::open(path, error))?;
+        let storage = LockedFile::open(path, IfMissing::Fail)
+            .map_err(|error| StoreError::open(path, error))?;
         let label = read_label(path, &storage)?;
         let header = Header::read(&storage).map_err(|error| StoreError::open(path, error))?;
         if !header.was_closed() {
@@ -202,7 +203,7 @@ pub struct RestoreOptions {
 /// One member's verified and locked file.
 struct Backup {
     path: PathBuf,
-    storage: FileBackend,
+    storage: LockedFile,
     label: Label,
     /// The view record that the file is to get.
     new_record: Option<Vec<u8>>,
@@ -259,7 +260,7 @@ impl Backup {
 }
 
 /// Verifies a file without changing it, and returns its label. Returns `None` for format 1.
-fn read_label(path: &Path, storage: &FileBackend) -> Result<Option<Label>, RestoreError> {
+fn read_label(path: &Path, storage: &LockedFile) -> Result<Option<Label>, RestoreError> {
     // redb writes to every file that it opens, so verify a copy.
     let copy = in_memory(storage).map_err(|error| StoreError::open(path, error))?;
     let (_, encoded) = File::verify(path, copy)?;
@@ -268,7 +269,7 @@ fn read_label(path: &Path, storage: &FileBackend) -> Result<Option<Label>, Resto
     Ok(label.transpose()?)
 }
 
-fn in_memory(storage: &FileBackend) -> Result<InMemoryBackend, BoxError> {
+fn in_memory(storage: &LockedFile) -> Result<InMemoryBackend, BoxError> {
     let copy = InMemoryBackend::new();
     let len = storage.len()?;
     copy.set_len(len)?;
