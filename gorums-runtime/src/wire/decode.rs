@@ -244,9 +244,9 @@ fn valid_value<'a>(key: &str, value: &'a [u8]) -> Option<&'a str> {
 /// Describes an invalid value of `key`. The text omits the value, which may be a secret.
 fn invalid_value_message(key: &str) -> String {
     let problem = if is_binary_key(key.as_bytes()) {
-        "is not base64; Gorums for Go sends raw bytes, so encode the value first"
+        "is not base64; encode it first, which Gorums for Go does not do itself"
     } else {
-        "is not UTF-8 without control characters; use base64 and a key that ends in -bin"
+        "has control characters or is not UTF-8; use base64 and a key that ends in -bin"
     };
     let key = &key[..key.floor_char_boundary(MAX_QUOTED_KEY_BYTES)];
     format!("the value of the metadata {key:?} {problem}")
