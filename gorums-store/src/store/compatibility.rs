@@ -4,30 +4,13 @@
 //! rebuilds those records when it verifies a file, as it does at each of our starts. So the header
 //! never refers to them.
 
-use std::ops::Range;
-
 use redb::{BackendError, StorageBackend};
 
-use super::header::{Header, Role, SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION, Slot};
-
-/// The writes of a migration. A power cut can tear each of them.
-///
-/// A slot's checksum changes first, so that a later migration can still tell whether the slot was
-/// intact. The secondary slot is invalid while the primary one changes, so that redb 2.6 refuses a
-/// half-migrated file instead of dropping its latest commit.
-const MIGRATION_STEPS: [(Role, Range<usize>); 6] = [
-    (Role::Secondary, SLOT_CHECKSUM),
-    (Role::Primary, SLOT_CHECKSUM),
-    (Role::Primary, SLOT_CONTENT),
-    (Role::Primary, SLOT_VERSION),
-    (Role::Secondary, SLOT_CONTENT),
-    (Role::Secondary, SLOT_VERSION),
-];
+use super::header::{Header, PAGE_BYTES, SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION, Slot};
 
 /// Writes a database without tables to an empty file. Its regions have the size that redb 2.6 gives
 /// them, because that version panics when it resizes any other.
 pub(super) fn initialize(storage: &impl StorageBackend) -> Result<(), BackendError> {
-    const PAGE_BYTES: u32 = 4096;
     const FILE_HEADER_PAGES: u32 = 1;
     const REGION_HEADER_PAGES: u32 = 130;
     const FULL_REGION_PAGES: u32 = 1 << 20;
@@ -48,24 +31,31 @@ pub(super) fn initialize(storage: &impl StorageBackend) -> Result<(), BackendErr
 }
 
 /// Converts a synced file that redb 2.6 has written, and leaves any other unchanged. This needs no
-/// space, and takes the same time for any file. It also continues an interrupted migration.
+/// space, and takes the same time for any file. It also completes an interrupted migration.
 pub(super) fn migrate(storage: &impl StorageBackend) -> Result<(), BackendError> {
     let mut header = Header::read(storage)?;
-    if !header.is_redb() {
+    let is_migrated = !header.is_migrating() && header == header.map_slots(migrated);
+    if !header.is_ours() || is_migrated {
         return Ok(());
     }
 
-    for (role, part) in MIGRATION_STEPS {
-        let mut slot = header.slot(role);
-        let target = migrated(slot);
-        slot.0[part.clone()].copy_from_slice(&target.0[part]);
+    // After a rollback, 0.2.0 would take a half-migrated slot for a torn one, and discard its commit.
+    header.set_migrating(true);
+    header.write_durably(storage)?;
 
-        if slot != header.slot(role) {
-            header.set_slot(role, slot);
-            header.write_durably(storage)?;
-        }
+    // A power cut can tear a write, so each part of the slots has its own. In this order, a later
+    // call can still tell which slots were intact.
+    for part in [SLOT_CHECKSUM, SLOT_CONTENT, SLOT_VERSION] {
+        header = header.map_slots(|mut slot| {
+            let target = migrated(slot);
+            slot.0[part.clone()].copy_from_slice(&target.0[part.clone()]);
+            slot
+        });
+        header.write_durably(storage)?;
     }
-    Ok(())
+
+    header.set_migrating(false);
+    header.write_durably(storage)
 }
 
 /// Returns the final form of a slot. It is intact only if the slot was before the migration began.
@@ -113,14 +103,14 @@ impl<S: StorageBackend> StorageBackend for TablesOnly<S> {
             return self.0.write(offset, data);
         };
 
-        let mut header = Header(*header);
-        for role in Role::BOTH {
-            let slot = header.slot(role);
-            // redb writes a torn slot back unchanged, and that slot must stay invalid.
+        // redb writes a torn slot back unchanged, and that slot must stay invalid.
+        let header = Header(*header).map_slots(|slot| {
             if slot.is_intact() {
-                header.set_slot(role, slot.with_tables_only());
+                slot.with_tables_only()
+            } else {
+                slot
             }
-        }
+        });
         self.0.write(0, &[&header.0, rest].concat())
     }
 }

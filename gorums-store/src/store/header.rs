@@ -8,11 +8,18 @@ use twox_hash::XxHash3_128;
 const MAGIC: &[u8] = b"redb\x1a\n\xa9\r\n";
 
 pub(super) const FLAGS_OFFSET: usize = 9;
-const SECOND_SLOT_IS_PRIMARY: u8 = 1;
 pub(super) const RECOVERY_REQUIRED: u8 = 2;
 
 /// Five 32-bit numbers, which determine the file's length.
 const LAYOUT: Range<usize> = 12..32;
+
+/// The first number of the layout.
+const PAGE_SIZE: Range<usize> = 12..16;
+pub(super) const PAGE_BYTES: u32 = 4096;
+
+/// The page size that marks a migration in progress. It differs from the real one in a single byte,
+/// so a power cut cannot tear its write.
+const MIGRATION_MARK: u32 = 0xff00;
 
 pub(super) const SLOTS_OFFSET: usize = 64;
 pub(super) const SLOT_BYTES: usize = 128;
@@ -31,7 +38,7 @@ const OLD_VERSION: u8 = 2;
 const VERSION: u8 = 3;
 
 /// The first bytes of a file.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Header(pub(super) [u8; HEADER_BYTES]);
 
 impl Header {
@@ -47,10 +54,8 @@ impl Header {
         header.0[..MAGIC.len()].copy_from_slice(MAGIC);
         header.0[LAYOUT].copy_from_slice(layout.map(u32::to_le_bytes).as_flattened());
 
-        for role in Role::BOTH {
-            header.set_slot(role, Slot([0; SLOT_BYTES]).with_tables_only());
-        }
-        header
+        let slot = Slot([0; SLOT_BYTES]).with_tables_only();
+        header.map_slots(|_| slot)
     }
 
     pub(super) fn write_durably(&self, storage: &impl StorageBackend) -> Result<(), BackendError> {
@@ -58,8 +63,24 @@ impl Header {
         storage.sync_data()
     }
 
-    pub(super) fn is_redb(&self) -> bool {
-        self.0.starts_with(MAGIC)
+    /// Returns whether the file is a redb database with our page size, or is being migrated.
+    pub(super) fn is_ours(&self) -> bool {
+        let has_our_pages = self.0[PAGE_SIZE] == PAGE_BYTES.to_le_bytes();
+        self.0.starts_with(MAGIC) && (has_our_pages || self.is_migrating())
+    }
+
+    pub(super) fn is_migrating(&self) -> bool {
+        self.0[PAGE_SIZE] == MIGRATION_MARK.to_le_bytes()
+    }
+
+    /// Sets or removes the mark of a migration. Every version of redb refuses a marked file.
+    pub(super) fn set_migrating(&mut self, is_migrating: bool) {
+        let page_size = if is_migrating {
+            MIGRATION_MARK
+        } else {
+            PAGE_BYTES
+        };
+        self.0[PAGE_SIZE].copy_from_slice(&page_size.to_le_bytes());
     }
 
     /// Returns whether the last process that opened a valid file has also closed it.
@@ -67,37 +88,15 @@ impl Header {
         self.0[FLAGS_OFFSET] & RECOVERY_REQUIRED == 0
     }
 
-    pub(super) fn slot(&self, role: Role) -> Slot {
-        let (slots, _) = self.0[SLOTS_OFFSET..].as_chunks();
-        Slot(slots[self.index_of(role)])
-    }
-
-    pub(super) fn set_slot(&mut self, role: Role, slot: Slot) {
-        let index = self.index_of(role);
-        let (slots, _) = self.0[SLOTS_OFFSET..].as_chunks_mut();
-        slots[index] = slot.0;
-    }
-
-    fn index_of(&self, role: Role) -> usize {
-        let primary = usize::from(self.0[FLAGS_OFFSET] & SECOND_SLOT_IS_PRIMARY);
-        match role {
-            Role::Primary => primary,
-            Role::Secondary => 1 - primary,
+    /// Returns a copy in which `change` has replaced each of the two slots.
+    pub(super) fn map_slots(&self, change: impl Fn(Slot) -> Slot) -> Self {
+        let mut changed = self.clone();
+        let (slots, _) = changed.0[SLOTS_OFFSET..].as_chunks_mut();
+        for slot in slots {
+            *slot = change(Slot(*slot)).0;
         }
+        changed
     }
-}
-
-/// The use of one of the header's two slots. They swap their roles in each commit.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Role {
-    /// The latest commit.
-    Primary,
-    /// The commit before it. After a crash, redb returns to this one if the primary is not valid.
-    Secondary,
-}
-
-impl Role {
-    pub(super) const BOTH: [Self; 2] = [Self::Primary, Self::Secondary];
 }
 
 /// A commit slot: the roots of one transaction, and their checksum.

@@ -8,7 +8,7 @@ use redb::StorageBackend as _;
 use redb2::{Database, ReadableTable, TableDefinition};
 
 use super::{Allowed, Machine, Program, Recorder, Run, crash, seeds, small_batch, workload};
-use crate::store::header::{FLAGS_OFFSET, Header, RECOVERY_REQUIRED, Role};
+use crate::store::header::{FLAGS_OFFSET, Header, RECOVERY_REQUIRED, SLOTS_OFFSET, Slot};
 use crate::{Batch, Pair};
 
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
@@ -88,14 +88,17 @@ impl redb2::StorageBackend for OldBackend {
 
 /// Forces a recovery, and replaces a torn slot with the other one.
 fn corrected(mut header: Header) -> Header {
+    const SECOND_SLOT_IS_PRIMARY: u8 = 1;
     const TWO_PHASE_COMMIT: u8 = 4;
-    let is_two_phase = header.0[FLAGS_OFFSET] & TWO_PHASE_COMMIT != 0;
+    let flags = header.0[FLAGS_OFFSET];
     header.0[FLAGS_OFFSET] |= RECOVERY_REQUIRED;
 
-    let [primary, secondary] = Role::BOTH.map(|role| header.slot(role));
-    match (primary.is_intact(), secondary.is_intact()) {
-        (true, false) => header.set_slot(Role::Secondary, primary),
-        (false, true) if !is_two_phase => header.set_slot(Role::Primary, secondary),
+    let (slots, _) = header.0[SLOTS_OFFSET..].as_chunks_mut();
+    let primary = usize::from(flags & SECOND_SLOT_IS_PRIMARY);
+    let secondary = 1 - primary;
+    match [primary, secondary].map(|index| Slot(slots[index]).is_intact()) {
+        [true, false] => slots[secondary] = slots[primary],
+        [false, true] if flags & TWO_PHASE_COMMIT == 0 => slots[primary] = slots[secondary],
         _ => {}
     }
     header
@@ -121,23 +124,31 @@ fn migrated_file() -> (Machine, Allowed) {
     Run::record(machine, allowed, Vec::new()).replay(|_, _| {})
 }
 
-/// Returns the file of a 0.2.0 that is killed after its commits, and its content.
-fn killed_by_0_2_0((machine, allowed): (Machine, Allowed), rng: &mut Rng) -> (Machine, Allowed) {
-    let recorder = Recorder::new(machine.cached());
-    let program = OldRelease::open(recorder.clone());
-    assert!(allowed.contains(&program.load().into()));
-    (0..3).for_each(|_| program.commit(small_batch(rng)));
+/// Returns files of a 0.2.0 that died in its last commit, with and without that commit's pages.
+fn crashed_files(rng: &mut Rng) -> Vec<(Machine, Allowed)> {
+    let mut files = Vec::new();
+    for (machine, allowed) in [old_file(), migrated_file()] {
+        let batches = vec![small_batch(rng), small_batch(rng)];
+        let mut last_commit = None;
+        Run::record_with::<OldRelease>(machine, allowed, batches).replay(|machine, allowed| {
+            if allowed.len() > 1 {
+                last_commit = Some((machine.clone(), allowed.clone()));
+            }
+        });
 
-    let image = recorder.0.lock().unwrap().image.clone();
-    (Machine::with(image), vec![program.load().into()])
+        let (machine, allowed) = last_commit.unwrap();
+        let [before, after] = [0, 1].map(|index| vec![allowed[index].clone()]);
+        files.push((machine.keep_parts(0.0, 1.0, rng), before));
+        files.push((machine.keep_parts(1.0, 1.0, rng), after));
+    }
+    files
 }
 
 /// Returns the states in which a power cut can interrupt the migration of a file.
 fn interrupted_migrations(machine: &Machine, allowed: &Allowed) -> Vec<Machine> {
     let is_migrated = |machine: &Machine| {
         let header = Header(*machine.durable.first_chunk().unwrap());
-        let slots = Role::BOTH.map(|role| header.slot(role));
-        slots.iter().all(|slot| *slot == slot.with_tables_only())
+        !header.is_migrating() && header == header.map_slots(Slot::with_tables_only)
     };
 
     let mut states = Vec::new();
@@ -177,8 +188,7 @@ fn commits_of_0_2_0_survive_its_crash() {
 fn migration_survives_power_cuts() {
     for seed in seeds() {
         let rng = &mut Rng::with_seed(seed);
-        for file in [old_file(), migrated_file()] {
-            let (machine, allowed) = killed_by_0_2_0(file, rng);
+        for (machine, allowed) in crashed_files(rng) {
             let states = interrupted_migrations(&machine, &allowed);
             assert!(!states.is_empty());
 
@@ -198,15 +208,15 @@ fn migration_survives_power_cuts() {
 fn release_0_2_0_loses_no_commit_of_a_half_migrated_file() {
     for seed in seeds() {
         let rng = &mut Rng::with_seed(seed);
-        for file in [old_file(), migrated_file()] {
-            let (machine, allowed) = killed_by_0_2_0(file, rng);
+        for (machine, allowed) in crashed_files(rng) {
             for state in interrupted_migrations(&machine, &allowed) {
-                for _ in 0..8 {
-                    let recorder = Recorder::new(state.tear_header(rng).durable);
-                    // That release may refuse the file.
-                    if let Ok(pairs) = panic::catch_unwind(|| OldRelease::open(recorder).load()) {
-                        assert!(allowed.contains(&pairs.into()), "a commit is lost");
-                    }
+                for image in [state.cached(), state.tear_header(rng).durable] {
+                    // That release may refuse the file, but this one must then still open it.
+                    let recorder = Recorder::new(image);
+                    let _ = panic::catch_unwind(|| OldRelease::open(recorder.clone()));
+
+                    let image = recorder.0.lock().unwrap().image.clone();
+                    Run::record(Machine::with(image), allowed.clone(), Vec::new());
                 }
             }
         }
