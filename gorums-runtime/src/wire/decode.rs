@@ -267,16 +267,14 @@ impl Extras {
     /// See [`StreamMessage::failure`].
     #[cold]
     fn failure(&self, entries: EntryIter<'_>) -> Option<Status> {
-        if let Some(error) = self.metadata_error(Code::Internal) {
-            return Some(error);
-        }
+        // An invalid value must not hide the code of a failure.
+        let is_failure = |status: &&RpcStatus| Code::from_i32(status.code) != Code::Ok;
+        let status = self.status.as_ref().filter(is_failure);
+        let (Some(status), false) = (status, self.has_excess) else {
+            return self.metadata_error(Code::Internal);
+        };
 
-        let status = self.status.as_ref()?;
         let code = Code::from_i32(status.code);
-        if code == Code::Ok {
-            return None;
-        }
-
         let details = status.to_details();
         let mut failure = Status::with_details(code, status.message.clone(), details);
 

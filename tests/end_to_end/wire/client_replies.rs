@@ -298,6 +298,13 @@ async fn invalid_metadata_value_fails_only_its_reply() {
         let error = call.await.expect("no panic").expect_err(name);
         assert_eq!(error.status().code(), Code::Internal, "{invalid:?}");
         assert!(error.to_string().contains(name), "{error}");
+
+        let (call, request) = pair.call().await;
+        let failed = Message::reply_to(&request).failed(Code::NotFound as i32, "gone");
+        pair.stream.reply(&failed.entry(name, invalid));
+
+        let error = call.await.expect("no panic").expect_err(name);
+        assert_eq!(error.code(), Code::NotFound, "{invalid:?}");
     }
     assert_eq!(pair.finish().await, 0);
 }

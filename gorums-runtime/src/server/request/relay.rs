@@ -1,8 +1,8 @@
 //! Presents a request stream as a tonic `Streaming`.
 //!
 //! tonic 0.14 would copy each message, and takes the error `Cancelled` from a body for the normal
-//! end of a request stream. So its body has only an empty message for each request or error, and
-//! its decoder returns the real item.
+//! end of a request stream. So the relay's body has only an empty message for each request or
+//! error, and the relay's decoder returns the real item.
 
 use std::marker::PhantomData;
 use std::pin::Pin;
