@@ -58,7 +58,8 @@ pub(crate) struct RpcStatus {
 impl Envelope {
     /// Appends a metadata entry.
     pub(crate) fn with_entry(mut self, key: &str, value: &str) -> Self {
-        let (key, value) = (key.to_string(), value.into());
+        let key = key.to_string();
+        let value = value.into();
         self.entries
             .push(MetadataEntry { key, value }.encode_to_vec());
         self

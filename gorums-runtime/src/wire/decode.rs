@@ -267,10 +267,13 @@ impl Extras {
     /// See [`StreamMessage::failure`].
     #[cold]
     fn failure(&self, entries: EntryIter<'_>) -> Option<Status> {
+        if self.has_excess {
+            return Some(too_much_metadata());
+        }
+
         // An invalid value must not hide the code of a failure.
         let is_failure = |status: &&RpcStatus| Code::from_i32(status.code) != Code::Ok;
-        let status = self.status.as_ref().filter(is_failure);
-        let (Some(status), false) = (status, self.has_excess) else {
+        let Some(status) = self.status.as_ref().filter(is_failure) else {
             return self.metadata_error(Code::Internal);
         };
 

@@ -99,7 +99,7 @@ impl<S: StorageBackend> StorageBackend for TablesOnly<S> {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        let (0, Some((header, rest))) = (offset, data.split_first_chunk()) else {
+        let Some((header, rest)) = data.split_first_chunk().filter(|_| offset == 0) else {
             return self.0.write(offset, data);
         };
 

@@ -62,7 +62,9 @@ impl redb2::StorageBackend for OldBackend {
     fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         let mut data = vec![0; len];
         self.0.read(offset, &mut data)?;
-        if let (0, Some(header)) = (offset, data.first_chunk_mut()) {
+        if offset == 0
+            && let Some(header) = data.first_chunk_mut()
+        {
             *header = corrected(Header(*header)).0;
         }
         Ok(data)
