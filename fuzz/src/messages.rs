@@ -88,7 +88,7 @@ fn check_decoded(bytes: &[u8]) {
         Err(error) if error.to_string().contains("recursion limit") => return,
         Err(error) => {
             // Details and entries beyond the limits are ignored.
-            let kept = ours.is_none_or(|message| message.has_bad_metadata);
+            let kept = ours.is_none_or(|message| message.has_excess);
             assert!(
                 kept || bytes.len() > MAX_DETAILS,
                 "only we decode it: {error}"
@@ -109,21 +109,25 @@ fn check_decoded(bytes: &[u8]) {
         return;
     };
     let entries = entries.expect("our decoder accepted a malformed entry");
-    let entries: Vec<_> = entries.into_iter().flatten().collect();
     assert_eq!(
         (ours.number, &ours.method, &ours.payload),
         (theirs.number, &theirs.method, &theirs.payload)
     );
-    assert_eq!(ours.has_bad_metadata, entries.len() < theirs.entries.len());
-    assert_eq!(ours.entries, entries);
+    assert_eq!(ours.has_excess, entries.len() < theirs.entries.len());
+    let has_invalid_value = !ours.has_excess && entries.contains(&None);
+    assert_eq!(ours.has_invalid_value, has_invalid_value);
+    assert_eq!(ours.entries, Vec::from_iter(entries.into_iter().flatten()));
     let failure = theirs.status.filter(|status| status.code != 0);
-    if let Some(failure) = failure.filter(|_| !ours.has_bad_metadata) {
+    if let Some(failure) = failure.filter(|_| !ours.has_excess) {
         let (code, message) = ours.failure.expect("it failed");
         assert_eq!(code, Code::from_i32(failure.code));
         let text = String::from_utf8_lossy(&failure.message);
         if text.len() < 1024 && failure.details.is_empty() {
             assert_eq!(message, text);
         }
+    } else if has_invalid_value {
+        let (code, _) = ours.failure.expect("an invalid value fails a reply");
+        assert_eq!(code, Code::Internal);
     } else {
         assert_eq!(ours.failure, None);
     }
@@ -132,10 +136,11 @@ fn check_decoded(bytes: &[u8]) {
 /// Checks that a message round-trips.
 fn check_encoded(message: &Message) {
     let mut expected = message.clone();
-    if message.has_bad_metadata {
+    if message.has_excess {
         return;
     }
     expected.entries.truncate(1);
+    expected.has_invalid_value = false;
     expected.payload.clear();
     let frame = expected.encode().expect("it is small");
     let (events, end) = outcome(usize::MAX, [&frame[..]]);

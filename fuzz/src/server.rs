@@ -426,7 +426,7 @@ impl Expected {
             .position(|name| method == Some(name.as_bytes()));
         let request = Request::decode(&message.payload[..]);
         let (min, max) = match (method, request) {
-            _ if message.has_bad_metadata => (1, 1),
+            _ if message.has_excess || message.has_invalid_value => (1, 1),
             (None | Some(0..=4), _) => (1, 1),
             (Some(5..=7), Ok(request)) if request.try_wish() == Ok(Wish::Panic) => (1, 1),
             (Some(5..=7), Ok(_)) => (0, 0),

@@ -96,12 +96,14 @@ pub struct Message {
     pub number: u64,
     /// The method's name.
     pub method: Vec<u8>,
-    /// The status code and message of a failure. `None` if `has_bad_metadata` is set.
+    /// The status code and message of a failure. `None` if `has_excess` is set.
     pub failure: Option<(Code, String)>,
     /// The metadata entries.
     pub entries: Vec<(String, String)>,
-    /// Whether the metadata exceeds the limits, or has an invalid value.
-    pub has_bad_metadata: bool,
+    /// Whether the metadata exceeds the limits.
+    pub has_excess: bool,
+    /// Whether the metadata is within the limits, but has an invalid value.
+    pub has_invalid_value: bool,
     /// The application's message.
     pub payload: Vec<u8>,
 }
@@ -153,8 +155,9 @@ impl Message {
     }
 
     fn of(message: StreamMessage<'_>) -> Self {
-        let has_bad_metadata = message.metadata_error().is_some();
-        let failure = message.failure().filter(|_| !has_bad_metadata);
+        let metadata_code = message.metadata_error().map(|error| error.code());
+        let has_excess = metadata_code == Some(Code::ResourceExhausted);
+        let failure = message.failure().filter(|_| !has_excess);
         Self {
             number: message.call_id(),
             method: message.method().to_vec(),
@@ -163,7 +166,8 @@ impl Message {
                 .entries()
                 .map(|(key, value)| (key.to_string(), value.to_string()))
                 .collect(),
-            has_bad_metadata,
+            has_excess,
+            has_invalid_value: metadata_code == Some(Code::InvalidArgument),
             payload: message.payload().bytes().to_vec(),
         }
     }
