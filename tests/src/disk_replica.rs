@@ -44,6 +44,8 @@ pub struct State {
     pub delay: Duration,
     /// An extra delay for each request, during which the next one may start.
     pub release_for: Duration,
+    /// An extra time on the disk, for each job that uses it.
+    pub disk_delay: Duration,
     /// The job of each request.
     pub jobs: Vec<Job>,
     /// The codes with which the next requests fail.
@@ -109,7 +111,8 @@ impl Replica {
                 Some(semaphore) => Either::Left(semaphore.acquire(ctx).await?),
                 None => Either::Right(self.disk.lock().await),
             };
-            sleep(job.disk_ms * MS).await;
+            let disk_delay = self.state().disk_delay;
+            sleep(job.disk_ms * MS + disk_delay).await;
         }
         self.state().cancelled += usize::from(ctx.is_cancelled());
         Ok(job)

@@ -12,6 +12,7 @@ pub mod authority;
 mod cases;
 pub mod closure_replica;
 pub mod courier;
+pub mod depot;
 pub mod disk_replica;
 pub mod faulty;
 pub mod feed;
