@@ -53,7 +53,7 @@ async fn one_server_is_not_a_majority_of_three() {
         };
         service
             .watch(streamed)
-            .first_replies()
+            .until_first_reply()
             .majority()
             .await
             .expect_err("one server");

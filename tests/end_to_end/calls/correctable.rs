@@ -328,14 +328,14 @@ async fn streaming_nodes_count_once_and_the_call_ends_with_their_streams() {
         let (_, level) = correctable.done().await.expect("two nodes");
         assert_eq!(level, 2);
         for call in [
-            download(&caller, 3).first_replies().threshold(2),
-            download(&caller, 3).first_replies().majority(),
+            download(&caller, 3).until_first_reply().threshold(2),
+            download(&caller, 3).until_first_reply().majority(),
         ] {
             let replies = call.await.expect("two nodes");
             assert_eq!(replies.distinct_nodes(), 2);
         }
         let replies = download(&caller, 3)
-            .first_replies()
+            .until_first_reply()
             .all()
             .await
             .expect("two nodes");

@@ -25,5 +25,6 @@ mod reverse_calls;
 mod started_call;
 mod stream_endings;
 mod streamed_replies;
+mod unread_streams;
 mod upload_errors;
 mod uploads;

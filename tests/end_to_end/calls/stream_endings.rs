@@ -10,7 +10,7 @@ use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{Context, Manager, ManagerBuilder, NodeId, Replies, ReplySink, Transport};
 use tests::generated::feed::feed_gorums::{FeedConfiguration, FeedReplica, FeedReplicaServer};
 use tests::generated::feed::{Item, Query};
-use tests::{MS, SECOND, on_both};
+use tests::{MS, SECOND, on_both, soon};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
@@ -108,7 +108,7 @@ async fn empty_streams_are_whole_but_have_no_first_reply() {
         let all = all.await.expect("three empty streams");
         assert_eq!((all.value.len(), all.node_ids.len()), (0, 3));
 
-        let first = feed.watch(QUERY).first_replies().majority().await;
+        let first = feed.watch(QUERY).until_first_reply().majority().await;
         first.expect_err("no reply");
     })
     .await;
@@ -161,7 +161,7 @@ async fn stream_beyond_the_reply_limit_is_not_whole() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn first_replies_returns_one_reply_of_each_node() {
+async fn until_first_reply_returns_one_reply_of_each_node() {
     on_both(async |transport| {
         let scripts = [
             Script(100, MS, Hangs),
@@ -170,7 +170,7 @@ async fn first_replies_returns_one_reply_of_each_node() {
         ];
         let feed = connect(transport, scripts).await;
 
-        let replies = feed.watch(QUERY).first_replies().majority().await;
+        let replies = feed.watch(QUERY).until_first_reply().majority().await;
         let replies = replies.expect("two nodes reply");
         assert_eq!(counts(&replies), [1, 1, 0]);
         assert!(replies.messages().all(|item| item.data == [0]));
@@ -191,7 +191,7 @@ async fn result_and_rest_have_every_reply_once_and_in_order() {
         for is_whole in [false, true] {
             let call = match is_whole {
                 true => feed.watch(QUERY).whole_streams().threshold(1),
-                false => feed.watch(QUERY).first_replies().threshold(3),
+                false => feed.watch(QUERY).until_first_reply().threshold(3),
             };
             let (replies, rest) = call.with_rest().await.expect("a decision");
 
@@ -252,6 +252,113 @@ async fn empty_stream_of_one_server_counts_once() {
         let call = FeedConfiguration::new(manager.configuration()).watch(QUERY);
         let replies = call.whole_streams().majority().await;
         assert_eq!(counts(&replies.expect("two servers")), [0, 0, 5]);
+    })
+    .await;
+}
+
+/// A quorum function that returns the newest item of a majority.
+fn newest(replies: &mut Replies<Item>) -> Option<u8> {
+    if !replies.is_majority() {
+        return None;
+    }
+    replies.messages().map(|item| item.data[0]).max()
+}
+
+#[tokio::test(start_paused = true)]
+async fn quorum_function_sees_only_the_replies_that_the_caller_has_chosen() {
+    on_both(async |transport| {
+        let scripts = [
+            Script(100, MS, Whole),
+            Script(50, 10 * MS + MS / 2, Whole),
+            Script(200, MS, Fails),
+        ];
+        let feed = connect(transport, [scripts[0], scripts[1], Script(0, MS, Hangs)]).await;
+        let first = feed.watch(QUERY).until_first_reply().quorum(newest);
+        assert_eq!(first.await.expect("two reply"), 0);
+        let so_far = feed.watch(QUERY).replies_so_far().quorum(newest);
+        assert!((9..=10).contains(&so_far.await.expect("two reply")));
+
+        let feed = connect(transport, scripts).await;
+        let whole = feed.watch(QUERY).whole_streams().quorum(newest);
+        assert_eq!(whole.await.expect("two are whole"), 99);
+
+        let whole = feed.watch(QUERY).whole_streams();
+        let whole = whole.quorum_with_progress(|replies, _| newest(replies));
+        let (newest, rest) = whole.with_rest().await.expect("two are whole");
+        assert_eq!(newest, 99);
+        assert_eq!(rest.count().await, 200 + 1);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn quorum_function_fails_once_all_first_replies_have_not_decided() {
+    on_both(async |transport| {
+        let feed = connect(transport, [Script(2, MS, Hangs); 3]).await;
+        let call = feed.watch(QUERY).until_first_reply().quorum(|_| None::<()>);
+        let error = soon("the end", call.into_future()).await;
+        let kind = error.expect_err("no decision").kind();
+        assert_eq!(kind, QuorumCallErrorKind::Incomplete);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn function_that_takes_whole_streams_does_not_lift_the_limit_of_the_others() {
+    on_both(async |transport| {
+        let scripts = [
+            Script(1, 8 * MS, Whole),
+            Script(11, MS, Whole),
+            Script(1, SECOND, Whole),
+        ];
+        let limited = |it: ManagerBuilder| it.transport(transport).reply_limit(10, 10_000);
+        let feed = connect_with(scripts, limited).await;
+
+        let call = feed.watch(QUERY).whole_streams().quorum(|replies| {
+            replies.take_all();
+            None::<()>
+        });
+        let error = call.await.expect_err("no decision");
+        assert_eq!(error.errors()[0].code(), Code::ResourceExhausted);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_with_an_empty_whole_stream_counts() {
+    on_both(async |transport| {
+        let scripts = [
+            Script(0, MS, Whole),
+            Script(3, MS, Whole),
+            Script(3, MS, Hangs),
+        ];
+        let feed = connect(transport, scripts).await;
+        let majority = feed.configuration().majority();
+
+        let replies = feed.watch(QUERY).whole_streams().majority().await;
+        let mut replies = replies.expect("two are whole");
+        assert!(replies.is_majority());
+        assert!(replies.form(&majority));
+        assert_eq!(replies.distinct_nodes(), 2);
+
+        // It has no reply for which a condition could hold.
+        assert!(!replies.form_with(&majority, |_| true));
+        replies.retain(|_, item| item.data == [2]);
+        assert!(!replies.is_majority());
+
+        let feed = connect(transport, [Script(0, MS, Whole); 3]).await;
+        let call = feed.watch(QUERY).whole_streams();
+        let call = call.quorum(|replies| replies.is_majority().then_some(()));
+        call.await.expect("empty streams run the function");
+
+        let call = feed.watch(QUERY).whole_streams();
+        let call = call.quorum_with_progress(|replies, progress| {
+            if !progress.can_form(replies, &replies.majority(), |_| true) {
+                return progress.give_up();
+            }
+            (replies.distinct_nodes() == 3).then_some(())
+        });
+        call.await.expect("empty streams can form a quorum");
     })
     .await;
 }

@@ -97,11 +97,11 @@ async fn repeated_replies_from_one_node_are_not_a_majority() {
         let calls = [
             download(&manager)
                 .with_timeout(second)
-                .first_replies()
+                .until_first_reply()
                 .majority(),
             download(&manager)
                 .with_timeout(second)
-                .first_replies()
+                .until_first_reply()
                 .threshold(2),
         ];
         for call in calls {
@@ -111,7 +111,7 @@ async fn repeated_replies_from_one_node_are_not_a_majority() {
         }
         let all = download(&manager)
             .with_timeout(second)
-            .first_replies()
+            .until_first_reply()
             .all()
             .await;
         assert_eq!(all.expect_err("one node").replies(), 50);
@@ -287,9 +287,9 @@ async fn watch_fails_once_too_few_nodes_can_still_reply() {
             let manager = network.manager(3).connect().await.expect("all up");
 
             let watch = if is_majority {
-                download(&manager).first_replies().majority().start()
+                download(&manager).until_first_reply().majority().start()
             } else {
-                download(&manager).first_replies().all().start()
+                download(&manager).until_first_reply().all().start()
             };
             settle().await;
             network.kill(2);

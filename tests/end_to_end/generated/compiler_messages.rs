@@ -151,11 +151,28 @@ fn ending_that_counts_streaming_nodes_needs_a_choice() {
         "all()",
         "threshold(2)",
         "quorum_of(&configuration.majority())",
+        "quorum(|_| Some(()))",
+        "quorum_with_progress(|_, _| Some(()))",
     ] {
         assert_says(
             &format!("{call}.{ending}"),
-            &format!("({call}.whole_streams().{ending}, {call}.first_replies().{ending})"),
-            &["add `.whole_streams()` or `.first_replies()` before this"],
+            &format!("({call}.whole_streams().{ending}, {call}.until_first_reply().{ending})"),
+            &[
+                "add `.whole_streams()` or `.until_first_reply()` before this",
+                "`.replies_so_far()`",
+            ],
+        );
+    }
+
+    for (wrong, part) in [
+        ("first()", "`first` needs this choice"),
+        ("whole_streams().first()", "no method named `first`"),
+        ("replies_so_far().majority()", "when a node counts"),
+    ] {
+        assert_says(
+            &format!("{call}.{wrong}"),
+            &format!("{call}.until_first_reply().first()"),
+            &[part],
         );
     }
 }

@@ -24,7 +24,7 @@ pub(crate) fn watch(manager: &Manager) -> JoinHandle<bool> {
     let numbered = NumberedConfiguration::new(manager.configuration());
     let call = numbered
         .watch(wish(0, Wish::Release))
-        .first_replies()
+        .until_first_reply()
         .all()
         .into_future();
     tokio::spawn(async { call.await.is_ok() })

@@ -75,7 +75,7 @@ async fn shutdown_waits_for_messages_but_not_for_reply_streams() {
         let _endless = tokio::spawn(
             service
                 .watch(wish(9, Wish::Release))
-                .first_replies()
+                .until_first_reply()
                 .all()
                 .into_future(),
         );

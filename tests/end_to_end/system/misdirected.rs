@@ -128,7 +128,7 @@ async fn two_way_calls_are_refused_as_unhandled() {
             let nodes = NumberedConfiguration::new(client.configuration());
             let error = nodes
                 .watch(request(2))
-                .first_replies()
+                .until_first_reply()
                 .all()
                 .await
                 .unwrap_err();

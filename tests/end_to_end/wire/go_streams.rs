@@ -13,7 +13,7 @@ use tonic::Code;
 use super::go_server::GoServer;
 
 #[tokio::test(start_paused = true)]
-async fn whole_streams_fails_at_once_and_first_replies_succeeds() {
+async fn whole_streams_fails_at_once_and_until_first_reply_succeeds() {
     let servers = [GoServer::new(Duration::ZERO, 10 * MS)];
     let manager = GoServer::manager(&servers).connect_lazy().await;
     let caller = Caller::new(manager.expect("a manager").configuration(), ());
@@ -25,9 +25,9 @@ async fn whole_streams_fails_at_once_and_first_replies_succeeds() {
         let error = call().whole_streams().all().await.expect_err("no end");
         assert_eq!(start.elapsed(), delay);
         assert_eq!(error.errors()[0].code(), Code::Unimplemented);
-        assert!(error.to_string().contains("`first_replies`"), "{error}");
+        assert!(error.to_string().contains("`until_first_reply`"), "{error}");
     }
 
-    let replies = call().first_replies().all().await;
+    let replies = call().until_first_reply().all().await;
     assert_eq!(replies.expect("a reply").len(), 1);
 }

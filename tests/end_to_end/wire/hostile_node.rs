@@ -49,7 +49,7 @@ fn garbage(request: &Bytes) -> Message {
 async fn repeated_garbage_counts_as_one_node_failure() {
     let (mut nodes, _manager, storage) = nodes(Kind::Extended, 4).await;
     let call = storage.read_correctable(key("k"));
-    let reading = tokio::spawn(async { call.first_replies().threshold(3).await });
+    let reading = tokio::spawn(async { call.until_first_reply().threshold(3).await });
     let mut asked = asked(&mut nodes).await;
     let (bad, request) = &mut asked[0];
     // Everything after the first reply is ignored: garbage, a reply and the end.

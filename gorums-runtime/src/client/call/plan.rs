@@ -21,7 +21,9 @@
 use std::sync::Arc;
 
 use super::error::QuorumCallError;
-use crate::client::decide::{Decider, Outage, Outstanding, Progress, Replies, ReplyLimitExceeded};
+use crate::client::decide::{
+    Arrival, Decider, Outage, Outstanding, Progress, Replies, ReplyLimitExceeded,
+};
 use crate::client::fan_out::{AnySlot, Slot};
 use crate::rpc::{DynMessage, NodeId, StreamCounting};
 use crate::wire::Capacity;
@@ -63,9 +65,9 @@ pub(super) trait AnyInbox {
     fn skip(&mut self, nodes: usize);
 
     /// Adds the reply in the slot.
-    fn push(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded>;
+    fn push(&mut self, node: NodeId, bytes: usize) -> Result<Arrival, ReplyLimitExceeded>;
 
-    fn end_stream(&mut self, node: NodeId);
+    fn complete_stream(&mut self, node: NodeId);
 
     /// Moves the replies to the call's error.
     fn move_to(&mut self, error: &mut QuorumCallError);
@@ -84,15 +86,16 @@ impl<R: Send + Sync + 'static> AnyInbox for Inbox<R> {
         self.replies.skip(nodes);
     }
 
-    fn push(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded> {
+    fn push(&mut self, node: NodeId, bytes: usize) -> Result<Arrival, ReplyLimitExceeded> {
         self.replies.push(node, self.slot.take(), bytes)
     }
 
-    fn end_stream(&mut self, node: NodeId) {
-        self.replies.end_stream(node);
+    fn complete_stream(&mut self, node: NodeId) {
+        self.replies.complete_stream(node);
     }
 
     fn move_to(&mut self, error: &mut QuorumCallError) {
+        self.replies.include_withheld();
         error.set_replies(self.replies.arrived(), self.replies.take_collection());
     }
 }

@@ -27,7 +27,8 @@ use crate::util::debug_fields;
 /// replica still applies a write. These requests are called stragglers. Their replies are
 /// discarded, they keep the call's deadline, and
 /// [`ManagerBuilder::straggler_limit`](crate::ManagerBuilder::straggler_limit) bounds their number.
-/// Use [`cancel_rest`](Self::cancel_rest) to cancel them instead.
+/// Use [`cancel_rest`](Self::cancel_rest) to cancel them instead. A reply stream may
+/// [end earlier](crate::AggregateCall::until_first_reply).
 ///
 /// Pending requests also become stragglers if a built-in ending fails early, unless the nodes
 /// stream their replies. Any other failure cancels the pending requests.

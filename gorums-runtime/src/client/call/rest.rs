@@ -39,8 +39,9 @@ use crate::util::{debug_fields, delayable};
 ///
 /// Waiting for the next item is cancel safe. If the stream is dropped, the pending requests
 /// continue without further retries, unless the call has
-/// [`cancel_rest`](crate::QuorumCall::cancel_rest). Either takes effect when the background task
-/// next runs.
+/// [`cancel_rest`](crate::QuorumCall::cancel_rest). Reply streams then
+/// [end](crate::AggregateCall::until_first_reply) as they would without a `Rest`. The drop takes
+/// effect when the background task next runs.
 ///
 /// A handler that has blocked its stream for a second must [release](crate::Context::release) it
 /// before it polls the rest, even briefly. Its request to its own process would otherwise fail as a

@@ -10,8 +10,9 @@ use crate::wire::Capacity;
 #[derive(Clone, Debug)]
 pub(in crate::client) struct BufferUsage {
     limit: Capacity,
-    /// The size of each reply in bytes, in arrival order. `None` if the function has added it.
-    sizes: VecDeque<Option<usize>>,
+    /// The sender and size in bytes of each reply that the function sees, in its order. `None` if
+    /// the function has added the reply.
+    visible: VecDeque<Option<(NodeId, usize)>>,
     /// The buffer usage of each node that has replied.
     nodes: HashMap<NodeId, BufferedReplies>,
 }
@@ -24,7 +25,7 @@ impl BufferUsage {
     pub(in crate::client) fn new(limit: Capacity) -> Self {
         Self {
             limit,
-            sizes: VecDeque::new(),
+            visible: VecDeque::new(),
             nodes: HashMap::new(),
         }
     }
@@ -48,30 +49,32 @@ impl BufferUsage {
         }
 
         held.add(bytes);
-        self.sizes.push_back(Some(bytes));
         Ok(self.replied() > replied_before)
+    }
+
+    /// Records that the function now sees a reply that was [counted](Self::add).
+    pub(in crate::client) fn show(&mut self, node: NodeId, bytes: usize) {
+        self.visible.push_back(Some((node, bytes)));
     }
 
     /// Records a reply that the quorum function has added, and that no node is charged for.
     pub(in crate::client) fn add_free(&mut self) {
-        self.sizes.push_back(None);
+        self.visible.push_back(None);
     }
 
-    /// Releases the reply at `index`, which `node` has sent.
-    pub(in crate::client) fn remove(&mut self, node: NodeId, index: usize) {
-        let Some(Some(bytes)) = self.sizes.remove(index) else {
-            return;
-        };
-        if let Some(held) = self.nodes.get_mut(&node) {
+    /// Releases the visible reply at `index`.
+    pub(in crate::client) fn remove(&mut self, index: usize) {
+        if let Some(Some((node, bytes))) = self.visible.remove(index)
+            && let Some(held) = self.nodes.get_mut(&node)
+        {
             held.remove(bytes);
         }
     }
 
-    /// Releases all replies.
+    /// Releases all visible replies.
     pub(in crate::client) fn remove_all(&mut self) {
-        self.sizes.clear();
-        for held in self.nodes.values_mut() {
-            *held = BufferedReplies::default();
+        while !self.visible.is_empty() {
+            self.remove(0);
         }
     }
 }

@@ -36,7 +36,7 @@ pub(in crate::client) trait Ending<R> {
 /// Takes the replies that count if `ending` has enough of them.
 fn take_complete<R>(ending: &impl Ending<R>, replies: &mut Replies<R>) -> Option<Replies<R>> {
     if ending.is_complete(replies)? {
-        Some(replies.take_counted())
+        Some(replies.take_collection())
     } else {
         None
     }
@@ -44,9 +44,10 @@ fn take_complete<R>(ending: &impl Ending<R>, replies: &mut Replies<R>) -> Option
 
 /// Returns the number of nodes that count, or may still do so.
 fn within_reach<R>(replies: &Replies<R>, rest: &Outstanding<'_>) -> usize {
-    match replies.whole_streams() {
-        Some(whole) => whole.len() + rest.nodes(),
-        None => replies.counted() + rest.unanswered(),
+    if replies.counts_whole_streams() {
+        replies.counted() + rest.nodes()
+    } else {
+        replies.counted() + rest.unanswered()
     }
 }
 
@@ -158,7 +159,7 @@ impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
     }
 
     fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
-        Some(replies.reaches_quorum(&self.system))
+        Some(replies.form(&self.system))
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {

@@ -9,8 +9,6 @@ use std::{iter, slice, vec};
 
 use gorums_quorum::{NodeSet, QuorumSystem, Quorums, Universe};
 
-use super::buffer_usage::ReplyLimitExceeded;
-use super::losses::positions;
 use super::outage::Outage;
 use super::streams::Streams;
 use crate::client::configuration::Voters;
@@ -23,7 +21,9 @@ use crate::wire::Capacity;
 /// the `take` methods. Taking a reply removes it, so do that only when you decide.
 ///
 /// If a method streams its replies, one node may send any number of them. [`form`](Self::form) and
-/// [`distinct_nodes`](Self::distinct_nodes) count nodes, not replies.
+/// [`distinct_nodes`](Self::distinct_nodes) count nodes, not replies. With
+/// [`whole_streams`](crate::AggregateCall::whole_streams), they and
+/// [`is_majority`](Self::is_majority) also count a node whose stream was empty.
 ///
 /// To see failures, fail early or wait, a function also takes the call's
 /// [`Progress`](crate::Progress).
@@ -51,16 +51,19 @@ use crate::wire::Capacity;
 #[derive(Clone, Debug)]
 pub struct Replies<T> {
     replies: Vec<(NodeId, T)>,
+    /// The nodes that count without a reply, because their whole streams were empty.
+    empty_streams: Vec<NodeId>,
     voters: Arc<Voters>,
     /// The number of nodes that the per-node function skipped.
     skipped: usize,
+    /// Whether a node can have several replies here.
     streams_replies: bool,
-    /// The number of replies that the call has received, including those that were taken.
+    /// The number of replies that have counted, including those that were taken.
     arrived: usize,
     /// Whether the user may have added replies, which can repeat a node or come from any other.
     is_extended: bool,
     /// Set while a call adds streamed replies.
-    streams: Option<Box<Streams>>,
+    streams: Option<Box<Streams<T>>>,
     /// A cache of the senders, built by the first quorum check.
     senders: Option<Box<Senders>>,
     /// The requirement that the last quorum check did not meet.
@@ -107,6 +110,7 @@ impl<T> Replies<T> {
     pub(in crate::client) fn for_call(voters: &Arc<Voters>) -> Self {
         Self {
             replies: Vec::with_capacity(voters.nodes().len()),
+            empty_streams: Vec::new(),
             voters: Arc::clone(voters),
             skipped: 0,
             streams_replies: false,
@@ -126,7 +130,7 @@ impl<T> Replies<T> {
         counting: Option<StreamCounting>,
     ) {
         self.streams = Some(Streams::new(limit, counting));
-        self.streams_replies = true;
+        self.streams_replies = counting != Some(StreamCounting::UntilFirstReply);
     }
 
     /// Lets [`can_form`](crate::Progress::can_form) expect further replies from the senders that
@@ -184,7 +188,7 @@ impl<T> Replies<T> {
     pub fn is_majority(&self) -> bool {
         if self.is_extended {
             let majority = self.majority();
-            return majority.is_quorum(&positions(&majority, self.node_ids()));
+            return majority.is_quorum(&self.counted_in(&majority));
         }
         self.distinct_nodes() >= self.voters.majority_size()
     }
@@ -242,9 +246,12 @@ impl<T> Replies<T> {
             .take()
             .filter(|senders| senders.universe.is(universe) || senders.universe == *universe);
         let mut senders = cached.unwrap_or_else(|| {
+            let mut nodes = NodeSet::with_room_for(universe.len());
+            let empty_streams = self.empty_streams.iter();
+            nodes.extend(empty_streams.filter_map(|node| universe.position(node)));
             Box::new(Senders {
                 universe: universe.clone(),
-                nodes: NodeSet::with_room_for(universe.len()),
+                nodes,
                 counted: 0,
             })
         });
@@ -255,23 +262,6 @@ impl<T> Replies<T> {
         senders.nodes.extend(positions);
         senders.counted = self.replies.len();
         &self.senders.insert(senders).nodes
-    }
-
-    /// Adds a reply of `bytes` bytes. Returns whether it is the node's first reply.
-    #[inline]
-    pub(crate) fn push(
-        &mut self,
-        node: NodeId,
-        reply: T,
-        bytes: usize,
-    ) -> Result<bool, ReplyLimitExceeded> {
-        let is_first = match &mut self.streams {
-            Some(streams) => streams.usage.add(node, bytes)?,
-            None => true,
-        };
-        self.replies.push((node, reply));
-        self.arrived += 1;
-        Ok(is_first)
     }
 
     /// Records that no quorum agrees on any of this many `keys`, or with `None`, that one does.
@@ -310,8 +300,12 @@ impl<T> Replies<T> {
     pub fn distinct_nodes(&self) -> usize {
         match (self.is_extended, &self.streams) {
             (false, None) if !self.streams_replies => self.replies.len(),
-            (false, Some(streams)) if self.replies.len() == self.arrived => streams.usage.replied(),
-            _ => self.node_ids().collect::<HashSet<_>>().len(),
+            (false, Some(streams))
+                if self.replies.len() == self.arrived && !self.counts_whole_streams() =>
+            {
+                streams.usage.replied()
+            }
+            _ => self.counted_nodes().collect::<HashSet<_>>().len(),
         }
     }
 
@@ -382,6 +376,7 @@ impl<T> Replies<T> {
     /// Removes and returns all replies, in arrival order.
     pub fn take_all(&mut self) -> Vec<(NodeId, T)> {
         self.senders = None;
+        self.empty_streams.clear();
         if let Some(streams) = &mut self.streams {
             streams.usage.remove_all();
         }
@@ -401,6 +396,7 @@ impl<T> Replies<T> {
     pub fn take_collection(&mut self) -> Self {
         Self {
             senders: self.senders.take(),
+            empty_streams: std::mem::take(&mut self.empty_streams),
             replies: self.take_all(),
             voters: Arc::clone(&self.voters),
             streams: None,
@@ -412,7 +408,8 @@ impl<T> Replies<T> {
     /// Removes the replies for which `keep` returns `false`. They no longer count towards a quorum,
     /// or towards the [`reply_limit`](crate::ManagerBuilder::reply_limit).
     ///
-    /// `keep` sees each reply once, in arrival order.
+    /// `keep` sees each reply once, in arrival order. Afterwards, only the nodes with a reply count,
+    /// and so no node whose stream was empty.
     ///
     /// ```
     /// use gorums_runtime::testing;
@@ -423,23 +420,25 @@ impl<T> Replies<T> {
     /// ```
     pub fn retain(&mut self, mut keep: impl FnMut(NodeId, &T) -> bool) {
         self.senders = None;
+        self.empty_streams.clear();
+
         let mut index = 0;
         self.replies.retain(|(node, reply)| {
             let is_kept = keep(*node, reply);
             if is_kept {
                 index += 1;
             } else if let Some(streams) = &mut self.streams {
-                streams.usage.remove(*node, index);
+                streams.usage.remove(index);
             }
             is_kept
         });
     }
 
     fn remove(&mut self, index: usize) -> T {
-        let (node, reply) = self.replies.remove(index);
+        let (_, reply) = self.replies.remove(index);
         self.senders = None;
         if let Some(streams) = &mut self.streams {
-            streams.usage.remove(node, index);
+            streams.usage.remove(index);
         }
         reply
     }
@@ -501,6 +500,7 @@ mod tests {
     use std::panic::{RefUnwindSafe, UnwindSafe};
 
     use super::*;
+    use crate::client::decide::Arrival;
 
     const _: () = {
         const fn has_auto_traits<T: Send + Sync + Unpin + UnwindSafe + RefUnwindSafe>() {}
@@ -611,20 +611,20 @@ mod tests {
         replies.allow_streams(limit, None);
         let push = |replies: &mut Replies<_>, node, bytes| replies.push(node, bytes, bytes).ok();
 
-        assert_eq!(push(&mut replies, bad, 10), Some(true));
-        assert_eq!(push(&mut replies, bad, 20), Some(false));
+        assert_eq!(push(&mut replies, bad, 10), Some(Arrival::First));
+        assert_eq!(push(&mut replies, bad, 20), Some(Arrival::Further));
         assert_eq!(push(&mut replies, bad, 30), None);
-        assert_eq!(push(&mut replies, good, 60), Some(true));
+        assert_eq!(push(&mut replies, good, 60), Some(Arrival::First));
         assert_eq!(push(&mut replies, good, 60), None);
         assert_eq!((replies.counted(), replies.distinct_nodes()), (2, 2));
 
         assert_eq!(replies.take_first(), Some(10));
-        assert_eq!(push(&mut replies, bad, 40), Some(false));
+        assert_eq!(push(&mut replies, bad, 40), Some(Arrival::Further));
         assert_eq!(replies.take(good), Some(60));
         assert_eq!((replies.counted(), replies.distinct_nodes()), (2, 1));
 
         assert_eq!(replies.take_all().len(), 2);
-        assert_eq!(push(&mut replies, bad, 100), Some(false));
+        assert_eq!(push(&mut replies, bad, 100), Some(Arrival::Further));
     }
 
     #[test]

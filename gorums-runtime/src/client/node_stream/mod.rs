@@ -403,6 +403,13 @@ impl NodeStream {
         }
     }
 
+    /// Cancels the reply stream of a straggler as soon as the node has replied.
+    pub(crate) fn cancel_after_reply(&self, call_id: CallId) {
+        for driver in self.drivers() {
+            driver.state.lock().cancel_after_reply(call_id);
+        }
+    }
+
     /// Cancels a call at the node. Returns `true` if it was still unanswered.
     pub(crate) fn cancel(&self, call_id: CallId) -> bool {
         self.drivers().any(|driver| driver.cancel(call_id))

@@ -24,6 +24,16 @@ pub(crate) struct Request {
     pub(super) stream: Option<StreamNumber>,
     /// Set while a shutdown waits for the request.
     pub(super) drain: Option<DrainToken>,
+    pub(super) first_reply: FirstReply,
+}
+
+/// The state of the first reply of a reply stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FirstReply {
+    Awaited,
+    /// The stream is cancelled when the reply arrives.
+    EndsStream,
+    Arrived,
 }
 
 impl Request {
@@ -47,6 +57,7 @@ impl Request {
             },
             stream: None,
             drain,
+            first_reply: FirstReply::Awaited,
         }
     }
 

@@ -10,7 +10,7 @@ use super::call_map::CallMap;
 use super::draining::{DrainMode, DrainingStream};
 use super::one_way_ledger::OneWayLedger;
 use super::reply_channel::Event;
-use super::request::{BatchArrival, Origin, Request, failure};
+use super::request::{BatchArrival, FirstReply, Origin, Request, failure};
 use super::small_frames::SMALL_FRAME_BYTES;
 use super::stragglers::{Stragglers, TimerChange};
 use super::unacked::{RequestEnd, Unacked};
@@ -371,9 +371,12 @@ impl StreamState {
         arrival: &BatchArrival,
         woken: &mut Vec<Waker>,
     ) -> Answer {
-        let Some(request) = self.requests.get(call_id) else {
+        let Some(request) = self.requests.get_mut(call_id) else {
             return Answer::Unexpected;
         };
+        let ends_stream = request.first_reply == FirstReply::EndsStream;
+        request.first_reply = FirstReply::Arrived;
+
         let Some((channel, index)) = &request.channel else {
             // A straggler stays in the table until its last reply, so the caller gets a copy.
             let late = Request {
@@ -381,7 +384,7 @@ impl StreamState {
                 drain: None,
                 ..*request
             };
-            if message.failure().is_some() || message.has(END) {
+            if ends_stream || message.failure().is_some() || message.has(END) {
                 self.end_replies(call_id, message);
             }
             self.late += 1;
@@ -441,6 +444,20 @@ impl StreamState {
             self.forget_if_endless(call_id);
         }
         timer
+    }
+
+    /// Cancels the reply stream of a straggler as soon as the node has replied. Its call may have
+    /// left that reply unread.
+    pub(super) fn cancel_after_reply(&mut self, call_id: CallId) {
+        let Some(request) = self.requests.get_mut(call_id) else {
+            return;
+        };
+
+        if request.first_reply == FirstReply::Arrived {
+            self.cancel(call_id);
+        } else {
+            request.first_reply = FirstReply::EndsStream;
+        }
     }
 
     /// Cancels and returns the oldest straggler if there are too many.

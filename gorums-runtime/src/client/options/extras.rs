@@ -22,6 +22,8 @@ pub(crate) struct Extras {
     verifiers: Vec<Arc<Verifier>>,
     pub(crate) grace: Option<GraceLength>,
     pub(crate) stream_counting: Option<StreamCounting>,
+    /// Whether a decided call cancels each reply stream once its node has replied.
+    pub(crate) cancels_unread_streams: bool,
     /// The deadline of the [`EachCall`](crate::calls::EachCall) that created the handle.
     pub(crate) deadline: Option<Deadline>,
 }

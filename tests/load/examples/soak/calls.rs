@@ -83,7 +83,7 @@ async fn call(
         5 => _ = all.aggregate(request).all().await?,
         6 => _ = all.aggregate(request).responses().count().await,
         7 => _ = all.r#async(request).majority().await?,
-        8 => _ = all.watch(request).first_replies().majority().await?,
+        8 => _ = all.watch(request).until_first_reply().majority().await?,
         9 => {
             _ = all
                 .watch(request)

@@ -1,36 +1,102 @@
-//! The nodes and replies that count for a built-in ending.
-
-use std::collections::HashSet;
+//! The nodes and replies that count. A call withholds the other replies from its ending.
 
 use gorums_quorum::{NodeSet, QuorumSystem};
 
 use super::{Replies, Shortage};
+use crate::client::decide::buffer_usage::ReplyLimitExceeded;
 use crate::client::decide::losses::positions;
+use crate::client::decide::streams::Arrival;
 use crate::rpc::{NodeId, StreamCounting};
 
 impl<T> Replies<T> {
-    /// Records that the stream of `node` has ended without an error.
-    pub(in crate::client) fn end_stream(&mut self, node: NodeId) {
+    /// Adds a reply of `bytes` bytes.
+    #[inline]
+    pub(crate) fn push(
+        &mut self,
+        node: NodeId,
+        reply: T,
+        bytes: usize,
+    ) -> Result<Arrival, ReplyLimitExceeded> {
+        let mut arrival = Arrival::First;
         if let Some(streams) = &mut self.streams {
-            streams.ended.push(node);
+            let is_first = streams.usage.add(node, bytes)?;
+            match (streams.counting, is_first) {
+                (None | Some(StreamCounting::UntilFirstReply), true) => {}
+                (None, false) => arrival = Arrival::Further,
+                (Some(_), _) => {
+                    let withheld = streams.withheld.entry(node).or_default();
+                    withheld.push((reply, bytes));
+                    return Ok(Arrival::Withheld);
+                }
+            }
+            streams.usage.show(node, bytes);
+        }
+
+        self.replies.push((node, reply));
+        self.arrived += 1;
+        Ok(arrival)
+    }
+
+    /// Lets the replies of `node` count, because its stream is whole.
+    pub(in crate::client) fn complete_stream(&mut self, node: NodeId) {
+        let Some(streams) = &mut self.streams else {
+            return;
+        };
+        streams.whole += 1;
+
+        let Some(withheld) = streams.withheld.remove(&node) else {
+            self.empty_streams.push(node);
+            self.senders = None;
+            return;
+        };
+        self.arrived += withheld.len();
+        for (reply, bytes) in withheld {
+            streams.usage.show(node, bytes);
+            self.replies.push((node, reply));
         }
     }
 
-    /// Returns the nodes whose streams are whole, if only those count.
+    /// Removes and returns the replies that do not count, node by node.
+    pub(in crate::client) fn take_withheld(&mut self) -> Vec<(NodeId, T)> {
+        let Some(streams) = &mut self.streams else {
+            return Vec::new();
+        };
+
+        let mut taken = Vec::new();
+        for (node, withheld) in std::mem::take(&mut streams.withheld) {
+            taken.extend(withheld.into_iter().map(|(reply, _)| (node, reply)));
+        }
+        taken
+    }
+
+    /// Adds the replies that do not count, for the error of a failed call.
+    pub(in crate::client) fn include_withheld(&mut self) {
+        let withheld = self.take_withheld();
+        self.arrived += withheld.len();
+        self.streams_replies |= !withheld.is_empty();
+        self.replies.extend(withheld);
+    }
+
+    /// Returns whether a node counts only once its stream is whole.
     #[inline]
-    pub(in crate::client) fn whole_streams(&self) -> Option<&[NodeId]> {
-        let streams = self.streams.as_ref()?;
-        (streams.counting? == StreamCounting::WholeStreams).then_some(&streams.ended)
+    pub(in crate::client) fn counts_whole_streams(&self) -> bool {
+        let counting = self.streams.as_ref().and_then(|streams| streams.counting);
+        counting == Some(StreamCounting::WholeStreams)
     }
 
     /// Returns the number of nodes that count, including those whose replies were taken.
     #[inline]
     pub(in crate::client) fn counted(&self) -> usize {
-        match (&self.streams, self.whole_streams()) {
-            (None, _) => self.arrived,
-            (Some(_), Some(whole)) => whole.len(),
-            (Some(streams), None) => streams.usage.replied(),
+        match &self.streams {
+            None => self.arrived,
+            Some(streams) if self.counts_whole_streams() => streams.whole,
+            Some(streams) => streams.usage.replied(),
         }
+    }
+
+    /// Iterates over the nodes that count. A node repeats for each of its replies.
+    pub(super) fn counted_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.node_ids().chain(self.empty_streams.iter().copied())
     }
 
     /// Returns the positions in `system` of the nodes that count.
@@ -38,52 +104,17 @@ impl<T> Replies<T> {
         &self,
         system: &impl QuorumSystem<Node = NodeId>,
     ) -> NodeSet {
-        match self.whole_streams() {
-            Some(whole) => positions(system, whole.iter().copied()),
-            None => positions(system, self.node_ids()),
-        }
+        positions(system, self.counted_nodes())
     }
 
     /// Returns whether at least `nodes` nodes count.
     #[inline]
     pub(in crate::client) fn reaches_threshold(&mut self, nodes: usize) -> bool {
         let suffices = self.counted() >= nodes;
-        self.shortage = (!suffices).then(|| match self.whole_streams() {
-            Some(_) => Shortage::Streams(nodes),
-            None => Shortage::Nodes(nodes),
+        self.shortage = (!suffices).then(|| match self.counts_whole_streams() {
+            true => Shortage::Streams(nodes),
+            false => Shortage::Nodes(nodes),
         });
         suffices
-    }
-
-    /// Returns whether the nodes that count are a quorum of `system`.
-    pub(in crate::client) fn reaches_quorum(
-        &mut self,
-        system: &impl QuorumSystem<Node = NodeId>,
-    ) -> bool {
-        if self.whole_streams().is_none() {
-            return self.form(system);
-        }
-
-        let is_quorum = system.is_quorum(&self.counted_in(system));
-        if is_quorum {
-            self.assess_outage(system);
-        }
-        self.shortage = (!is_quorum).then(|| Shortage::Quorum(system.universe().len()));
-        is_quorum
-    }
-
-    /// Removes and returns the replies that count.
-    #[inline]
-    pub(in crate::client) fn take_counted(&mut self) -> Self {
-        if self.streams.is_none() {
-            return self.take_collection();
-        }
-
-        if let Some(whole) = self.whole_streams() {
-            let whole: HashSet<NodeId> = whole.iter().copied().collect();
-            return self.take_from(|node| whole.contains(&node));
-        }
-        let mut seen = HashSet::new();
-        self.take_from(|node| seen.insert(node))
     }
 }

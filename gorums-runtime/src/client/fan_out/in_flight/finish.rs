@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use futures::StreamExt;
 use tokio::time::Instant;
 use tonic::Status;
 
 use super::{CancelReason, Fate, InFlight, Source};
-use crate::client::fan_out::grpc::{self, Rpc};
+use crate::client::fan_out::grpc::{self, EncodedReplies, Rpc};
 use crate::client::fan_out::state::RequestState;
 use crate::client::node_state::NodeError;
 
@@ -116,10 +117,13 @@ impl InFlight {
         if let Source::Grpc(rpcs) = &mut self.source {
             let rpc = rpcs.iter_mut().find(|rpc| rpc.index == index);
             if let Some(replies) = rpc.and_then(|rpc| rpc.replies.take()) {
-                grpc::detach(replies, node, attempt, deadline, None);
+                grpc::detach(awaited(replies, fate), node, attempt, deadline, None);
             }
         } else {
             node.stream().detach_probe(self.call_id(index), deadline);
+            if fate == Fate::DetachUntilReply {
+                node.stream().cancel_after_reply(self.call_id(index));
+            }
         }
     }
 
@@ -136,10 +140,14 @@ impl InFlight {
                     if state.is_in_flight() {
                         let stream = self.node(index).stream();
                         let call_id = self.call_id(index);
-                        if fate == Fate::Detach {
-                            stream.detach(call_id, deadline, lagging_since(state));
-                        } else {
+                        if fate.cancels(state) {
                             stream.cancel(call_id);
+                            continue;
+                        }
+
+                        stream.detach(call_id, deadline, lagging_since(state));
+                        if fate == Fate::DetachUntilReply {
+                            stream.cancel_after_reply(call_id);
                         }
                     }
                 }
@@ -152,10 +160,11 @@ impl InFlight {
             Source::Grpc(rpcs) => {
                 // Dropping an RPC cancels it.
                 for Rpc { index, replies } in *rpcs {
-                    if fate == Fate::Detach
+                    let state = self.state.nodes()[index];
+                    if !fate.cancels(state)
                         && let Some(replies) = replies
                     {
-                        let state = self.state.nodes()[index];
+                        let replies = awaited(replies, fate);
                         let node = self.node(index);
                         let attempt = self.attempt(index);
                         grpc::detach(replies, node, attempt, deadline, lagging_since(state));
@@ -166,6 +175,26 @@ impl InFlight {
         }
 
         self.attempts = None;
+    }
+}
+
+impl Fate {
+    /// Returns whether a request in `state` is cancelled at once.
+    #[inline]
+    fn cancels(self, state: RequestState) -> bool {
+        match self {
+            Self::Detach => false,
+            Self::DetachUntilReply => state == RequestState::Streaming,
+            Self::Cancel => true,
+        }
+    }
+}
+
+/// Returns the part of `replies` that a straggler with this `fate` waits for.
+fn awaited(replies: EncodedReplies, fate: Fate) -> EncodedReplies {
+    match fate {
+        Fate::DetachUntilReply => replies.take(1).boxed(),
+        Fate::Detach | Fate::Cancel => replies,
     }
 }
 

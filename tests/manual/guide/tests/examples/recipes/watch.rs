@@ -252,7 +252,7 @@ async fn idle_subscription_does_not_repeat_the_value(cluster: Cluster) -> crate:
     };
 
     let call = WatchConfiguration::new(cluster.manager.configuration()).follow(subscription);
-    let replies = call.with_timeout(TIMEOUT).first_replies().all().await?;
+    let replies = call.with_timeout(TIMEOUT).until_first_reply().all().await?;
     assert_eq!(Vec::from_iter(replies.messages()), [&Entry::default(); 3]);
     Ok(())
 }
