@@ -76,16 +76,45 @@ async fn limit_reaches_neither_servers_nor_stragglers() {
         let each = disk.each(async |node| node.read(EMPTY).await);
         each.majority().await.expect("two are fast");
         let with_rest = disk.read(EMPTY).majority().with_rest().await;
+        let (_, _rest) = with_rest.expect("two are fast");
 
-        let (_, mut rest) = with_rest.expect("two are fast");
-        let (_, late) = rest.next().await.expect("a straggler");
-        late.expect("its reply");
-
-        sleep(SECOND).await;
+        sleep(2 * LIMIT + SECOND).await;
         let slow = cluster.replica(2);
         let timeouts = slow.requests.iter().map(|(_, timeout)| *timeout);
         assert_eq!(Vec::from_iter(timeouts), [None; 3]);
         assert_eq!(slow.cancelled, 0);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rest_ends_at_the_limit_and_its_stragglers_continue() {
+    on_both(async |transport| {
+        for case in 0..3 {
+            let cluster = Cluster::start(transport, [2; 3]);
+            let (_manager, disk) = cluster.connect().await;
+            cluster.replica(2).delay = 3 * LIMIT;
+
+            let each = disk.each(async |node| node.read(EMPTY).await);
+            let decided = match case {
+                0 => disk.read(EMPTY).majority().with_rest().await,
+                1 => each.majority().with_rest().await,
+                _ => disk.read(EMPTY).cancel_rest().majority().with_rest().await,
+            };
+            let (_, rest) = decided.expect("two are fast");
+
+            let start = Instant::now();
+            let responses: Vec<_> = rest.collect().await;
+            assert_eq!(start.elapsed(), LIMIT, "case {case}");
+            let [(_, Err(error))] = &responses[..] else {
+                panic!("{responses:?}");
+            };
+            assert_eq!(error.code(), Code::DeadlineExceeded);
+            assert!(error.may_be_handled());
+
+            sleep(3 * LIMIT).await;
+            assert_eq!(cluster.replica(2).cancelled, usize::from(case == 2));
+        }
     })
     .await;
 }

@@ -11,7 +11,7 @@ use gorums_runtime::{Context, Manager, ManagerBuilder, NodeId, Replies, ReplySin
 use tests::generated::feed::feed_gorums::{FeedConfiguration, FeedReplica, FeedReplicaServer};
 use tests::generated::feed::{Item, Query};
 use tests::{MS, SECOND, on_both, soon};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
 use self::End::{Fails, Hangs, Whole};
@@ -359,6 +359,24 @@ async fn node_with_an_empty_whole_stream_counts() {
             (replies.distinct_nodes() == 3).then_some(())
         });
         call.await.expect("empty streams can form a quorum");
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn rest_of_whole_streams_ends_only_after_a_silence() {
+    on_both(async |transport| {
+        let fast = Script(1, MS, Whole);
+        let feed = connect(transport, [fast, fast, Script(5, 20 * SECOND, Hangs)]).await;
+
+        let call = feed.watch(QUERY).whole_streams().majority();
+        let (_, rest) = call.with_rest().await.expect("two are whole");
+        let codes = rest.map(|(_, response)| response.err().map(|error| error.code()));
+        let codes = timeout(1000 * SECOND, codes.collect::<Vec<_>>()).await;
+
+        let mut expected = vec![None; 5];
+        expected.push(Some(Code::DeadlineExceeded));
+        assert_eq!(codes.expect("the rest ends"), expected);
     })
     .await;
 }

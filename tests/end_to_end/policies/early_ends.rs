@@ -4,14 +4,14 @@ use std::future::pending;
 
 use futures::StreamExt;
 use gorums_runtime::testing::{Link, Servers};
-use gorums_runtime::{AggregateCall, Transport};
+use gorums_runtime::{AggregateCall, CallOptions, Transport};
 use tests::closure_replica::{first_node, service};
 use tests::disk_replica::{Cluster, EMPTY, TIMEOUT};
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::generated::disk::disk_gorums::methods::Write;
 use tests::numbered::Request;
 use tests::{MS, on_both};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tonic::Code;
 
 /// Makes `call` while the first two replicas fail and the third is slow. Returns whether the third
@@ -56,6 +56,41 @@ async fn ending_that_fails_early_delivers_unless_it_cancels_the_rest() {
                 fail(disk.write(EMPTY).cancel_rest(), &disk, case).await;
             };
             assert!(!is_delivered(transport, cancelling).await, "case {case}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn call_that_is_dropped_in_its_grace_period_delivers_unless_it_cancels_the_rest() {
+    on_both(async |transport| {
+        for case in 0..4 {
+            for cancels_rest in [false, true] {
+                let cluster = Cluster::start(transport, [2; 3]);
+                let mut disk = cluster.client().await;
+                if cancels_rest {
+                    disk = disk.with_options(CallOptions::inherit().cancel_rest());
+                }
+                cluster.replica(2).delay = 50 * MS;
+
+                let write = disk.write(EMPTY).majority().grace(|_| TIMEOUT);
+                let each = disk.each(async |node| node.write(EMPTY).await);
+                let ended = match case {
+                    0 => timeout(10 * MS, write).await,
+                    1 => timeout(10 * MS, write.start()).await,
+                    2 => timeout(10 * MS, each.majority().grace(|_| TIMEOUT)).await,
+                    _ => {
+                        cluster.replica(0).failures = vec![Code::Aborted];
+                        cluster.replica(1).failures = vec![Code::Aborted];
+                        timeout(10 * MS, write).await
+                    }
+                };
+                ended.expect_err("the call waits for the third node");
+
+                sleep(TIMEOUT).await;
+                let cancelled = cluster.replica(2).cancelled;
+                assert_eq!(cancelled, usize::from(cancels_rest), "case {case}");
+            }
         }
     })
     .await;

@@ -33,6 +33,10 @@ use crate::util::debug_fields;
 /// Pending requests also become stragglers if a built-in ending fails early, unless the nodes
 /// stream their replies. Any other failure cancels the pending requests.
 ///
+/// A retry loop must not send such requests faster than the nodes handle them. So a call that fails
+/// early after an `Unavailable` waits for the nodes that have a backlog of failed calls, for up to a
+/// second. It skips a node that was silent during such a wait, until that node answers again.
+///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
 /// # use std::time::Duration;
@@ -62,7 +66,7 @@ use crate::util::debug_fields;
 /// # Cancel safety
 ///
 /// Dropping an undecided call cancels it on every node. Some nodes may already have handled the
-/// request.
+/// request. Dropping a call in its [grace period](Self::grace) ends only that period.
 #[must_use = "a call does nothing until it is awaited"]
 pub struct QuorumCall<M: Decide<Q>, Q> {
     pub(crate) args: CallArgs<M::Request>,

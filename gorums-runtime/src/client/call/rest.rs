@@ -32,8 +32,12 @@ use crate::util::{debug_fields, delayable};
 /// longer cancelled with a parent call. They run in a background task, which pauses only while
 /// streamed replies are unread. A node that has not replied within
 /// [`max_lag`](crate::ManagerBuilder::max_lag) of the decision is cancelled, and appears with that
-/// error. Set `max_lag` or a timeout, because the manager's limit on the number of stragglers
-/// applies only once the stream is dropped.
+/// error.
+///
+/// Without a timeout, the call's [default limit](crate::CallOptions::with_timeout) starts again at
+/// the decision. At that limit, the pending nodes appear with `DeadlineExceeded`, and their requests
+/// continue as if the stream were dropped. Only then do they count towards the manager's limit on
+/// stragglers.
 ///
 /// # Cancel safety
 ///

@@ -3,7 +3,6 @@
 use std::any::Any;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, ready};
 
 use futures::FutureExt;
@@ -15,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::client::fan_out::{IS_DETACHED, unbox};
 use crate::client::nested::Waiter;
 use crate::client::node::STARTED_CALL;
-use crate::util::{Panicked, delayable, poll_eagerly};
+use crate::util::{Flag, Panicked, delayable, poll_eagerly};
 
 /// The task of a started call. Its owner must [cancel](Self::cancel) it on drop.
 #[derive(Debug)]
@@ -23,7 +22,7 @@ pub(crate) struct CallTask<T> {
     /// `None` for a mock, a detached call, or a call whose result was taken.
     task: Option<JoinHandle<AnyOutput>>,
     waiter: Waiter,
-    is_detached: Arc<AtomicBool>,
+    is_detached: Arc<Flag>,
     /// Cancels the call's uploads, if it can have any.
     uploads: Option<CancellationToken>,
     output: PhantomData<JoinHandle<T>>,
@@ -50,7 +49,7 @@ impl From<JoinError> for TaskError {
 
 fn spawn(
     mut call: BoxFuture<'static, AnyOutput>,
-    is_detached: Arc<AtomicBool>,
+    is_detached: Arc<Flag>,
     runtime: &Handle,
 ) -> (JoinHandle<AnyOutput>, Waiter) {
     // The first poll sends the requests. Leaving it to the task would let a later call overtake
@@ -126,7 +125,7 @@ impl<T> CallTask<T> {
 
     /// Lets the call continue in the background.
     pub(crate) fn detach(&mut self) {
-        self.is_detached.store(true, Ordering::Relaxed);
+        self.is_detached.set();
         self.task = None;
     }
 

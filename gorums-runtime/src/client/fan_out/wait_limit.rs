@@ -1,21 +1,17 @@
 //! The time at which a call stops waiting for its nodes.
 
-use std::future::pending;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use futures::FutureExt;
-use futures::future::{BoxFuture, MaybeDone, maybe_done};
-use tokio::runtime::Handle;
-use tokio::time::{Instant, sleep_until};
-use tokio_util::task::AbortOnDropHandle;
+use tokio::time::Instant;
 
+use super::call_timer::CallTimer;
 use super::in_flight::CancelReason;
 use crate::client::node::Node;
 use crate::client::options::CallOptions;
-use crate::rpc::{Deadline, DeadlineTimer, MethodDescriptor, StreamCounting};
+use crate::rpc::{Deadline, MethodDescriptor, StreamCounting};
+use crate::util::Flag;
 
 /// The limit of a call that has no timeout.
 const DEFAULT_WAIT: Duration = Duration::from_secs(30);
@@ -27,7 +23,7 @@ const SILENCE_EXCEEDED: &str = "the call has no timeout, and no node replied for
 
 tokio::task_local! {
     /// Whether the started call that is being polled has been detached.
-    pub(crate) static IS_DETACHED: Arc<AtomicBool>;
+    pub(crate) static IS_DETACHED: Arc<Flag>;
 }
 
 /// A timer for a call's deadline, or for the default limit of a call that has none.
@@ -35,19 +31,17 @@ tokio::task_local! {
 /// The default is no deadline. It reaches neither servers nor stragglers, because a slow replica
 /// would then miss the writes of decided calls.
 pub(super) struct WaitLimit {
-    /// For the default, it is unset until the first poll, and may fire early.
-    timer: DeadlineTimer,
+    timer: CallTimer,
     kind: Kind,
     cancels_rest: bool,
-    /// Replaces the default's timer while the caller is outside the manager's runtime.
-    remote: Option<Box<MaybeDone<BoxFuture<'static, ()>>>>,
+    is_decided: bool,
 }
 
 #[derive(Clone, Copy)]
 enum Kind {
     /// The call's deadline, if it has one.
     Deadline,
-    /// The default, from the start of the call at this time.
+    /// The default, from this time: the start of the call, or its decision.
     Total(Instant),
     /// The default, from the latest reply, which arrived at this time.
     Silence(Instant),
@@ -72,14 +66,14 @@ impl WaitLimit {
         };
 
         let timer = match kind {
-            Kind::Deadline => deadline.timer(),
-            Kind::Total(_) | Kind::Silence(_) => DeadlineTimer::Never,
+            Kind::Deadline => CallTimer::for_deadline(deadline),
+            Kind::Total(_) | Kind::Silence(_) => CallTimer::for_limit(),
         };
         Self {
             timer,
             kind,
             cancels_rest: options.cancel_rest,
-            remote: None,
+            is_decided: false,
         }
     }
 
@@ -90,20 +84,30 @@ impl WaitLimit {
         }
     }
 
-    /// Removes the default limit, which does not apply to the stragglers of a decided call.
-    pub(super) fn lift_default(&mut self, node: Option<&Node>) {
-        if !matches!(self.kind, Kind::Deadline) {
-            self.release(node);
-            self.timer = DeadlineTimer::Never;
-            self.kind = Kind::Deadline;
-            self.remote = None;
+    /// Restarts the default limit for the rest of a decided call.
+    pub(super) fn record_decision(&mut self) {
+        self.is_decided = true;
+        self.restart_default();
+    }
+
+    pub(super) fn restart_default(&mut self) {
+        if let Kind::Total(since) | Kind::Silence(since) = &mut self.kind {
+            *since = Instant::now();
         }
     }
 
-    /// Returns whether the call is detached, and allows stragglers.
+    /// Returns the time of the decision, if the default limit counts from it.
+    pub(super) fn decided_at(&self) -> Option<Instant> {
+        match self.kind {
+            Kind::Total(since) if self.is_decided => Some(since),
+            _ => None,
+        }
+    }
+
+    /// Returns whether the call is decided or detached, and allows stragglers.
     pub(super) fn leaves_stragglers(&self) -> bool {
-        let is_detached = IS_DETACHED.try_with(|flag| flag.load(Ordering::Relaxed));
-        is_detached.unwrap_or(false) && !self.cancels_rest
+        let is_detached = IS_DETACHED.try_with(|flag| flag.is_set()).unwrap_or(false);
+        (self.is_decided || is_detached) && !self.cancels_rest
     }
 
     /// Names the default limit, if that is the `reason` for a cancellation.
@@ -121,72 +125,18 @@ impl WaitLimit {
         let Some(node) = node else {
             return Poll::Pending;
         };
-        let spares = &node.manager_options().spare_timers;
 
-        let (Kind::Total(since) | Kind::Silence(since)) = self.kind else {
-            spares.lend(&mut self.timer);
-            return self.timer.poll_unpin(cx);
-        };
-
-        if let DeadlineTimer::Set(_) = self.timer {
-            ready!(self.timer.poll_unpin(cx));
-        } else if let Some(remote) = &mut self.remote {
-            ready!(remote.poll_unpin(cx));
-        } else if spares.lend_running(&mut self.timer, since + DEFAULT_WAIT, cx) {
-            return Poll::Pending;
-        }
-        self.restart(since + DEFAULT_WAIT, node, cx)
-    }
-
-    /// Starts a timer for the default, which ends `at` that time.
-    #[inline(never)]
-    fn restart(&mut self, at: Instant, node: &Node, cx: &mut Context<'_>) -> Poll<()> {
-        if at <= Instant::now() {
-            return Poll::Ready(());
-        }
-
-        self.timer = DeadlineTimer::At(at);
-        self.remote = None;
-        node.manager_options().spare_timers.lend(&mut self.timer);
-        if let DeadlineTimer::At(_) = self.timer {
-            self.move_if_foreign(at, node.tasks().runtime());
-        }
-
-        match &mut self.remote {
-            None => self.timer.poll_unpin(cx),
-            Some(remote) => remote.poll_unpin(cx),
-        }
-    }
-
-    /// Moves the timer to the manager's `runtime`, unless that is the current one. A caller that
-    /// has asked for no timeout may run on an executor without timers.
-    fn move_if_foreign(&mut self, at: Instant, runtime: &Handle) {
-        if Handle::try_current().is_ok_and(|current| current.id() == runtime.id()) {
-            return;
-        }
-
-        let task = AbortOnDropHandle::new(runtime.spawn(async move { sleep_until(at).await }));
-        let fired = async move {
-            if task.await.is_err() {
-                // The runtime has shut down, which fails the requests with that cause.
-                pending().await
+        match self.kind {
+            Kind::Deadline => self.timer.poll_deadline(node, cx),
+            Kind::Total(since) | Kind::Silence(since) => {
+                self.timer.poll_limit(since + DEFAULT_WAIT, node, cx)
             }
-        };
-        self.remote = Some(Box::new(maybe_done(fired.boxed())));
-        self.timer = DeadlineTimer::Never;
+        }
     }
 
     /// Leaves the timer to the next call of the manager of `node`.
     #[inline]
     pub(super) fn release(&mut self, node: Option<&Node>) {
-        if let DeadlineTimer::Set(_) = self.timer
-            && let Some(node) = node
-            && !node.tasks().is_closed()
-        {
-            let timer = std::mem::replace(&mut self.timer, DeadlineTimer::Never);
-            node.manager_options()
-                .spare_timers
-                .keep(timer, node.tasks().runtime());
-        }
+        self.timer.release(node);
     }
 }

@@ -28,6 +28,8 @@ struct Unfinished {
     next: u64,
     /// The handle that cancels each straggler, and when its call was decided.
     oldest_first: BTreeMap<u64, (AbortHandle, Option<Instant>)>,
+    /// The number of stragglers that have ended without being cancelled.
+    answered: u64,
 }
 
 impl StragglerTasks {
@@ -37,6 +39,15 @@ impl StragglerTasks {
             tasks,
             unfinished: Arc::default(),
         }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.unfinished.lock().oldest_first.len()
+    }
+
+    /// Returns the number of stragglers that have ended without being cancelled.
+    pub(crate) fn answered(&self) -> u64 {
+        self.unfinished.lock().answered
     }
 
     /// Returns the number of stragglers, and when the oldest one's call was decided.
@@ -89,12 +100,12 @@ impl StragglerTasks {
         }
 
         self.tasks.spawn(async move {
-            let _entry = entry;
             match call.await {
-                Ok(Ok(())) => {}
+                Ok(Ok(())) => entry.unfinished.lock().answered += 1,
                 Ok(Err(expired)) => report(expired),
                 Err(Aborted) => report(policy.limit_exceeded()),
             }
+            drop(entry);
         });
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 
+use super::lag::EarlyFailures;
 use crate::client::admission::LaneOrder;
 use crate::client::grpc::{HeldRequests, MessageStreams, StragglerTasks};
 use crate::client::node_state::NodeInfo;
@@ -37,6 +38,7 @@ pub(crate) struct Lane {
     pub(super) held_one_way: Arc<HeldRequests>,
     pub(super) one_way_permits: Arc<Semaphore>,
     pub(super) order: LaneOrder,
+    pub(super) early_failures: EarlyFailures,
 }
 
 impl Lane {
@@ -60,6 +62,7 @@ impl Lane {
             stragglers: StragglerTasks::new(limits.stragglers, info.tasks.clone()),
             one_way_permits: Arc::new(Semaphore::new(limits.one_way)),
             order: LaneOrder::default(),
+            early_failures: EarlyFailures::default(),
             channels,
             stream,
         })

@@ -291,6 +291,16 @@ impl NodeStream {
         (state.stragglers().len(), state.oldest_straggler())
     }
 
+    /// Returns the number of stragglers that are ahead of a new request.
+    pub(crate) fn straggler_count(&self) -> usize {
+        self.route(|driver| driver.state.lock().stragglers().len())
+    }
+
+    /// Returns the number of replies to stragglers, on the stream that carries new requests.
+    pub(crate) fn answered_stragglers(&self) -> u64 {
+        self.route(|driver| driver.state.lock().late())
+    }
+
     /// Makes the node's shutdown wait for the calls in flight.
     pub(crate) fn track_calls(&self) {
         let drain = &self.0.info.drain;

@@ -73,7 +73,6 @@ impl Stragglers {
         }
     }
 
-    #[cfg(feature = "metrics")]
     pub(super) fn len(&self) -> usize {
         self.len
     }

@@ -73,10 +73,19 @@ impl InFlight {
 
         let node = self.node(index);
         let sent_at = self.state.sent_at(index);
-        match self.source {
+        let timeout = match self.source {
             Source::Grpc(_) => node.channels().deadline_status(),
             _ => node.stream().deadline_status(self.call_id(index), sent_at),
-        }
+        };
+
+        let Some(stragglers) = node.backlog() else {
+            return timeout;
+        };
+        Status::deadline_exceeded(format!(
+            "{}; the node has a backlog of {stragglers} stragglers from earlier calls; limit that \
+             with `max_lag`",
+            timeout.message()
+        ))
     }
 
     /// Records the decision of the call, and detaches its probes.
