@@ -15,8 +15,9 @@ impl Manager {
     /// Waits up to `timeout` for the requests in flight, and then [closes](Self::close) the
     /// manager.
     ///
-    /// Call this before the process exits. A quorum call returns while its stragglers are still on
-    /// their way to the slower nodes, and a one-way call returns before its message has arrived.
+    /// A quorum call returns while its stragglers are still on their way to the slower nodes, and a
+    /// one-way call returns before its message has arrived. Unlike a
+    /// [drop](Self#dropping-the-last-handle), this method waits on any runtime, and reports losses.
     ///
     /// It waits until each call with one reply has ended its last attempt, including retries, the
     /// replacements of a thrifty call and calls that wait for admission, and until the nodes have
@@ -96,16 +97,11 @@ impl Manager {
 
 /// Waits for the requests in flight. Returns `false` at the timeout.
 async fn drain_all(nodes: &[Node], timeout: Duration) -> bool {
-    for node in nodes {
-        node.info().drain.begin();
-        for lane in node.lanes() {
-            lane.stream.track_calls();
-        }
-    }
+    nodes.iter().for_each(Node::begin_drain);
 
     let drained = nodes
         .iter()
-        .map(|node| node.tasks().closed().run_until_cancelled(drain(node)));
+        .map(|node| node.tasks().closed().run_until_cancelled(node.drain()));
     tokio::time::timeout(timeout, join_all(drained))
         .await
         .is_ok()
@@ -113,29 +109,6 @@ async fn drain_all(nodes: &[Node], timeout: Duration) -> bool {
 
 fn lost_messages(node: &Node) -> usize {
     usize::try_from(node.lost_messages()).unwrap_or(usize::MAX)
-}
-
-async fn drain(node: &Node) {
-    let drain = &node.info().drain;
-    flush_one_way(node).await;
-    drain.wait_for_calls().await;
-
-    // The steps of those calls may have sent further messages.
-    if drain.has_late_one_way() {
-        flush_one_way(node).await;
-    }
-}
-
-async fn flush_one_way(node: &Node) {
-    let drain = &node.info().drain;
-    let flushed = node.lanes().into_iter().map(|lane| async move {
-        lane.stream.flush().await;
-        lane.message_streams.flush().await;
-    });
-    join_all(flushed).await;
-
-    drain.detached.wait().await;
-    drain.one_way.wait().await;
 }
 
 struct CloseOnDrop<'a>(&'a Manager);
