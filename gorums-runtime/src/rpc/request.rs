@@ -1,5 +1,6 @@
 //! The attributes of an outgoing request: envelope, send notification and transport.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use tokio::sync::oneshot;
@@ -113,6 +114,8 @@ struct NotifierState {
     /// `None` once claimed.
     sender: Mutex<Option<oneshot::Sender<SendResult>>>,
     deadline: Deadline,
+    /// Set when a request that had to wait for capacity has got it.
+    is_admitted: AtomicBool,
 }
 
 impl SendNotifier {
@@ -125,8 +128,17 @@ impl SendNotifier {
     /// Creates a notifier for a request that must not be sent after `deadline`.
     pub(crate) fn until(deadline: Deadline) -> (Self, oneshot::Receiver<SendResult>) {
         let (sender, receiver) = oneshot::channel();
-        let sender = Mutex::new(Some(sender));
-        (Self(Arc::new(NotifierState { sender, deadline })), receiver)
+        let state = NotifierState {
+            sender: Mutex::new(Some(sender)),
+            deadline,
+            is_admitted: AtomicBool::new(false),
+        };
+        (Self(Arc::new(state)), receiver)
+    }
+
+    /// Records that the request no longer waits for capacity.
+    pub(crate) fn admit(&self) {
+        self.0.is_admitted.store(true, Ordering::Relaxed);
     }
 
     /// Returns whether the request's deadline has passed.
@@ -166,11 +178,18 @@ pub(crate) struct WeakNotifier(Weak<NotifierState>);
 impl WeakNotifier {
     /// Closes the channel. Returns `false` if it is too late, and the receiver gets the outcome.
     pub(crate) fn withdraw(&self) -> bool {
-        let Some(state) = self.0.upgrade() else {
-            return false;
-        };
-        let sender = SendNotifier(state).claim();
-        sender.is_some()
+        self.claim().is_some()
+    }
+
+    /// Takes the right to report the outcome, unless it is too late.
+    pub(crate) fn claim(&self) -> Option<oneshot::Sender<SendResult>> {
+        SendNotifier(self.0.upgrade()?).claim()
+    }
+
+    /// Returns whether a request that had to wait for capacity has got it, or has ended.
+    pub(crate) fn is_admitted(&self) -> bool {
+        let state = self.0.upgrade();
+        state.is_none_or(|state| state.is_admitted.load(Ordering::Relaxed))
     }
 }
 

@@ -1,15 +1,24 @@
 //! One-way calls that their caller drops, or that outlive their parent.
 
+use std::array::from_fn;
+
+use futures::FutureExt;
+use futures::future::join_all;
 use gorums_runtime::testing::{Link, Servers};
 use gorums_runtime::{Transport, Unicast};
 use tests::closure_replica::{first_node, service};
+use tests::courier::parcel;
+use tests::depot::Depots;
 use tests::disk_replica::{Cluster, EMPTY, TIMEOUT};
+use tests::generated::courier::Task;
+use tests::generated::courier::depot_gorums::DepotConfiguration;
 use tests::generated::disk::disk_gorums::DiskConfiguration;
 use tests::numbered::Request;
 use tests::numbered_replica::{self, request};
 use tests::waiting::Events;
 use tests::{MS, on_both};
 use tokio::time::{sleep, timeout};
+use tonic::Status;
 
 #[tokio::test(start_paused = true)]
 async fn multicast_that_is_dropped_unpolled_is_delivered() {
@@ -39,6 +48,99 @@ async fn unicast_that_is_dropped_unpolled_is_delivered_or_counted() {
         assert_eq!(cluster.began_at(1), [7]);
         let lost = numbered.nodes().map(|node| node.as_node().lost_messages());
         assert_eq!(Vec::from_iter(lost), [0, 1]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_way_call_that_is_dropped_after_a_poll_is_delivered() {
+    on_both(async |transport| {
+        let mut cluster = numbered_replica::Cluster::start_on(transport, 1);
+        let numbered = cluster.numbered(1).await;
+        let node = numbered.nodes().next().expect("a node");
+
+        for number in 0..100 {
+            assert!(numbered.multicast(request(number)).now_or_never().is_none());
+            let streamed = numbered.multicast_stream(request(number));
+            assert!(streamed.now_or_never().is_none());
+            assert!(node.unicast(request(number)).now_or_never().is_none());
+        }
+
+        sleep(TIMEOUT).await;
+        assert_eq!(cluster.began_at(1).len(), 300);
+        assert_eq!(node.as_node().lost_messages(), 0);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn failure_that_a_dropped_multicast_has_not_returned_counts_as_a_loss() {
+    on_both(async |transport| {
+        let mut cluster = numbered_replica::Cluster::start_on(transport, 1);
+        // Node 2 refuses connections, and node 3 leaves the attempt unanswered.
+        cluster.network.silence(3);
+        let numbered = cluster.numbered(3).await;
+
+        let sent = timeout(TIMEOUT, numbered.multicast(request(7))).await;
+        sent.expect_err("node 3 delays it");
+
+        sleep(20 * TIMEOUT).await;
+        assert_eq!(cluster.began_at(1), [7]);
+        let lost = numbered.nodes().map(|node| node.as_node().lost_messages());
+        assert_eq!(Vec::from_iter(lost), [0, 1, 1]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_messages_are_kept_if_they_fit_by_then_and_counted_otherwise() {
+    const MESSAGES: usize = 200;
+    const MESSAGE_BYTES: usize = 128 * 1024;
+
+    on_both(async |transport| {
+        for is_streamed in [false, true] {
+            let cluster = Depots::start();
+            let (manager, depots) = cluster.connect(transport).await;
+            cluster.replicas[2].set_hung(true);
+
+            let broadcast = |_| match is_streamed {
+                true => depots.broadcast_stream(parcel(Task::Wait, MESSAGE_BYTES)),
+                false => depots.broadcast(parcel(Task::Wait, MESSAGE_BYTES)),
+            };
+            let all = join_all((0..MESSAGES).map(broadcast));
+            timeout(TIMEOUT, all).await.expect_err("node 3 hangs");
+
+            cluster.replicas[2].set_hung(false);
+            sleep(TIMEOUT).await;
+            let lost = Vec::from_iter(manager.nodes().map(|node| node.lost_messages() as usize));
+            assert_eq!(lost[..2], [0, 0]);
+            assert!(lost[2] > 0);
+            assert_eq!(cluster.stored(), [MESSAGES, MESSAGES, MESSAGES - lost[2]]);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn message_of_a_step_is_cancelled_only_with_its_each() {
+    on_both(async |transport| {
+        for cancels_each in [false, true] {
+            // The connection takes longer than the wait.
+            let cluster = Depots::behind(from_fn(|_| Link::new().with_delay(50 * MS)));
+            let manager = cluster.servers.client().transport(transport);
+            let manager = manager.connect_lazy().await.expect("a manager");
+
+            let wait = if cancels_each { TIMEOUT } else { MS };
+            let each = DepotConfiguration::new(manager.configuration()).each(async move |node| {
+                let sent = timeout(wait, node.deliver(parcel(Task::Answer, 0))).await;
+                Ok::<_, Status>(sent.is_ok())
+            });
+            let ended = timeout(10 * MS, each.all()).await;
+            assert_eq!(ended.is_err(), cancels_each);
+
+            sleep(TIMEOUT).await;
+            assert_eq!(cluster.stored(), [usize::from(!cancels_each); 3]);
+        }
     })
     .await;
 }

@@ -6,11 +6,11 @@ use std::task::{Context, Poll, ready};
 use tonic::Status;
 
 use super::error::MulticastError;
-use super::one_way_send::{PendingSend, encode};
+use super::one_way_send::{PendingSend, encode, record_unseen_failure};
 use super::stub::{CallArgs, CallSetup, Caller, NodeCaller};
 use crate::client::fan_out::{CallKind, CallScope, Encoded, PerNode};
 use crate::client::nested::ParentCancelled;
-use crate::client::node::Node;
+use crate::client::node::{Node, Steps};
 use crate::client::node_state::NodeError;
 use crate::client::options::CallOptions;
 use crate::rpc::{CallOutcome, DynMessage, Envelope, Method, MethodDescriptor, NodeId};
@@ -31,8 +31,9 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 ///
 /// # Cancel safety
 ///
-/// Dropping a future that was never polled [detaches](Self::detach) it. After a poll, dropping it
-/// cancels the requests that are still queued.
+/// Dropping the future [detaches](Self::detach) it, so give a message a
+/// [timeout](crate::CallOptions::with_timeout) if it must expire. Only the cancellation of an
+/// [`each`](crate::calls::EachCall) cancels the unsent requests that its steps are awaiting.
 ///
 /// In a handler, the call does not inherit the deadline of its parent call. The end of the parent
 /// call ends only the wait. The nodes with unsent requests then report `Cancelled`, but those
@@ -43,16 +44,26 @@ pub struct Multicast {
     nodes: usize,
     sending: Vec<PendingSend>,
     failed: Vec<NodeError>,
-    /// The nodes of `failed`, if an interceptor has rejected the call.
-    rejected: Vec<Node>,
+    /// The nodes of `failed`.
+    failed_nodes: Vec<Node>,
+    /// Whether an interceptor has rejected the call.
+    is_rejected: bool,
     /// Set if the per-node function panicked, in which case nothing was sent.
     panicked: Option<Panicked>,
     /// Set for a step of `each`, which could otherwise retry a call that fails at once without ever
     /// yielding.
     must_yield: bool,
-    /// Whether the caller has neither polled nor detached the call.
-    is_unattended: bool,
+    phase: Phase,
     scope: CallScope,
+}
+
+/// The caller's part in a one-way call.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    Unpolled,
+    Awaited,
+    /// The caller has the outcome, or has detached the call.
+    Ended,
 }
 
 impl Multicast {
@@ -90,10 +101,11 @@ impl Multicast {
             nodes: 0,
             sending: Vec::new(),
             failed: Vec::new(),
-            rejected: Vec::new(),
+            failed_nodes: Vec::new(),
+            is_rejected: false,
             panicked: None,
             must_yield: matches!(kind, CallKind::Unicast(node) if node.steps().is_some()),
-            is_unattended: true,
+            phase: Phase::Unpolled,
             scope: CallScope::new(method, kind, &options),
         };
 
@@ -101,7 +113,8 @@ impl Multicast {
         let _span = scope.enter();
         if let Err(rejection) = scope.admit(method, kind, request, &mut options) {
             call.failed = rejection.errors(kind);
-            call.rejected = kind.nodes().cloned().collect();
+            call.failed_nodes = kind.nodes().cloned().collect();
+            call.is_rejected = true;
             call.nodes = call.failed.len();
             return call;
         }
@@ -129,7 +142,7 @@ impl Multicast {
 
     /// Waits until every request has been sent or has failed, and returns the failures.
     fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Vec<NodeError>> {
-        self.is_unattended = false;
+        self.phase = Phase::Awaited;
         let _span = self.scope.enter();
         if self.poll_outcomes(cx).is_pending() {
             ready!(self.scope.poll_parent_cancelled(cx));
@@ -139,6 +152,8 @@ impl Multicast {
             self.stop_waiting();
         }
 
+        self.phase = Phase::Ended;
+        self.failed_nodes.clear();
         Poll::Ready(std::mem::take(&mut self.failed))
     }
 
@@ -147,14 +162,14 @@ impl Multicast {
     #[cold]
     fn stop_waiting(&mut self) {
         for mut sending in self.sending.drain(..) {
-            let node = sending.node_id();
-            let error = if sending.had_capacity() {
+            let node = sending.node().id();
+            let error = if sending.lacks_capacity() {
+                sending.cancel(ParentCancelled::status())
+            } else {
                 let text = "parent call was cancelled; the request is still being sent";
                 let error = sending.error(Status::cancelled(text));
                 sending.detach();
                 error
-            } else {
-                sending.cancel(ParentCancelled::status())
             };
 
             self.scope.observer.sent(node, Err(error.status()));
@@ -170,9 +185,12 @@ impl Multicast {
             };
 
             let status = sent.as_ref().map_err(NodeError::status);
-            self.scope.observer.sent(sending.node_id(), status.copied());
+            self.scope
+                .observer
+                .sent(sending.node().id(), status.copied());
             if let Err(error) = sent {
                 self.failed.push(error);
+                self.failed_nodes.push(sending.node().clone());
             }
             false
         });
@@ -186,9 +204,9 @@ impl Multicast {
 
     /// Lets the call continue in the background.
     ///
-    /// The request is dropped for any node that has reached its limit of one-way calls. A detached
-    /// call does not keep its nodes connected: it has two seconds to finish after a node's last
-    /// handle is dropped.
+    /// The request is dropped, and counts as lost, at any node where it still waits for capacity. A
+    /// detached call does not keep its nodes connected: it has two seconds to finish after a node's
+    /// last handle is dropped.
     ///
     /// An interceptor's rejection appears in [`node_errors`](crate::Manager::node_errors), but does
     /// not count as a lost message.
@@ -197,23 +215,35 @@ impl Multicast {
     }
 
     fn let_go(&mut self) {
-        self.is_unattended = false;
+        self.phase = Phase::Ended;
         let _span = self.scope.enter();
         self.sending.drain(..).for_each(PendingSend::detach);
 
-        // The program has chosen not to send these, so they must not fail its shutdown.
-        for (node, error) in self.rejected.iter().zip(self.failed.drain(..)) {
-            node.info()
-                .report_rejection(self.scope.started_at, error.into_status());
+        for (node, error) in self.failed_nodes.iter().zip(self.failed.drain(..)) {
+            if self.is_rejected {
+                // The program has chosen not to send this, so it must not fail the shutdown.
+                node.info()
+                    .report_rejection(self.scope.started_at, error.into_status());
+            } else {
+                record_unseen_failure(node);
+            }
         }
         self.scope.end(CallOutcome::Detached);
+    }
+
+    /// Returns whether the call is dropped with the steps of an `each` that was cancelled.
+    fn is_cancelled_step(&self) -> bool {
+        let node = self.sending.first().map(PendingSend::node);
+        node.and_then(Node::steps).is_some_and(Steps::is_cancelled)
     }
 }
 
 impl Drop for Multicast {
     fn drop(&mut self) {
-        if self.is_unattended {
-            self.let_go();
+        match self.phase {
+            Phase::Ended => {}
+            Phase::Awaited if self.is_cancelled_step() => {}
+            Phase::Unpolled | Phase::Awaited => self.let_go(),
         }
     }
 }
@@ -333,7 +363,7 @@ impl Future for Unicast {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         if std::mem::take(&mut self.0.must_yield) {
-            self.0.is_unattended = false;
+            self.0.phase = Phase::Awaited;
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }

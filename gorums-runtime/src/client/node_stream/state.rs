@@ -214,6 +214,9 @@ impl StreamState {
     fn admit(&mut self) -> NeedsOpen {
         let mut needs_open = false;
         while let Some((frame, origin)) = self.unpark_first() {
+            if let Origin::OneWay(_, notifier) = &origin {
+                notifier.admit();
+            }
             needs_open |= self.send(&frame, origin).0;
             self.queue.wake();
         }
