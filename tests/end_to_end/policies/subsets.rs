@@ -160,3 +160,29 @@ async fn error_explains_the_majority_of_a_subset_only_if_the_call_needed_one() {
         [false, true]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn added_nodes_vote_unless_the_call_needs_the_old_majority_too() {
+    on_both(async |transport| {
+        let cluster = Cluster::start(transport, [2; 5]);
+        let (manager, _) = cluster.connect().await;
+        let [a, b, c, d, e] = ids();
+        let voters = manager.configuration_of([a, b, c]).expect("known ids");
+        let learners = manager.configuration_of([d, e]).expect("known ids");
+        cluster.kill(0);
+        cluster.kill(1);
+
+        for all in [
+            voters.union(&learners),
+            voters.with(learners.nodes().cloned()),
+        ] {
+            let joint = voters.majority().and(all.majority());
+            let disk = DiskConfiguration::new(all);
+            disk.write(EMPTY).majority().await.expect("three of five");
+
+            let write = disk.write(EMPTY).quorum_of(&joint);
+            write.await.expect_err("one of three voters");
+        }
+    })
+    .await;
+}

@@ -362,7 +362,7 @@ impl fmt::Display for QuorumCallError {
             write!(
                 f,
                 "{separator} a majority of this subset must be one of the {base} nodes that it \
-                 was cut from, and only `Manager::configuration_of` defines a new set"
+                 was cut from, and `Manager::configuration_of` defines a new set"
             )?;
             separator = ';';
         }
