@@ -72,7 +72,7 @@ async fn error_of_one_server_counts_once() {
         let service = connect(with_stale_name(&cluster).0, Count(2)).await;
         let panic = || wish(1, Wish::Panic);
         let unary = service.aggregate(panic()).first().await;
-        let streamed = service.watch(panic()).first().await;
+        let streamed = service.watch(panic()).until_first_reply().first().await;
         for error in [unary, streamed].map(|result| result.expect_err("no reply")) {
             let count = |code| error.errors().iter().filter(|it| it.code() == code).count();
             assert_eq!(

@@ -343,7 +343,9 @@ async fn streaming_nodes_count_once_and_the_call_ends_with_their_streams() {
 
         let start = tokio::time::Instant::now();
         let call = download(&caller, 3).with_timeout(Duration::from_secs(1));
-        let error = call.quorum(|replies| (replies.len() > 6).then_some(()));
+        let error = call
+            .replies_so_far()
+            .quorum(|replies| (replies.len() > 6).then_some(()));
         let error = error.await.expect_err("there are six replies");
         assert_eq!(error.kind(), QuorumCallErrorKind::Incomplete);
         assert_eq!(error.replies(), 6);

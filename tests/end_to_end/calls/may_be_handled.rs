@@ -39,6 +39,7 @@ async fn empty_reply_stream_counts_as_handled() {
         let service = cluster.numbered(1).await;
         let error = service
             .watch(request(1))
+            .until_first_reply()
             .first()
             .await
             .expect_err("there is no reply");

@@ -139,14 +139,18 @@ async fn exceeding_the_reply_limit_fails_only_that_node() {
     on_both(async |transport| {
         for bad in [Streamer::of(1000, 10), Streamer::of(1000, 900)] {
             let manager = one_of_three(transport, bad).await;
-            let honest = download(&manager).quorum(|replies| {
+            let honest = download(&manager).replies_so_far().quorum(|replies| {
                 let honest = replies.node_ids().filter(|node| node.get() > 1);
                 (honest.count() == 2).then(|| replies.len())
             });
             assert!(honest.await.expect("two honest nodes") <= 102);
 
             let never = download(&manager).with_timeout(Duration::from_secs(1));
-            let error = never.quorum(|_| None::<()>).await.expect_err("never");
+            let error = never
+                .replies_so_far()
+                .quorum(|_| None::<()>)
+                .await
+                .expect_err("never");
             assert!(error.replies() <= 102, "{error}");
             let expected = [
                 (NodeId::new(1), Code::ResourceExhausted),
@@ -168,7 +172,7 @@ async fn taking_replies_frees_capacity() {
         let builder = network.manager(1).reply_limit(1000, 1_000_000);
         let manager = builder.connect().await.expect("up");
         let call = download(&manager).with_timeout(Duration::from_secs(1));
-        let error = call.quorum(|replies| {
+        let error = call.replies_so_far().quorum(|replies| {
             replies.take_all();
             None::<()>
         });
@@ -208,10 +212,13 @@ async fn a_deadline_holds_while_a_node_streams_without_end() {
         let manager = network.manager(1).connect().await.expect("up");
         let timeout = Duration::from_millis(300);
 
-        let call = download(&manager).with_timeout(timeout).quorum(|replies| {
-            replies.take_all();
-            None::<()>
-        });
+        let call = download(&manager)
+            .with_timeout(timeout)
+            .replies_so_far()
+            .quorum(|replies| {
+                replies.take_all();
+                None::<()>
+            });
         let error = soon("the deadline", call.into_future())
             .await
             .expect_err("never");

@@ -80,7 +80,12 @@ async fn refused_call_of_any_type_is_unhandled() {
         assert!(!error.may_be_handled(), "{error}");
         sleep(3 * SECOND).await;
 
-        let error = all.watch(request(2)).first().await.unwrap_err();
+        let error = all
+            .watch(request(2))
+            .until_first_reply()
+            .first()
+            .await
+            .unwrap_err();
         assert!(!error.may_be_handled(), "{error}");
 
         let error = node

@@ -162,7 +162,10 @@ async fn a_stream_of_replies_ends_with_the_status_in_its_marker() {
 #[tokio::test(start_paused = true)]
 async fn go_reply_stream_ends_at_the_deadline() {
     let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Go).await;
-    let call = storage.read_correctable(key("k")).quorum(|_| None::<()>);
+    let call = storage
+        .read_correctable(key("k"))
+        .replies_so_far()
+        .quorum(|_| None::<()>);
     let call = call.with_timeout(Duration::from_millis(50));
     let reading = tokio::spawn(async { call.await });
     let request = stream.request().await;
@@ -179,7 +182,7 @@ async fn go_reply_stream_ends_at_the_deadline() {
 async fn go_reply_stream_ends_when_the_call_is_decided() {
     let (_network, _node, mut stream, manager, storage) = negotiated(Kind::Go).await;
     let call = storage.read_correctable(key("k"));
-    let call = call.quorum(|replies| {
+    let call = call.replies_so_far().quorum(|replies| {
         let (_, newest) = replies.last_arrived()?;
         (newest.value == "second").then(|| newest.value.clone())
     });

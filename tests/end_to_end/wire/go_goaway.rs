@@ -136,14 +136,18 @@ async fn stop_finishes_sent_calls_and_later_ones_fail_unsent() {
 async fn decided_reply_streams_do_not_delay_the_stop() {
     let server = GoServer::new(MILLISECOND, SECOND);
     let (_manager, storage) = connect(slice::from_ref(&server)).await;
-    let before = storage.read_correctable(key("before")).first();
-    before.await.unwrap();
-    let during = storage.read_correctable(key("during")).first().start();
+    // Unlike an ending, a correctable leaves its reply streams open.
+    let watch = |name| {
+        let call = storage.read_correctable(key(name));
+        call.correctable(|_| Some(gorums_runtime::Correction::last((), 1)))
+    };
+    watch("before").done().await.unwrap();
+    let during = watch("during");
     sleep(SECOND / 2).await;
 
     timeout(SECOND, server.stop_gracefully()).await.unwrap();
 
-    during.await.unwrap();
+    during.done().await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

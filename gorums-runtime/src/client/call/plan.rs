@@ -21,9 +21,7 @@
 use std::sync::Arc;
 
 use super::error::QuorumCallError;
-use crate::client::decide::{
-    Arrival, Decider, Outage, Outstanding, Progress, Replies, ReplyLimitExceeded,
-};
+use crate::client::decide::{Decider, Outage, Outstanding, Progress, Replies, ReplyLimitExceeded};
 use crate::client::fan_out::{AnySlot, Slot};
 use crate::rpc::{DynMessage, NodeId, StreamCounting};
 use crate::wire::Capacity;
@@ -64,10 +62,12 @@ pub(super) trait AnyInbox {
 
     fn skip(&mut self, nodes: usize);
 
-    /// Adds the reply in the slot.
-    fn push(&mut self, node: NodeId, bytes: usize) -> Result<Arrival, ReplyLimitExceeded>;
+    fn charge(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded>;
 
-    fn complete_stream(&mut self, node: NodeId);
+    /// Adds the reply in the slot.
+    fn push(&mut self, node: NodeId, bytes: usize);
+
+    fn complete_stream(&mut self, node: NodeId, is_empty: bool);
 
     /// Moves the replies to the call's error.
     fn move_to(&mut self, error: &mut QuorumCallError);
@@ -86,16 +86,19 @@ impl<R: Send + Sync + 'static> AnyInbox for Inbox<R> {
         self.replies.skip(nodes);
     }
 
-    fn push(&mut self, node: NodeId, bytes: usize) -> Result<Arrival, ReplyLimitExceeded> {
-        self.replies.push(node, self.slot.take(), bytes)
+    fn charge(&mut self, node: NodeId, bytes: usize) -> Result<bool, ReplyLimitExceeded> {
+        self.replies.charge(node, bytes)
     }
 
-    fn complete_stream(&mut self, node: NodeId) {
-        self.replies.complete_stream(node);
+    fn push(&mut self, node: NodeId, bytes: usize) {
+        self.replies.push(node, self.slot.take(), bytes);
+    }
+
+    fn complete_stream(&mut self, node: NodeId, is_empty: bool) {
+        self.replies.complete_stream(node, is_empty);
     }
 
     fn move_to(&mut self, error: &mut QuorumCallError) {
-        self.replies.include_withheld();
         error.set_replies(self.replies.arrived(), self.replies.take_collection());
     }
 }

@@ -57,15 +57,14 @@ impl<R: Send + Sync + 'static> Rest<R> {
     /// handler that made the call.
     pub(super) fn new(
         errors: Vec<NodeError>,
-        unused: Vec<(NodeId, R)>,
+        unused: Vec<(NodeId, AnyReply)>,
         stragglers: RunningResponses,
         slot: Slot<R>,
         fate: Fate,
         waiter: Waiter,
     ) -> Self {
         let errors = errors.into_iter().map(failure);
-        let unused = unused.into_iter();
-        let unused = unused.map(|(node, reply)| (node, Ok(Box::new(reply) as AnyReply)));
+        let unused = unused.into_iter().map(|(node, reply)| (node, Ok(reply)));
         let ready = if stragglers.fan_out.method().streams_replies() {
             unused.chain(errors).collect()
         } else {

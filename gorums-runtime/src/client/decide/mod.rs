@@ -12,7 +12,7 @@
 //! | How does a function give up or wait? | [`progress`], [`patience`] |
 //! | How does a decided call collect further replies? | [`grace`] |
 //! | When does a node that is down become urgent? | [`outage`] |
-//! | Which streamed replies count, and how many may a call hold? | [`streams`], [`buffer_usage`] |
+//! | How many streamed replies may a call hold? | [`streams`], [`buffer_usage`] |
 
 mod buffer_usage;
 mod ending;
@@ -35,7 +35,6 @@ pub(super) use outage::{Outage, expedite};
 pub use progress::Progress;
 pub use replies::Replies;
 pub(super) use replies::Shortage;
-pub(super) use streams::Arrival;
 
 use crate::rpc::{Method, NodeId};
 use crate::util::debug_fields;

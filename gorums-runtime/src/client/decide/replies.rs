@@ -63,7 +63,7 @@ pub struct Replies<T> {
     /// Whether the user may have added replies, which can repeat a node or come from any other.
     is_extended: bool,
     /// Set while a call adds streamed replies.
-    streams: Option<Box<Streams<T>>>,
+    streams: Option<Box<Streams>>,
     /// A cache of the senders, built by the first quorum check.
     senders: Option<Box<Senders>>,
     /// The requirement that the last quorum check did not meet.
@@ -500,7 +500,6 @@ mod tests {
     use std::panic::{RefUnwindSafe, UnwindSafe};
 
     use super::*;
-    use crate::client::decide::Arrival;
 
     const _: () = {
         const fn has_auto_traits<T: Send + Sync + Unpin + UnwindSafe + RefUnwindSafe>() {}
@@ -515,6 +514,13 @@ mod tests {
         let mut all = Replies::of(3);
         all.extend(replies);
         all
+    }
+
+    /// Adds a reply as a call does. Returns whether it is the node's first, or `None` at the limit.
+    fn receive<T>(replies: &mut Replies<T>, node: NodeId, reply: T, bytes: usize) -> Option<bool> {
+        let is_first = replies.charge(node, bytes).ok()?;
+        replies.push(node, reply, bytes);
+        Some(is_first)
     }
 
     fn for_call<T>() -> Replies<T> {
@@ -546,13 +552,13 @@ mod tests {
 
         replies.extend([(node, 0)]);
         for bytes in [10, 50, 30] {
-            assert!(replies.push(node, bytes, bytes).is_ok());
+            assert!(receive(&mut replies, node, bytes, bytes).is_some());
         }
         replies.retain(|_, bytes| ![0, 50].contains(bytes));
 
         assert_eq!(Vec::from_iter(replies.messages().copied()), [10, 30]);
-        assert!(replies.push(node, 61, 61).is_err());
-        assert!(replies.push(node, 60, 60).is_ok());
+        assert!(receive(&mut replies, node, 61, 61).is_none());
+        assert!(receive(&mut replies, node, 60, 60).is_some());
     }
 
     #[test]
@@ -609,22 +615,22 @@ mod tests {
         let good = NodeId::new(2);
         let mut replies = for_call();
         replies.allow_streams(limit, None);
-        let push = |replies: &mut Replies<_>, node, bytes| replies.push(node, bytes, bytes).ok();
+        let push = |replies: &mut Replies<_>, node, bytes| receive(replies, node, bytes, bytes);
 
-        assert_eq!(push(&mut replies, bad, 10), Some(Arrival::First));
-        assert_eq!(push(&mut replies, bad, 20), Some(Arrival::Further));
+        assert_eq!(push(&mut replies, bad, 10), Some(true));
+        assert_eq!(push(&mut replies, bad, 20), Some(false));
         assert_eq!(push(&mut replies, bad, 30), None);
-        assert_eq!(push(&mut replies, good, 60), Some(Arrival::First));
+        assert_eq!(push(&mut replies, good, 60), Some(true));
         assert_eq!(push(&mut replies, good, 60), None);
         assert_eq!((replies.counted(), replies.distinct_nodes()), (2, 2));
 
         assert_eq!(replies.take_first(), Some(10));
-        assert_eq!(push(&mut replies, bad, 40), Some(Arrival::Further));
+        assert_eq!(push(&mut replies, bad, 40), Some(false));
         assert_eq!(replies.take(good), Some(60));
         assert_eq!((replies.counted(), replies.distinct_nodes()), (2, 1));
 
         assert_eq!(replies.take_all().len(), 2);
-        assert_eq!(push(&mut replies, bad, 100), Some(Arrival::Further));
+        assert_eq!(push(&mut replies, bad, 100), Some(false));
     }
 
     #[test]
@@ -685,7 +691,7 @@ mod tests {
     fn node_that_extend_repeats_counts_once() {
         let node = NodeId::new(1);
         let mut replies = for_call();
-        assert!(replies.push(node, "received", 0).is_ok());
+        assert!(receive(&mut replies, node, "received", 0).is_some());
         replies.extend([(node, "added")]);
         assert_eq!(replies.distinct_nodes(), 1);
         assert!(!replies.is_majority());
@@ -695,7 +701,7 @@ mod tests {
     fn streaming_node_counts_once_in_a_users_collection() {
         let mut replies = Replies::of(3);
         for reply in ["first", "second"] {
-            assert!(replies.push(NodeId::new(1), reply, 0).is_ok());
+            assert!(receive(&mut replies, NodeId::new(1), reply, 0).is_some());
         }
         assert!(!replies.is_majority());
     }
