@@ -155,7 +155,8 @@ async fn detached_call_dropped_at_capacity_is_reported() {
     let send = || Unicast::start::<Write>(&node, state("new", 1));
     send().await.expect("sent");
     cluster.wait_for(&[1], arrived).await;
-    assert!(send().now_or_never().is_none());
+    let mut waiting = send();
+    assert!((&mut waiting).now_or_never().is_none());
     assert_eq!(past(&mut errors), []);
     send().detach();
     let error = errors.next().await.expect("open");

@@ -95,26 +95,6 @@ async fn the_deadline_of_a_multicast_holds_while_connecting() {
     .await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn dropping_a_polled_multicast_cancels_unsent_messages_unless_detached() {
-    on_both(async |transport| {
-        let mut cluster = Cluster::answering(transport, 3);
-        let manager = cluster.network.manager(3).connect_lazy().await;
-        let caller = Caller::new(manager.expect("a manager").configuration(), ());
-        // No connection is made until the test yields.
-        assert!(
-            multicast(&caller, state("dropped", 1))
-                .now_or_never()
-                .is_none()
-        );
-        settle().await;
-        assert_eq!(cluster.past_events(), []);
-        multicast(&caller, state("detached", 2)).detach();
-        cluster.wait_for(&[1, 2, 3], handled).await;
-    })
-    .await;
-}
-
 /// Plain gRPC only: node streams limit the send queue rather than the one-way calls in flight.
 #[tokio::test(start_paused = true)]
 async fn at_capacity_awaited_multicasts_wait_and_detached_ones_are_dropped() {

@@ -424,8 +424,10 @@ async fn closing_the_manager_counts_the_waiting_messages_as_lost() {
 async fn message_does_not_get_the_token_of_a_cancelled_one() {
     let replica = Replica::new();
     let client = replica.client(unchanged).await;
-    let cancelled = client.with(&[("token", 1)]).multicast_stream(request(0));
-    assert!(futures::FutureExt::now_or_never(cancelled).is_none());
+    let expiring = CallOptions::inherit().with_timeout(Duration::ZERO);
+    let cancelled = client.with(&[("token", 1)]).with_options(expiring);
+    let cancelled = cancelled.multicast_stream(request(0));
+    cancelled.await.expect_err("it expires");
     sleep(SECOND).await;
 
     client.send(2, request(1));
