@@ -65,11 +65,14 @@ impl SendCredit {
         };
     }
 
-    /// Replaces the limit. It falls when the other end takes back unused credit.
-    pub(crate) fn grant(&mut self, Grant(limit): Grant) {
-        if self.limit.is_some() {
-            self.limit = Some(limit);
-        }
+    /// Replaces the limit. It falls when the other end takes back unused credit. Returns whether it
+    /// has risen.
+    pub(crate) fn grant(&mut self, Grant(limit): Grant) -> bool {
+        let Some(before) = self.limit else {
+            return false;
+        };
+        self.limit = Some(limit);
+        limit > before
     }
 
     /// Returns whether another batch may be sent. That batch may exceed the limit, so that any

@@ -1,6 +1,7 @@
-//! Held requests, unread replies, and small or raw frames.
+//! Held requests, stuck nodes, unread replies, and small or raw frames.
 
 mod held_requests;
 mod lagging_replies;
 mod raw_frames;
+mod stuck_nodes;
 mod unread_replies;

@@ -6,8 +6,9 @@ use std::task::{Context, Poll, ready};
 use tonic::Status;
 
 use super::error::MulticastError;
-use super::one_way_send::{PendingSend, encode, record_unseen_failure};
+use super::one_way_send::{PendingSend, check_not_stuck, encode, record_unseen_failure};
 use super::stub::{CallArgs, CallSetup, Caller, NodeCaller};
+use super::stuck::MulticastWatch;
 use crate::client::fan_out::{CallKind, CallScope, Encoded, PerNode};
 use crate::client::nested::ParentCancelled;
 use crate::client::node::{Node, Steps};
@@ -22,6 +23,10 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 /// This does not mean that any replica has handled the request, or ever will. If a node has reached
 /// its [limit](crate::ManagerBuilder::one_way_limit) of one-way calls, the request waits for
 /// capacity. The deadline bounds the wait for capacity, connections and replicas.
+///
+/// A node is *stuck* if requests have waited for it for 30 s, in which it has taken none and has
+/// sent no reply, receipt or credit. A multicast fails at such a node with `Unavailable`, with or
+/// without a timeout, so that its caller can go on with the others. A [`Unicast`] keeps waiting.
 ///
 /// [`Node::lost_messages`] counts the messages that fail later, such as those of a broken
 /// connection.
@@ -54,6 +59,8 @@ pub struct Multicast {
     /// yielding.
     must_yield: bool,
     phase: Phase,
+    /// `None` for a unicast, and until the call has to wait.
+    watch: Option<MulticastWatch>,
     scope: CallScope,
 }
 
@@ -106,6 +113,7 @@ impl Multicast {
             panicked: None,
             must_yield: matches!(kind, CallKind::Unicast(node) if node.steps().is_some()),
             phase: Phase::Unpolled,
+            watch: None,
             scope: CallScope::new(method, kind, &options),
         };
 
@@ -202,6 +210,17 @@ impl Multicast {
         }
     }
 
+    /// Fails the requests to stuck nodes, which wakes the task.
+    fn fail_stuck(&mut self, cx: &mut Context<'_>) {
+        if self.watch.is_none() {
+            self.watch = MulticastWatch::new(&self.sending, self.scope.started_at);
+        }
+        if let Some(watch) = &mut self.watch {
+            let _span = self.scope.enter();
+            watch.fail_stuck(&self.sending, cx);
+        }
+    }
+
     /// Lets the call continue in the background.
     ///
     /// The request is dropped, and counts as lost, at any node where it still waits for capacity. A
@@ -269,7 +288,9 @@ fn encode_all<'a>(
                     .get_or_insert_with(|| encode(node, request, envelope))
                     .clone(),
             };
-            let checked = node.check_same_manager(&nodes[0]);
+            let checked = node
+                .check_same_manager(&nodes[0])
+                .and_then(|()| check_not_stuck(node, envelope.method));
             Some((node, checked.map(|()| encoded)))
         })
         .collect()
@@ -279,7 +300,11 @@ impl Future for Multicast {
     type Output = Result<(), MulticastError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let failed = ready!(self.poll_sent(cx));
+        let Poll::Ready(failed) = self.poll_sent(cx) else {
+            self.fail_stuck(cx);
+            return Poll::Pending;
+        };
+        self.watch = None;
 
         if let Some(panicked) = self.panicked.take() {
             self.scope.end(CallOutcome::Panicked);

@@ -11,6 +11,7 @@ use tonic::Status;
 
 use super::not_a_future::not_a_future;
 use super::stub::NodeCaller;
+use super::stuck::DetachedWatch;
 use super::task::{CallTask, TaskError};
 use crate::client::fan_out::{
     AnySlot, CallKind, CallScope, CancelReason, FanOut, NodeResponse, Recipients, Slot, Target,
@@ -19,7 +20,7 @@ use crate::client::nested::ParentCancelled;
 use crate::client::node::Node;
 use crate::client::node_state::NodeError;
 use crate::client::options::{CallOptions, option_methods};
-use crate::rpc::{AnyMessage, CallOutcome, DynMessage, Method, MethodDescriptor};
+use crate::rpc::{AnyMessage, CallOutcome, DynMessage, Method, MethodDescriptor, stuck};
 use crate::util::{Mutex, debug_fields, poll_eagerly};
 
 /// A call to one node that has not started. Configure it, then await it.
@@ -102,9 +103,9 @@ impl<M: Method> NodeCall<M> {
         let node = self.setup.node.clone();
         let runtime = node.tasks().runtime();
         let task = if self.setup.stream.is_some() {
-            CallTask::start_with_uploads(self.run(), runtime)
+            CallTask::start_with_uploads(self.run(None), runtime)
         } else {
-            CallTask::start(self.run(), runtime)
+            CallTask::start(self.run(Some(DetachedWatch::new())), runtime)
         };
         NodeCallHandle { node, task }
     }
@@ -139,7 +140,7 @@ impl<M: Method> NodeCall<M> {
         }
     }
 
-    fn run(self) -> impl Future<Output = Outcome<M>> {
+    fn run(self, mut watch: Option<DetachedWatch>) -> impl Future<Output = Outcome<M>> {
         let mut stage = Stage::Ready(Some(self.setup));
         let mut request = Some(self.request);
 
@@ -150,7 +151,7 @@ impl<M: Method> NodeCall<M> {
             }
 
             let mut slot = Slot::for_messages();
-            ready!(stage.poll_reply(&mut slot, cx))?;
+            ready!(stage.poll_reply(&mut slot, watch.as_mut(), cx))?;
             Poll::Ready(Ok(slot.take()))
         })
     }
@@ -242,10 +243,11 @@ impl Stage {
     fn poll_reply(
         &mut self,
         slot: &mut dyn AnySlot,
+        watch: Option<&mut DetachedWatch>,
         cx: &mut Context<'_>,
     ) -> Poll<Result<(), NodeError>> {
         if let Self::Running(fan_out) = self {
-            let outcome = ready!(poll_outcome(fan_out, slot, cx));
+            let outcome = ready!(poll_outcome(fan_out, slot, watch, cx));
             let node = &fan_out.nodes()[0];
             if let Some(steps) = node.steps() {
                 for server in fan_out.servers() {
@@ -271,6 +273,7 @@ impl Stage {
 fn poll_outcome(
     fan_out: &mut FanOut,
     slot: &mut dyn AnySlot,
+    watch: Option<&mut DetachedWatch>,
     cx: &mut Context<'_>,
 ) -> Poll<Result<(), NodeError>> {
     let _span = fan_out.scope.enter();
@@ -279,7 +282,11 @@ fn poll_outcome(
         Poll::Ready(Some((_, NodeResponse::Failed(error)))) => Some(Err(error)),
         Poll::Ready(Some((_, NodeResponse::EndOfStream)) | None) => None,
         Poll::Pending => {
-            let error = if fan_out.poll_deadline(cx).is_ready() {
+            let error = if let Some(watch) = watch
+                && watch.poll_stuck(fan_out, cx).is_ready()
+            {
+                fan_out.cancel_single(CancelReason::Status(&stuck()))
+            } else if fan_out.poll_deadline(cx).is_ready() {
                 fan_out.cancel_single(CancelReason::Deadline)
             } else {
                 ready!(fan_out.scope.poll_parent_cancelled(cx));
@@ -307,7 +314,7 @@ impl<M: Method> IntoFuture for NodeCall<M> {
     type IntoFuture = NodeCallFuture<M>;
 
     fn into_future(self) -> Self::IntoFuture {
-        NodeCallFuture(Either::Left(self.run().boxed()))
+        NodeCallFuture(Either::Left(self.run(None).boxed()))
     }
 }
 
@@ -361,6 +368,9 @@ impl<M: Method> NodeCallHandle<M> {
     }
 
     /// Lets the call continue in the background and discards its reply.
+    ///
+    /// If its request waits for capacity at a [stuck](crate::Multicast) node, the call fails, and
+    /// appears in [`node_errors`](crate::Manager::node_errors).
     ///
     /// Give an upload a timeout. Otherwise, a hung handler keeps the call and its connection alive
     /// forever.

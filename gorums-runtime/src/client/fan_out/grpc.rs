@@ -1,6 +1,7 @@
 //! The in-flight RPCs of a fan-out over plain gRPC.
 
 use std::pin::Pin;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 
 use futures::stream::{BoxStream, FuturesUnordered};
@@ -12,6 +13,7 @@ use crate::client::grpc::{EncodedReply, EncodedRequest, Failure};
 use crate::client::node::Node;
 use crate::client::node_state::{Attempt, DrainToken, Latency, Scrutiny};
 use crate::client::node_stream::{Event, Reply};
+use crate::net::io::Ticket;
 use crate::rpc::{Deadline, MethodDescriptor, Transport};
 use crate::util::{Panicked, catch_panic, poll_unconstrained};
 
@@ -24,6 +26,19 @@ pub(super) struct Rpc {
     pub(super) index: usize,
     /// `None` once the future has completed or the RPC was cancelled.
     pub(super) replies: Option<EncodedReplies>,
+    /// The ticket of a unary request.
+    pub(super) ticket: Weak<Ticket>,
+}
+
+impl Rpc {
+    /// Creates the future of an RPC without a ticket.
+    pub(super) fn new(index: usize, replies: EncodedReplies) -> Self {
+        Self {
+            index,
+            replies: Some(replies),
+            ticket: Weak::new(),
+        }
+    }
 }
 
 /// The remaining replies of an RPC. A unary RPC yields exactly one item.
@@ -49,26 +64,36 @@ pub(super) fn until_closed(
     }
 }
 
-/// Starts the RPC of a call to `node`, which `is_single` if the call has no other nodes.
+/// Starts the RPC of a call to the `node` at `index`, which `is_single` if the call has no other
+/// nodes.
 // Its futures take several pages of stack, which calls on node streams must not touch.
 #[inline(never)]
 pub(super) fn start(
     request: EncodedRequest,
+    index: usize,
     node: &Node,
     method: &MethodDescriptor,
     is_single: bool,
     drain: Option<DrainToken>,
-) -> EncodedReplies {
+) -> Rpc {
+    let channels = node.channels();
     if method.streams_replies() {
-        return request.replies(node.channels()).boxed();
+        return Rpc::new(index, request.replies(channels).boxed());
     }
 
-    let exchange = request.exchange(node.channels(), None);
+    let ticket = channels.outflow().enqueue();
+    let weak_ticket = Arc::downgrade(&ticket);
+    let exchange = request.exchange(channels, ticket, None);
     let drain = drain.or_else(|| node.info().drain.track_new_call());
-    if is_single {
+    let replies = if is_single {
         unary(until_closed(node, exchange), drain)
     } else {
         unary(exchange, drain)
+    };
+
+    Rpc {
+        ticket: weak_ticket,
+        ..Rpc::new(index, replies)
     }
 }
 
@@ -157,6 +182,7 @@ impl Future for Rpc {
         let rest = Self {
             index: self.index,
             replies: self.replies.take(),
+            ticket: Weak::new(),
         };
         Poll::Ready(Some((next, rest)))
     }
@@ -170,10 +196,7 @@ mod tests {
 
     #[tokio::test]
     async fn panic_becomes_a_node_error() {
-        let rpc = Rpc {
-            index: 0,
-            replies: Some(unary(async { panic!("as asked") }, None)),
-        };
+        let rpc = Rpc::new(0, unary(async { panic!("as asked") }, None));
         let (outcome, _) = rpc.await.expect("not cancelled");
         let status = outcome.expect("an item").expect_err("it panicked").status;
         assert_eq!(status.code(), Code::Internal);

@@ -1,8 +1,8 @@
 //! Bounds the bytes of the requests that a client holds for one node.
 //!
 //! Plain gRPC has no send queue. A request stays in its task or in h2 until it is written, and as a
-//! copy for a transparent retry until the node responds. It therefore counts until its last
-//! reference is dropped.
+//! copy for a transparent retry until the node responds or has had it for some seconds. It
+//! therefore counts until its last reference is dropped.
 
 use std::sync::Arc;
 

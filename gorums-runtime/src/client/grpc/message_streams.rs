@@ -235,7 +235,10 @@ impl StreamTask {
             }
         }
 
-        match self.send_all(&channels).await {
+        let outcome = self.send_all(&channels).await;
+        // The next stream has waited for this one.
+        channels.outflow().record_advance();
+        match outcome {
             Ok(()) if self.stream.queue.is_drained() => self.stream.ended.cancel(),
             Ok(()) => self.fail(Status::unavailable(
                 "the server ended the stream of messages",
@@ -266,6 +269,7 @@ impl StreamTask {
             let status = RpcStatus::decode_status(&report).map_err(|_| invalid_report())?;
             let (sent, _queued) = self.stream.messages();
             progress.lock().record(&status, sent)?;
+            channels.outflow().record_advance();
 
             if status.code() != Code::Ok {
                 self.info.record_loss(1);

@@ -82,6 +82,7 @@ impl Driver {
         let Some(lost) = lost else {
             return;
         };
+        state.record_receipt(arrival.at);
 
         // Under the lock, so that a shutdown sees each message as unconfirmed or as lost.
         self.info.record_loss(lost as usize);

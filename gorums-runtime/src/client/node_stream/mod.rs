@@ -329,6 +329,20 @@ impl NodeStream {
         self.0.state.lock().one_way().stall()
     }
 
+    /// Returns the time from which the node is stuck, unless it makes progress. Returns `None` if it
+    /// takes all requests.
+    pub(crate) fn stuck_at(&self) -> Option<Instant> {
+        self.route(|driver| {
+            let stuck_at = driver.state.lock().queue().stuck.stuck_at()?;
+            Some(driver.opener.channels.outflow().postpone(stuck_at))
+        })
+    }
+
+    /// Returns whether the unanswered request of a call waits for capacity.
+    pub(crate) fn is_parked(&self, call_id: CallId) -> bool {
+        self.route(|driver| driver.state.lock().is_parked(call_id))
+    }
+
     /// Removes a one-way message that has not been sent yet.
     pub(crate) fn cancel_one_way(&self, call_id: CallId) {
         for driver in self.drivers() {

@@ -236,7 +236,7 @@ impl Opener {
         let (head, body) = request.into_parts();
 
         let sent_at = Instant::now();
-        let opening = route.open(head.uri.path(), head.headers);
+        let opening = route.open(head.uri.path(), head.headers, self.channels.outflow());
         let (mut response, connection) = opening.await.map_err(|status| self.refused(status))?;
 
         let checked = self.channels.check_response(&mut response, sent_at);

@@ -161,6 +161,7 @@ impl StreamState {
             Origin::OneWay(call_id, notifier) => {
                 self.unacked.one_way.add_message();
                 self.queue.push(frame, Some(call_id), Some(notifier));
+                self.queue.stuck.start();
             }
         }
 
@@ -220,6 +221,10 @@ impl StreamState {
             needs_open |= self.send(&frame, origin).0;
             self.queue.wake();
         }
+
+        if !self.parked.is_empty() {
+            self.queue.stuck.start();
+        }
         NeedsOpen(needs_open)
     }
 
@@ -269,6 +274,9 @@ impl StreamState {
         if !self.parked.is_empty() {
             // The stream is open.
             let _ = self.admit();
+        }
+        if self.lacks_credit() {
+            self.queue.stuck.start();
         }
         taken
     }
@@ -322,9 +330,22 @@ impl StreamState {
     /// Applies a grant that has arrived on `stream`.
     pub(super) fn grant(&mut self, stream: StreamNumber, grant: Grant) {
         if self.queue.stream() == stream {
-            self.credit.grant(grant);
+            let has_risen = self.credit.grant(grant);
+            if has_risen {
+                self.queue.stuck.record_progress(Instant::now);
+            }
             self.queue.wake();
         }
+    }
+
+    /// Records that the node has sent a receipt.
+    pub(super) fn record_receipt(&mut self, at: Instant) {
+        self.queue.stuck.record_progress(|| at);
+    }
+
+    /// Returns whether the unanswered request of a call is parked.
+    pub(super) fn is_parked(&self, call_id: CallId) -> bool {
+        !self.parked.is_empty() && !self.requests.contains(call_id)
     }
 
     /// Matches a received message to its request. A streamed reply is also delivered, and its
@@ -350,6 +371,7 @@ impl StreamState {
         let Some(request) = self.requests.remove(call_id) else {
             return Answer::Unexpected;
         };
+        self.queue.stuck.record_progress(|| arrival.at);
         self.record_end(call_id, &request, RequestEnd::of(message));
         if !request.is_straggler() {
             return Answer::Only(request);
@@ -379,6 +401,7 @@ impl StreamState {
         };
         let ends_stream = request.first_reply == FirstReply::EndsStream;
         request.first_reply = FirstReply::Arrived;
+        self.queue.stuck.record_progress(|| arrival.at);
 
         let Some((channel, index)) = &request.channel else {
             // A straggler stays in the table until its last reply, so the caller gets a copy.

@@ -18,7 +18,7 @@ use super::h2_client::connect_error;
 use super::handle::ConnectionHandle;
 use crate::net::dial::{Dialled, DirectIo, Opening, Reconnector, aborted};
 use crate::net::direct::{self, Fields, Reader, Writer};
-use crate::net::io::HeaderLimit;
+use crate::net::io::{HeaderLimit, Outflow};
 use crate::rpc::{Recipient, status};
 use crate::util::{Flag, Tasks};
 
@@ -48,6 +48,7 @@ impl DirectRoute {
         &self,
         path: &str,
         mut headers: HeaderMap,
+        outflow: Arc<Outflow>,
     ) -> Result<(Response<AnsweredStream>, ConnectionHandle), Status> {
         let deadline = Instant::now() + self.connect_timeout;
         let dialled = self.attempts.connect(&Opening::direct()).await;
@@ -65,7 +66,8 @@ impl DirectRoute {
             attempts: self.attempts.clone(),
             abort: Arc::downgrade(&abort),
         };
-        let (reader, writer) = direct::split(connection, self.header_limit.bytes() as usize);
+        let (reader, mut writer) = direct::split(connection, self.header_limit.bytes() as usize);
+        writer.report_writes(outflow);
         let mut stream = AnsweredStream {
             reader,
             writer,

@@ -22,10 +22,9 @@ use http_body::Frame;
 use tokio::task::JoinSet;
 use tonic::{ConnectError, Status};
 
-use super::retry::{TransparentRetry, with_delivery};
 use super::unsent::{Unsent, WaitingStream};
 use crate::net::dial::{Opening, PrefacedIo, Reconnector};
-use crate::net::io::{HeaderLimit, Window};
+use crate::net::io::{HeaderLimit, Outflow, Window};
 use crate::rpc::status::{self, ConnectionClosed};
 use crate::rpc::{Deadline, Recipient, SendNotifier};
 use crate::util::{Mutex, Tasks, debug_fields, delayable};
@@ -46,14 +45,21 @@ const MAX_SEND_BUFFER_BYTES: usize = 1024 * 1024;
 #[derive(Clone)]
 pub(crate) struct H2Client(Arc<Inner>);
 
+/// The address and options of an [`H2Client`].
+#[derive(Clone)]
+pub(super) struct H2Settings {
+    pub(super) origin: Uri,
+    pub(super) recipient: Recipient,
+    pub(super) user_agent: HeaderValue,
+    pub(super) window: Window,
+    pub(super) header_limit: HeaderLimit,
+    pub(super) attempts: Reconnector,
+    pub(super) tasks: Tasks,
+}
+
 struct Inner {
-    origin: Uri,
-    recipient: Recipient,
-    user_agent: HeaderValue,
-    window: Window,
-    header_limit: HeaderLimit,
-    attempts: Reconnector,
-    tasks: Tasks,
+    settings: H2Settings,
+    outflow: Arc<Outflow>,
     state: Mutex<ConnectionState>,
     /// The strong count tracks the calls that await response headers.
     in_flight: Arc<()>,
@@ -76,41 +82,19 @@ pub(super) struct Connection {
 type Connected = Result<Connection, Status>;
 
 impl H2Client {
-    /// Creates a client for `origin` without connecting.
-    pub(super) fn new(
-        origin: Uri,
-        recipient: Recipient,
-        user_agent: HeaderValue,
-        window: Window,
-        header_limit: HeaderLimit,
-        attempts: Reconnector,
-        tasks: Tasks,
-    ) -> Self {
+    /// Creates a client without connecting. It reports its writes to `outflow`.
+    pub(super) fn new(settings: H2Settings, outflow: Arc<Outflow>) -> Self {
         Self(Arc::new(Inner {
-            origin,
-            recipient,
-            user_agent,
-            window,
-            header_limit,
-            attempts,
-            tasks,
+            settings,
+            outflow,
             state: Mutex::new(ConnectionState::Idle),
             in_flight: Arc::default(),
         }))
     }
 
     /// Returns a client with the same settings and a connection of its own.
-    pub(super) fn fork(&self) -> Self {
-        let inner = &self.0;
-        Self::new(
-            inner.origin.clone(),
-            inner.recipient.clone(),
-            inner.user_agent.clone(),
-            inner.window,
-            inner.header_limit,
-            inner.attempts.clone(),
-            inner.tasks.clone(),
-        )
+    pub(super) fn fork(&self, outflow: Arc<Outflow>) -> Self {
+        Self::new(self.0.settings.clone(), outflow)
     }
 
     /// Returns the status for a call that timed out. It mentions the server's stream limit if that
@@ -137,30 +121,8 @@ impl H2Client {
     }
 
     /// Sends a request with the body `frame` and waits for the response headers. Completes
-    /// `notifier` once h2 has accepted the request. Retries transparently if the node did not
-    /// process it.
-    pub(crate) async fn exchange(
-        &self,
-        request: impl Fn() -> http::Request<()>,
-        frame: Bytes,
-        notifier: Option<SendNotifier>,
-    ) -> Result<http::Response<ResponseBody>, Status> {
-        let mut retry = TransparentRetry::default();
-        loop {
-            let sending = self.send_once(request(), frame.clone(), notifier.clone());
-            let status = match sending.await {
-                Ok(response) => return Ok(response),
-                Err(status) => status,
-            };
-
-            let may_retry = retry.record_failure(&status);
-            if !may_retry {
-                return Err(with_delivery(status));
-            }
-        }
-    }
-
-    async fn send_once(
+    /// `notifier` once h2 has accepted the request.
+    pub(crate) async fn send_once(
         &self,
         request: http::Request<()>,
         frame: Bytes,
@@ -188,7 +150,7 @@ impl H2Client {
             let sending = client.send_in_turn(connection, request, frame, notifier);
             sending.await
         };
-        sending.spawn_on(delayable(send), self.0.tasks.runtime());
+        sending.spawn_on(delayable(send), self.0.settings.tasks.runtime());
 
         match sending.join_next().await {
             Some(Ok(outcome)) => outcome,
@@ -262,15 +224,15 @@ impl H2Client {
         connection: &mut Connection,
         mut request: http::Request<()>,
     ) -> Result<(ResponseFuture, SendStream<Bytes>), Status> {
-        let mut uri = self.0.origin.clone().into_parts();
+        let mut uri = self.0.settings.origin.clone().into_parts();
         uri.path_and_query = request.uri().path_and_query().cloned();
         *request.uri_mut() =
             Uri::from_parts(uri).map_err(|error| Status::internal(error.to_string()))?;
         request
             .headers_mut()
             .entry(USER_AGENT)
-            .or_insert_with(|| self.0.user_agent.clone());
-        self.0.recipient.add_to(request.headers_mut());
+            .or_insert_with(|| self.0.settings.user_agent.clone());
+        self.0.settings.recipient.add_to(request.headers_mut());
 
         let opened = connection.requests.send_request(request, false);
         opened.map_err(|error| Status::from_error(Box::new(ConnectionClosed(error))))
@@ -304,9 +266,7 @@ impl H2Client {
                 ConnectionState::Connected(connection) => return Ok(connection.clone()),
                 ConnectionState::Connecting(attempt) => attempt.clone(),
                 ConnectionState::Idle => {
-                    let attempts = self.0.attempts.clone();
-                    let tasks = self.0.tasks.clone();
-                    let attempt = connect(attempts, self.0.window, self.0.header_limit, tasks);
+                    let attempt = connect(self.0.settings.clone(), Arc::clone(&self.0.outflow));
                     let attempt = attempt.boxed().shared();
                     *state = ConnectionState::Connecting(attempt.clone());
                     attempt
@@ -327,7 +287,7 @@ impl H2Client {
     }
 }
 
-debug_fields!(H2Client, |client| (client.0.origin));
+debug_fields!(H2Client, |client| (client.0.settings.origin));
 
 impl Connection {
     /// Returns the reason for which the connection takes no more requests, if any.
@@ -364,12 +324,15 @@ async fn receive(
 }
 
 /// Connects with the same settings as a tonic channel, and spawns the connection task.
-async fn connect(
-    attempts: Reconnector,
-    window: Window,
-    header_limit: HeaderLimit,
-    tasks: Tasks,
-) -> Connected {
+async fn connect(settings: H2Settings, outflow: Arc<Outflow>) -> Connected {
+    let H2Settings {
+        window,
+        header_limit,
+        attempts,
+        tasks,
+        ..
+    } = settings;
+
     let mut builder = h2::client::Builder::new();
     builder
         .initial_window_size(window.stream())
@@ -391,6 +354,7 @@ async fn connect(
     let mut io: PrefacedIo = attempts.connect(&opening).await.map_err(connect_error)?;
     // Deadlines end the unary calls.
     io.tolerate_silence();
+    io.report_writes(outflow);
     let (requests, connection) = builder.handshake(io).await.map_err(connect_error)?;
 
     // Connection errors surface through the calls.

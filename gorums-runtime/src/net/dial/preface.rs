@@ -14,7 +14,8 @@ use tokio::task::coop::unconstrained;
 use super::handshake::{Dialled, aborted, closed, explain, first_byte, refused};
 use crate::net::flow::{Filter, Http2Io};
 use crate::net::io::{
-    BoxedConnection, BulkTransfer, PingSettings, TransferWatch, UNPROXIED_MARKER, frame_len,
+    BoxedConnection, BulkTransfer, Outflow, PingSettings, TransferWatch, UNPROXIED_MARKER,
+    frame_len,
 };
 use crate::util::Flag;
 
@@ -39,6 +40,7 @@ pub(crate) struct PrefacedIo {
     bulk: Option<BulkTransfer>,
     /// Notified of the first GOAWAY, and `None` afterwards.
     on_goaway: Option<watch::Sender<()>>,
+    outflow: Option<Arc<Outflow>>,
 }
 
 impl Dialled for PrefacedIo {
@@ -71,6 +73,7 @@ impl Dialled for PrefacedIo {
             abort: Arc::default(),
             bulk: None,
             on_goaway: None,
+            outflow: None,
         })
     }
 
@@ -117,6 +120,18 @@ impl PrefacedIo {
     pub(crate) fn notify_goaway(mut self, on_goaway: watch::Sender<()>) -> Self {
         self.on_goaway = Some(on_goaway);
         self
+    }
+
+    /// Reports the connection's writes to `outflow`.
+    pub(crate) fn report_writes(&mut self, outflow: Arc<Outflow>) {
+        self.outflow = Some(outflow);
+    }
+
+    #[inline]
+    fn record_write(&self, bytes: usize) {
+        if let Some(outflow) = &self.outflow {
+            outflow.record_write(bytes);
+        }
     }
 
     /// Notifies `on_goaway`, unless that has been done.
@@ -173,7 +188,10 @@ impl AsyncWrite for PrefacedIo {
         if self.preface_to_skip > 0 {
             return Poll::Ready(Ok(self.skip(bytes)));
         }
-        Pin::new(&mut self.connection).poll_write(cx, bytes)
+
+        let written = ready!(Pin::new(&mut self.connection).poll_write(cx, bytes));
+        self.record_write(bytes.len());
+        Poll::Ready(written)
     }
 
     fn poll_write_vectored(
@@ -188,7 +206,10 @@ impl AsyncWrite for PrefacedIo {
             }
             return Poll::Ready(Ok(skipped));
         }
-        Pin::new(&mut self.connection).poll_write_vectored(cx, bytes)
+
+        let written = ready!(Pin::new(&mut self.connection).poll_write_vectored(cx, bytes));
+        self.record_write(bytes.iter().map(|slice| slice.len()).sum());
+        Poll::Ready(written)
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes};
@@ -14,7 +15,7 @@ use tokio::io::{AsyncWrite, WriteHalf};
 use tonic::body::Body;
 
 use super::fields::Fields;
-use crate::net::io::{BoxedConnection, IoBudget, StallTimer};
+use crate::net::io::{BoxedConnection, IoBudget, Outflow, StallTimer};
 use crate::util::MAX_UNWRITTEN_BYTES;
 
 /// The limit on the chunks of one write. A body has few, because each is a batch of messages.
@@ -31,6 +32,7 @@ pub(crate) struct Writer {
     is_flushed: bool,
     budget: IoBudget,
     stall: Option<StallTimer>,
+    outflow: Option<Arc<Outflow>>,
 }
 
 /// The state of a body after the writer has taken chunks from it.
@@ -51,12 +53,18 @@ impl Writer {
             is_flushed: true,
             budget,
             stall: None,
+            outflow: None,
         }
     }
 
     /// Fails a write that stays blocked until `stall` expires.
     pub(crate) fn limit_stalls(&mut self, stall: StallTimer) {
         self.stall = Some(stall);
+    }
+
+    /// Reports the writes to `outflow`.
+    pub(crate) fn report_writes(&mut self, outflow: Arc<Outflow>) {
+        self.outflow = Some(outflow);
     }
 
     /// Sends a head or an end.
@@ -135,6 +143,9 @@ impl Writer {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
 
+            if let Some(outflow) = &self.outflow {
+                outflow.record_write(self.unwritten.iter().map(Bytes::len).sum());
+            }
             self.advance(written);
             self.budget.charge(cx, written);
         }

@@ -23,6 +23,7 @@ mod coop;
 mod frames;
 mod inserted;
 mod keepalive;
+mod outflow;
 mod settings;
 mod silence;
 mod stall;
@@ -35,6 +36,7 @@ pub(crate) use frames::{
 };
 pub(crate) use inserted::Inserted;
 pub(crate) use keepalive::{Heartbeat, PingSettings, Watchdog};
+pub(crate) use outflow::{Outflow, Ticket};
 pub(crate) use settings::{HeaderLimit, MAX_FRAME_BYTES, Window};
 pub(crate) use silence::{MAX_SILENT_INTERVALS, Probe, SilenceTimer};
 pub(crate) use stall::StallTimer;

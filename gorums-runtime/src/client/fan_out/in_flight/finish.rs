@@ -168,7 +168,7 @@ impl InFlight {
             }
             Source::Grpc(rpcs) => {
                 // Dropping an RPC cancels it.
-                for Rpc { index, replies } in *rpcs {
+                for Rpc { index, replies, .. } in *rpcs {
                     let state = self.state.nodes()[index];
                     if !fate.cancels(state)
                         && let Some(replies) = replies
