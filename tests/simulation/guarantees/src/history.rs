@@ -72,6 +72,8 @@ pub(crate) struct Call {
     pub(crate) is_late: bool,
     /// Whether a built-in ending has failed because too few nodes were left.
     pub(crate) has_failed_early: bool,
+    /// Whether the grace period of a built-in ending has begun, so that its outcome is known.
+    pub(crate) has_begun_grace: bool,
     pub(crate) started: Duration,
     pub(crate) end: Option<(Duration, CallEnd)>,
     /// Each reply that the caller saw, with the handler run that sent it.
@@ -165,6 +167,16 @@ impl Call {
 
     pub(crate) fn is_completed(&self) -> bool {
         matches!(self.end, Some((_, CallEnd::Completed)))
+    }
+
+    /// Returns whether the caller has left the call's requests to the runtime.
+    pub(crate) fn leaves_requests(&self) -> bool {
+        match self.end {
+            Some((_, CallEnd::Completed)) => true,
+            Some((_, CallEnd::Failed { .. })) => self.has_failed_early,
+            Some((_, CallEnd::Dropped)) => self.plan.kind.is_one_way() || self.has_begun_grace,
+            None => false,
+        }
     }
 
     pub(crate) fn replies_from(&self, node: NodeId) -> usize {

@@ -133,7 +133,7 @@ impl Replica {
         }
 
         for index in 0..handler.plan.replies {
-            if handler.plan.handlers == Handlers::Prompt {
+            if matches!(handler.plan.handlers, Handlers::Prompt | Handlers::Watching) {
                 // Like a watch, this lets later requests start between its replies.
                 ctx.release();
                 yield_now().await;
@@ -179,7 +179,10 @@ impl Handler<'_> {
             self.ctx.release();
             self.nested_call().await;
         }
-        if self.plan.handlers == Handlers::UntilCancelled {
+        if matches!(
+            self.plan.handlers,
+            Handlers::UntilCancelled | Handlers::Watching
+        ) {
             self.ctx.cancelled().await;
             self.record(RunEnd::Cancelled);
             Err(Status::cancelled("the handler was cancelled"))
@@ -267,8 +270,10 @@ impl Handler<'_> {
 
     fn sometimes(&self, feature: Feature, n: u32) -> bool {
         let world = &self.replica.world;
-        !matches!(self.plan.handlers, Handlers::Prompt | Handlers::Busy(_))
-            && world.scenario.sometimes(feature, n, &mut world.rng())
+        matches!(
+            self.plan.handlers,
+            Handlers::Random | Handlers::UntilCancelled
+        ) && world.scenario.sometimes(feature, n, &mut world.rng())
     }
 
     fn reply(&self, index: usize) -> Reply {

@@ -9,7 +9,7 @@ use gorums_runtime::tonic::Code;
 
 use super::Guarantee::{Delivery, LossReporting, Order, Termination};
 use super::overload::is_skip;
-use super::{Checker, Exception, TIMER_SLACK};
+use super::{Checker, DEFAULT_LIMIT, Exception, TIMER_SLACK};
 use crate::caller::REJECTED;
 use crate::history::{Call, Cause, Disruption, Exit, Run, RunEnd};
 use crate::network::{ALIAS, Host, MAX_TRANSIT};
@@ -52,7 +52,11 @@ impl Checker<'_> {
                 self.may_miss_handover(call, run.is_some())
                     || Exception::Legacy.waives(Termination, outlasts_connection)
             }
-            Code::DeadlineExceeded => self.has_expired(call, call.ended()) || self.may_lag(call),
+            Code::DeadlineExceeded => {
+                self.has_expired(call, call.ended())
+                    || self.has_reached_default_limit(call)
+                    || self.may_lag(call)
+            }
             Code::Cancelled => self.has_expired(call, call.ended()) || self.is_abandoned(call),
             _ => false,
         };
@@ -75,6 +79,7 @@ impl Checker<'_> {
     pub(super) fn explains_early_end(&self, call: &Call) -> bool {
         let is_cut_off = |&node: &NodeId| self.is_cut_off(call, node, call.ended());
         self.has_expired(call, call.ended())
+            || self.has_reached_default_limit(call)
             || self.is_abandoned(call)
             || call.nodes.iter().any(is_cut_off)
             || Exception::NodeRemoved.waives(Delivery, self.is_closed_during_removal(call))
@@ -264,6 +269,20 @@ impl Checker<'_> {
     pub(super) fn has_expired(&self, call: &Call, time: Duration) -> bool {
         self.deadline(call)
             .is_some_and(|deadline| deadline.saturating_sub(TIMER_SLACK) <= time)
+    }
+
+    /// Returns whether the default limit applies to `call`. Unlike a deadline, it excuses no missing
+    /// request of a decided call.
+    pub(super) fn has_default_limit(&self, call: &Call) -> bool {
+        let kind = call.plan.kind;
+        let has_one_reply = !kind.is_one_way() && !kind.streams_replies() && kind != Kind::Upload;
+        (has_one_reply || call.plan.counts_whole_streams)
+            && self.deadline(call).is_none()
+            && self.scenario.default_timeout.is_none()
+    }
+
+    fn has_reached_default_limit(&self, call: &Call) -> bool {
+        self.has_default_limit(call) && call.ended() >= call.started + DEFAULT_LIMIT
     }
 
     /// Returns whether `max_lag` may have cancelled a request whose outcome the caller reads.

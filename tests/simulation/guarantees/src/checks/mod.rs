@@ -26,6 +26,9 @@ const TIMER_SLACK: Duration = Duration::from_millis(5);
 /// The time in which a client notices a silent connection; see `docs/limits.md`.
 const DETECTION_TIME: Duration = Duration::from_secs(15);
 
+/// The time after which a call without a timeout stops waiting.
+const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
+
 pub(crate) fn violations(scenario: &Scenario, history: &History) -> Vec<String> {
     let mut runs = BTreeMap::<_, Vec<_>>::new();
     for run in &history.runs {
@@ -93,6 +96,10 @@ impl Checker<'_> {
                 |&node: &NodeId| has_replied(node) || call.replies_from(node) == 0;
             call.nodes.iter().all(is_whole_or_absent)
                 && call.plan.quorum.is_met(&call.nodes, has_replied)
+        } else if call.plan.counts_first_replies {
+            let has_one_reply = |node| call.replies_from(node) == 1;
+            call.nodes.iter().all(|&node| call.replies_from(node) <= 1)
+                && call.plan.quorum.is_met(&call.nodes, has_one_reply)
         } else if reads_all || call.plan.kind == Kind::ReplyStream {
             call.nodes
                 .iter()
@@ -211,7 +218,7 @@ impl Checker<'_> {
         let mut lost = BTreeMap::<_, Vec<usize>>::new();
         for (id, call) in self.history.calls.iter().enumerate() {
             if !call.plan.kind.is_one_way()
-                || !call.is_completed()
+                || !call.leaves_requests()
                 || Exception::SenderGone.waives(Guarantee::LossReporting, call.is_late)
             {
                 continue;
@@ -354,7 +361,7 @@ impl Checker<'_> {
         for (id, run) in self.history.runs.iter().enumerate() {
             let call = &self.history.calls[run.call];
             if call.plan.kind.is_one_way()
-                && call.is_completed()
+                && call.leaves_requests()
                 && run.is_cancelled
                 && !self.explains_cancellation(call, run)
             {
@@ -366,11 +373,11 @@ impl Checker<'_> {
         }
     }
 
-    /// Delivery: a call that completes or whose ending fails early reaches its remaining nodes,
-    /// even if the caller then shuts down.
+    /// Delivery: a call that leaves its requests to the runtime reaches its remaining nodes, even if
+    /// the caller then shuts down.
     fn stragglers_arrive(&self, id: usize, call: &Call) {
         for &node in &call.nodes {
-            if (call.is_completed() || call.has_failed_early)
+            if call.leaves_requests()
                 && !call.failed_on(node)
                 && self.run(id, node).is_none()
                 && !self.explains_missing_request(id, call, node)
@@ -387,6 +394,18 @@ impl Checker<'_> {
                 call.ended() > self.after(call.started, timeout + TIMER_SLACK)
             }) {
                 self.fail(format!("everything ends: call {id} outlasted its deadline"));
+            }
+
+            // The limit starts again for the rest of a call, and with each streamed reply.
+            let periods = if call.plan.reads_rest { 2 } else { 1 };
+            let limit = periods * (DEFAULT_LIMIT + TIMER_SLACK);
+            if self.has_default_limit(call)
+                && !call.plan.kind.streams_replies()
+                && call.ended() > self.after(call.started, limit)
+            {
+                self.fail(format!(
+                    "everything ends: call {id} outlasted the default limit"
+                ));
             }
         }
         for silence in &self.history.silences {
