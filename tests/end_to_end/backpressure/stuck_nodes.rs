@@ -74,7 +74,8 @@ async fn multicast_fails_at_a_stuck_node_and_reaches_the_others() {
         assert_eq!(error.node_id(), IDS[2]);
         assert_eq!(error.code(), Code::Unavailable);
         assert!(error.to_string().contains("stuck"), "{path}: {error}");
-        assert!(!error.may_be_handled(), "{path}");
+        let is_queued = ["node streams", "message streams"].contains(&path);
+        assert_eq!(error.may_be_handled(), !is_queued, "{path}");
 
         // A timeout does not make the multicast wait.
         let patient = depots.with_options(CallOptions::inherit().with_timeout(SECOND));
@@ -115,6 +116,79 @@ async fn multicasts_that_time_out_or_are_dropped_reveal_a_stuck_node() {
             assert!(start.elapsed() <= STUCK_AFTER, "{path}, {has_timeout}");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_stays_stuck_although_its_requests_expire() {
+    for (path, configure, broadcast) in PATHS {
+        let cluster = Depots::start();
+        // The keepalive would otherwise end a node stream.
+        let patient = |it| {
+            configure(it)
+                .stream_keep_alive(None)
+                .default_timeout(5 * SECOND)
+        };
+        let (_manager, depots) = cluster.connect_with(patient).await;
+        broadcast(&depots).await.expect(path);
+        cluster.links[2].set_paused(true);
+
+        let start = Instant::now();
+        while start.elapsed() < STUCK_AFTER + 6 * SECOND {
+            let _ = broadcast(&depots).await;
+            sleep(10 * MS).await;
+        }
+
+        for _ in 0..100 {
+            let start = Instant::now();
+            let _ = broadcast(&depots).await;
+            assert!(start.elapsed() < 10 * MS, "{path}");
+            sleep(100 * MS).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_calls_do_not_hide_a_stuck_message_stream() {
+    let cluster = Depots::start();
+    let (_manager, depots) = cluster.connect(Transport::Grpc).await;
+    cluster.replicas[2].set_hung(true);
+
+    let other_calls = async {
+        loop {
+            let write = depots.store(parcel(Task::Answer, 8 * 1024)).all();
+            write.await.expect("these do not hang");
+            sleep(10 * SECOND).await;
+        }
+    };
+    tokio::select! {
+        last = broadcast_all(&depots, |it| it.broadcast_stream(large())) => {
+            last.expect_err("the third is stuck");
+        }
+        () = other_calls => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn detached_multicasts_that_fit_outlast_a_stuck_node() {
+    on_both(async |transport| {
+        let cluster = Depots::start();
+        let (manager, depots) = cluster.connect(transport).await;
+        cluster.replicas[2].set_hung(true);
+
+        // A server runs 4,096 plain gRPC calls of a connection.
+        for _ in 0..5000 {
+            depots.broadcast(parcel(Task::Wait, 256)).detach();
+        }
+        for _ in 0..90 {
+            sleep(SECOND).await;
+            depots.broadcast(parcel(Task::Wait, 256)).detach();
+        }
+
+        cluster.replicas[2].set_hung(false);
+        manager.shutdown(HOUR).await.expect("no loss");
+        assert_eq!(cluster.stored(), [5090; 3]);
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,7 +6,7 @@ use std::task::{Context, Poll, ready};
 use tonic::Status;
 
 use super::error::MulticastError;
-use super::one_way_send::{PendingSend, check_not_stuck, encode, record_unseen_failure};
+use super::one_way_send::{PendingSend, encode, record_unseen_failure};
 use super::stub::{CallArgs, CallSetup, Caller, NodeCaller};
 use super::stuck::MulticastWatch;
 use crate::client::fan_out::{CallKind, CallScope, Encoded, PerNode};
@@ -27,6 +27,7 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 /// A node is *stuck* if requests have waited for it for 30 s, in which it has taken none and has
 /// sent no reply, receipt or credit. A multicast fails at such a node with `Unavailable`, with or
 /// without a timeout, so that its caller can go on with the others. A [`Unicast`] keeps waiting.
+/// Over plain gRPC, the failed message [may still arrive](NodeError::may_be_handled).
 ///
 /// [`Node::lost_messages`] counts the messages that fail later, such as those of a broken
 /// connection.
@@ -288,9 +289,7 @@ fn encode_all<'a>(
                     .get_or_insert_with(|| encode(node, request, envelope))
                     .clone(),
             };
-            let checked = node
-                .check_same_manager(&nodes[0])
-                .and_then(|()| check_not_stuck(node, envelope.method));
+            let checked = node.check_same_manager(&nodes[0]);
             Some((node, checked.map(|()| encoded)))
         })
         .collect()

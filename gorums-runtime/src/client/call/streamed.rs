@@ -47,7 +47,7 @@ impl<M: Method> AggregateCall<M, ReplyStream> {
     ///
     /// After the decision, each stream is cancelled as soon as its node has replied, so a slow node
     /// still gets the request. If the handlers must run to their end, use
-    /// [`with_rest`](QuorumCall::with_rest), and read the later replies.
+    /// [`with_rest`](QuorumCall::with_rest) with a timeout, and read the later replies.
     pub fn until_first_reply(self) -> CountedStreams<M, OneReply> {
         self.choose(Some(StreamCounting::UntilFirstReply))
     }

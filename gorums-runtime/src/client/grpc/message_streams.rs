@@ -16,7 +16,7 @@ use super::waiting::{Waiting, WaitingBytes};
 use crate::client::node_state::NodeInfo;
 use crate::net::channel::Channels;
 use crate::rpc::status::normalise;
-use crate::rpc::{Deadline, SendNotifier};
+use crate::rpc::{Deadline, STUCK_AFTER, SendNotifier};
 use crate::util::Mutex;
 use crate::wire::{CallId, Capacity, FAILURES, GrpcFrame, Queue, RpcStatus};
 
@@ -43,18 +43,32 @@ pub(crate) struct MessageStreams {
     streams: Mutex<Vec<Arc<MessageStream>>>,
 }
 
+/// One client-streaming RPC.
 #[derive(Debug)]
-struct MessageStream {
+pub(crate) struct MessageStream {
     /// The head of the first message.
     head: Arc<RequestHead>,
     /// The messages that precede those in `queue`.
     waiting: Mutex<Waiting>,
-    queue: Arc<Queue>,
+    pub(crate) queue: Arc<Queue>,
     progress: Mutex<Progress>,
+    /// When the node last reported on, or ended, this stream or a predecessor.
+    reported_at: Arc<Mutex<Option<Instant>>>,
     ended: CancellationToken,
 }
 
 impl MessageStream {
+    /// Returns the time from which the node is stuck for this stream, unless it makes progress.
+    pub(crate) fn stuck_at(&self) -> Option<Instant> {
+        let stuck_at = self.queue.stuck_at()?;
+        let silent_at = self.reported_at.lock().map(|at| at + STUCK_AFTER);
+        Some(stuck_at).max(silent_at)
+    }
+
+    fn record_report(&self) {
+        *self.reported_at.lock() = Some(Instant::now());
+    }
+
     /// Returns the numbers of messages that count as sent, and that are still queued.
     fn messages(&self) -> (usize, usize) {
         let (sent, queued) = self.queue.one_way();
@@ -111,17 +125,18 @@ impl MessageStreams {
     }
 
     /// Enqueues `frame` on the stream of the method and group in `head`. Opens the next stream if
-    /// the current one is closed or has other metadata. Returns the stream's queue, and whether it
-    /// had capacity.
+    /// the current one is closed or has other metadata. Returns the stream, and whether it had
+    /// capacity.
     pub(super) fn send(
         &self,
         head: Arc<RequestHead>,
         frame: Bytes,
         call_id: CallId,
         notifier: SendNotifier,
-    ) -> Result<(Arc<Queue>, bool), Status> {
+    ) -> Result<(Arc<MessageStream>, bool), Status> {
         let mut streams = self.streams.lock();
         let mut previous = None;
+        let mut reported_at = None;
         if let Some(index) = streams
             .iter()
             .rposition(|stream| stream.head.has_same_handler(&head))
@@ -131,14 +146,15 @@ impl MessageStreams {
             if stream.head.has_same_metadata(&head)
                 && let Some(had_capacity) = stream.push(&frame, call_id, &notifier)
             {
-                let queue = Arc::clone(&stream.queue);
+                let stream = Arc::clone(stream);
                 streams[index..].rotate_left(1);
-                return Ok((queue, had_capacity));
+                return Ok((stream, had_capacity));
             }
 
             stream.queue.close();
             let has_ended = stream.ended.is_cancelled() || stream.is_idle();
             previous = (!has_ended).then(|| stream.ended.clone());
+            reported_at = Some(Arc::clone(&stream.reported_at));
         }
 
         streams.retain(|stream| !stream.ended.is_cancelled());
@@ -159,12 +175,12 @@ impl MessageStreams {
             Some(_) => Waiting::within(&WaitingBytes::new(0)),
             None => Waiting::not_at_all(),
         };
-        let queue = Arc::new(Queue::new(self.capacity));
         let stream = Arc::new(MessageStream {
             head,
             waiting: Mutex::new(waiting),
-            queue: Arc::clone(&queue),
+            queue: Arc::new(Queue::new(self.capacity)),
             progress: Mutex::default(),
+            reported_at: reported_at.unwrap_or_default(),
             ended: CancellationToken::new(),
         });
         let had_capacity = stream.push(&frame, call_id, &notifier) == Some(true);
@@ -172,14 +188,14 @@ impl MessageStreams {
         drop(streams);
 
         let task = StreamTask {
-            stream,
+            stream: Arc::clone(&stream),
             info: Arc::clone(&self.info),
             start: Instant::now(),
         };
         self.info
             .tasks
             .spawn(task.run(self.channels.clone(), previous));
-        Ok((queue, had_capacity))
+        Ok((stream, had_capacity))
     }
 
     /// Half-closes all streams, and waits until they have ended.
@@ -236,8 +252,7 @@ impl StreamTask {
         }
 
         let outcome = self.send_all(&channels).await;
-        // The next stream has waited for this one.
-        channels.outflow().record_advance();
+        self.stream.record_report();
         match outcome {
             Ok(()) if self.stream.queue.is_drained() => self.stream.ended.cancel(),
             Ok(()) => self.fail(Status::unavailable(
@@ -269,7 +284,7 @@ impl StreamTask {
             let status = RpcStatus::decode_status(&report).map_err(|_| invalid_report())?;
             let (sent, _queued) = self.stream.messages();
             progress.lock().record(&status, sent)?;
-            channels.outflow().record_advance();
+            self.stream.record_report();
 
             if status.code() != Code::Ok {
                 self.info.record_loss(1);

@@ -13,7 +13,7 @@ mod upload;
 mod waiting;
 
 pub(crate) use held::HeldRequests;
-pub(crate) use message_streams::MessageStreams;
+pub(crate) use message_streams::{MessageStream, MessageStreams};
 pub(crate) use request::{EncodedReply, EncodedRequest, Failure};
 pub(crate) use stragglers::StragglerTasks;
 pub(crate) use upload::upload;

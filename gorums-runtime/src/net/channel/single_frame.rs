@@ -1,6 +1,7 @@
 //! Sends a request whose body is one frame, and keeps a copy of it for a transparent retry.
 
 use std::future::pending;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ impl Channels {
     pub(crate) async fn send_frame<T, F>(
         &self,
         frame: Bytes,
-        ticket: &Arc<Ticket>,
+        mut ticket: Arc<Ticket>,
         attempt: impl Fn(Bytes) -> F,
     ) -> Result<T, Status>
     where
@@ -37,13 +38,17 @@ impl Channels {
         let mut retry = TransparentRetry::default();
         let mut frame = frame;
         loop {
-            let sending = attempt(ticket.track(frame.clone()));
+            let sending = pin!(attempt(ticket.track(frame.clone())));
+            // A later variable is dropped first, which tells a cancellation from a write.
+            let current = ticket;
+
             let mut copy = Some(frame);
             let outcome = tokio::select! {
                 biased;
                 outcome = sending => outcome,
-                never = self.free_once_accepted(&mut copy, ticket) => never,
+                never = self.free_once_accepted(&mut copy, &current) => never,
             };
+            ticket = current;
 
             let status = match outcome {
                 Ok(response) => {
