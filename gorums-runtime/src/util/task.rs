@@ -1,4 +1,4 @@
-//! Groups of background tasks that close together.
+//! Background task groups, and the guards that bound their lifetime.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -129,5 +130,86 @@ impl Tasks {
 impl hyper::rt::Executor<BoxFuture<'static, ()>> for Tasks {
     fn execute(&self, task: BoxFuture<'static, ()>) {
         self.spawn_boxed(task);
+    }
+}
+
+/// The time for which a node's background tasks continue after its last handle is dropped.
+pub(super) const DROP_GRACE_PERIOD: Duration = Duration::from_secs(2);
+
+/// A guard that keeps a node's background tasks alive. They are cancelled a grace period after the
+/// last clone is dropped, so they must not hold a clone themselves.
+#[derive(Clone, Debug)]
+pub(crate) struct TaskGuard(
+    #[expect(dead_code, reason = "it is held to be dropped")] Arc<GuardState>,
+);
+
+#[derive(Debug)]
+struct GuardState {
+    tasks: Tasks,
+    _manager: RuntimeWatch,
+}
+
+impl TaskGuard {
+    pub(crate) fn new(tasks: Tasks, manager: RuntimeWatch) -> Self {
+        Self(Arc::new(GuardState {
+            tasks,
+            _manager: manager,
+        }))
+    }
+}
+
+impl Drop for GuardState {
+    fn drop(&mut self) {
+        self.tasks.close_after(DROP_GRACE_PERIOD);
+    }
+}
+
+/// A guard that closes a task group when its runtime shuts down, which wakes callers on other
+/// runtimes. Every user of the group holds a clone.
+#[derive(Clone, Debug)]
+pub(crate) struct RuntimeWatch(
+    #[expect(dead_code, reason = "it is held to be dropped")] Arc<oneshot::Sender<!>>,
+);
+
+impl RuntimeWatch {
+    pub(crate) fn new(tasks: &Tasks) -> Self {
+        Self::with_cleanup(tasks, || {})
+    }
+
+    /// Like [`new`](Self::new), but also runs `cleanup` if the group closes while it has users. The
+    /// watch's task runs it, so it does not run under the locks of the caller of `close`.
+    pub(crate) fn with_cleanup(tasks: &Tasks, cleanup: impl FnOnce() + Send + 'static) -> Self {
+        let (held, dropped) = oneshot::channel();
+        let close_on_drop = CloseOnDrop(Some((tasks.clone(), Box::new(cleanup))));
+        let closed = tasks.closed().clone();
+
+        // A runtime that shuts down drops this task before the task can disarm its guard.
+        tasks.runtime().spawn(async move {
+            tokio::select! {
+                biased;
+                () = closed.cancelled() => drop(close_on_drop),
+                _ = dropped => close_on_drop.disarm(),
+            }
+        });
+
+        Self(Arc::new(held))
+    }
+}
+
+/// Closes tasks and runs their cleanup when dropped, unless disarmed.
+struct CloseOnDrop(Option<(Tasks, Box<dyn FnOnce() + Send>)>);
+
+impl CloseOnDrop {
+    fn disarm(mut self) {
+        self.0 = None;
+    }
+}
+
+impl Drop for CloseOnDrop {
+    fn drop(&mut self) {
+        if let Some((tasks, cleanup)) = self.0.take() {
+            tasks.close();
+            cleanup();
+        }
     }
 }

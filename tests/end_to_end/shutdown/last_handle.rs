@@ -2,7 +2,8 @@
 
 use std::thread;
 
-use gorums_runtime::{Manager, Transport};
+use futures::StreamExt;
+use gorums_runtime::{CallOptions, Correction, Manager, Transport};
 use tests::courier::parcel;
 use tests::depot::Depots;
 use tests::disk_replica::IDS;
@@ -75,6 +76,47 @@ fn messages_and_stragglers_arrive_after_main_has_returned() {
             }
         });
         site.until_stored([60; 3]);
+    }
+}
+
+#[test]
+fn calls_in_tasks_do_not_end_the_wait() {
+    for transport in TRANSPORTS {
+        for case in 0..7 {
+            let site = Site::start();
+            site.run(transport, async |_, depots| {
+                let store = || depots.store(parcel(Task::Answer, 0));
+                let each = depots.each(async |node| node.store(parcel(Task::Answer, 0)).await);
+                match case {
+                    0 => store().all().start().detach(),
+                    1 => each.all().start().detach(),
+                    2 => store().correctable(|_| None::<Correction<()>>).detach(),
+                    3 => store().first().start_with_rest().detach(),
+                    4 => {
+                        let (_, rest) = store().first().with_rest().await.expect("all are up");
+                        tokio::spawn(rest.count());
+                    }
+                    5 => {
+                        for node in depots.nodes() {
+                            node.store(parcel(Task::Answer, 0)).start().detach();
+                        }
+                    }
+                    _ => {
+                        // This call is cancelled, and stores nothing.
+                        let lane = CallOptions::inherit().with_lane("hung");
+                        site.cluster
+                            .replicas
+                            .iter()
+                            .for_each(|it| it.set_hung(true));
+                        let hung = depots.with_options(lane).store(parcel(Task::Wait, 0));
+                        let _unfinished = hung.all().start();
+                        broadcast(depots);
+                    }
+                }
+                (0..20).for_each(|_| broadcast(depots));
+            });
+            site.until_stored([21; 3]);
+        }
     }
 }
 

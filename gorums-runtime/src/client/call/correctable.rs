@@ -232,11 +232,11 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
 
     /// Starts the call immediately.
     pub fn start(self) -> Correctable<M::Output> {
-        let Self(call) = self;
+        let Self(mut call) = self;
         let method = M::DESCRIPTOR.full_name();
         let progress = call.spec.progress.clone();
         let receiver = progress.subscribe();
-        let runtime = call.args.setup.configuration.tasks().runtime().clone();
+        let nodes = call.args.setup.configuration.move_to_task();
 
         let publish = async move {
             let end = match catch_panic_async(call.into_future()).await {
@@ -249,7 +249,7 @@ impl<M: Correct<Q>, Q: Send + Sync + 'static> CorrectableCall<M, Q> {
         Correctable {
             method,
             progress: receiver,
-            task: CallTask::start(publish, &runtime),
+            task: CallTask::start(publish, nodes.tasks().runtime()).replacing(nodes),
         }
     }
 }

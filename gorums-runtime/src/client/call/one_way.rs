@@ -27,7 +27,8 @@ use crate::util::{Panicked, catch_panic, debug_fields, poll_unconstrained};
 /// A node is *stuck* if requests have waited for it for 30 s, in which it has taken none and has
 /// sent no reply, receipt or credit. A multicast fails at such a node with `Unavailable`, with or
 /// without a timeout, so that its caller can go on with the others. A [`Unicast`] keeps waiting.
-/// Over plain gRPC, the failed message [may still arrive](NodeError::may_be_handled).
+/// Over plain gRPC, the failed message [may still arrive](NodeError::may_be_handled). A shared
+/// stream there also counts as stuck if one message takes 30 s on its link.
 ///
 /// [`Node::lost_messages`] counts the messages that fail later, such as those of a broken
 /// connection.

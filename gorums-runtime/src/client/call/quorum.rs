@@ -34,8 +34,9 @@ use crate::util::debug_fields;
 /// stream their replies. Any other failure cancels the pending requests.
 ///
 /// A retry loop must not send such requests faster than the nodes handle them. So a call that fails
-/// early after an `Unavailable` waits for the nodes that have a backlog of failed calls, for up to a
-/// second. It skips a node that was silent during such a wait, until that node answers again.
+/// early after an `Unavailable`, and after several other such calls, waits up to a second for the
+/// nodes that have a backlog of stragglers. It skips a node that was silent during such a wait, until
+/// that node answers again.
 ///
 /// ```no_run
 /// # mod register { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/doctests/first_service.rs")); }
@@ -151,10 +152,11 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
     ///
     /// Calls are sent in the order in which they are started. The quorum function may run before
     /// this method returns, so do not start a call under a lock that its function takes.
-    pub fn start(self) -> QuorumCallHandle<M::Output> {
-        let runtime = self.args.setup.configuration.tasks().runtime().clone();
+    pub fn start(mut self) -> QuorumCallHandle<M::Output> {
+        let nodes = self.args.setup.configuration.move_to_task();
         let call = self.with_node_ids().into_future();
-        QuorumCallHandle::new(M::DESCRIPTOR, CallTask::start(call, &runtime))
+        let task = CallTask::start(call, nodes.tasks().runtime());
+        QuorumCallHandle::new(M::DESCRIPTOR, task.replacing(nodes))
     }
 
     /// Like [`start`](Self::start), but the handle yields the result together with the remaining
@@ -187,13 +189,14 @@ impl<M: Decide<Q>, Q: Send + Sync + 'static> QuorumCall<M, Q> {
     /// # Ok(())
     /// # }
     /// ```
-    pub fn start_with_rest(self) -> QuorumCallHandle<(M::Output, Rest<M::Reply>)> {
-        let runtime = self.args.setup.configuration.tasks().runtime().clone();
+    pub fn start_with_rest(mut self) -> QuorumCallHandle<(M::Output, Rest<M::Reply>)> {
+        let nodes = self.args.setup.configuration.move_to_task();
 
         // The call is decided in its own task, which cannot tell whether a handler has made it.
         let waiter = Waiter::new();
         let call = FutureState::run_with_rest(self, || waiter);
-        QuorumCallHandle::new(M::DESCRIPTOR, CallTask::start(call, &runtime))
+        let task = CallTask::start(call, nodes.tasks().runtime());
+        QuorumCallHandle::new(M::DESCRIPTOR, task.replacing(nodes))
     }
 }
 

@@ -99,8 +99,9 @@ impl<M: Method> NodeCall<M> {
     /// # Ok(())
     /// # }
     /// ```
-    pub fn start(self) -> NodeCallHandle<M> {
-        let node = self.setup.node.clone();
+    pub fn start(mut self) -> NodeCallHandle<M> {
+        let for_task = self.setup.node.for_task();
+        let node = std::mem::replace(&mut self.setup.node, for_task);
         let runtime = node.tasks().runtime();
         let task = if self.setup.stream.is_some() {
             CallTask::start_with_uploads(self.run(None), runtime)

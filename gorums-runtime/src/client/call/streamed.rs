@@ -48,6 +48,9 @@ impl<M: Method> AggregateCall<M, ReplyStream> {
     /// After the decision, each stream is cancelled as soon as its node has replied, so a slow node
     /// still gets the request. If the handlers must run to their end, use
     /// [`with_rest`](QuorumCall::with_rest) with a timeout, and read the later replies.
+    ///
+    /// A handler that never replies keeps running, and counts towards its server's limit. If some
+    /// nodes can stay silent, add [`cancel_rest`](CountedStreams::cancel_rest) or a timeout.
     pub fn until_first_reply(self) -> CountedStreams<M, OneReply> {
         self.choose(Some(StreamCounting::UntilFirstReply))
     }

@@ -11,10 +11,11 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 use tokio_util::sync::CancellationToken;
 
+use crate::client::configuration::Configuration;
 use crate::client::fan_out::{IS_DETACHED, unbox};
 use crate::client::nested::Waiter;
-use crate::client::node::STARTED_CALL;
-use crate::util::{Flag, Panicked, delayable, poll_eagerly};
+use crate::client::node::{Node, STARTED_CALL};
+use crate::util::{ExitWait, Flag, Panicked, delayable, poll_eagerly};
 
 /// The task of a started call. Its owner must [cancel](Self::cancel) it on drop.
 #[derive(Debug)]
@@ -25,6 +26,8 @@ pub(crate) struct CallTask<T> {
     is_detached: Arc<Flag>,
     /// Cancels the call's uploads, if it can have any.
     uploads: Option<CancellationToken>,
+    /// Makes the call's handle count as one of its manager.
+    exit_wait: Option<ExitWait>,
     output: PhantomData<JoinHandle<T>>,
 }
 
@@ -78,6 +81,7 @@ impl<T: Send + 'static> CallTask<T> {
             waiter,
             is_detached,
             uploads: None,
+            exit_wait: None,
             output: PhantomData,
         }
     }
@@ -92,6 +96,13 @@ impl<T: Send + 'static> CallTask<T> {
         let mut task = Self::start(STARTED_CALL.scope(uploads.clone(), call), runtime);
         task.uploads = Some(uploads);
         task
+    }
+
+    /// Takes the place of the user's handles to the call's `nodes`. If those are the last ones,
+    /// their drop must not wait for a call whose handle is still in use.
+    pub(crate) fn replacing(mut self, nodes: Configuration) -> Self {
+        self.exit_wait = nodes.any_node().and_then(Node::exit_wait);
+        self
     }
 
     /// Polls for the result.
@@ -115,6 +126,7 @@ impl<T> CallTask<T> {
             waiter: Waiter::default(),
             is_detached: Arc::default(),
             uploads: None,
+            exit_wait: None,
             output: PhantomData,
         }
     }

@@ -17,7 +17,7 @@ use crate::net::dial::{ConnectionOptions, Connector, Resolver};
 use crate::observe::telemetry;
 use crate::rpc::status::never_sent;
 use crate::rpc::{Address, NodeAddress, NodeId, NodeSpec};
-use crate::util::{RuntimeWatch, Tasks};
+use crate::util::{ExitWait, RuntimeWatch, Tasks};
 
 /// Creates nodes with one manager's settings.
 #[derive(Clone, Debug)]
@@ -29,6 +29,7 @@ pub(super) struct Dialer {
     /// The background work of all nodes.
     pub(super) tasks: Tasks,
     runtime_watch: RuntimeWatch,
+    exit_wait: ExitWait,
 }
 
 /// The outcome for a node without an id if its name does not resolve.
@@ -120,6 +121,7 @@ impl Dialer {
             itself: itself.map(|(id, connector)| (id, connection.in_process(connector))),
             connection,
             runtime_watch,
+            exit_wait: ExitWait::new(&tasks),
             tasks,
         }
     }
@@ -317,6 +319,7 @@ impl Dialer {
             &self.shared,
             destination.tasks,
             self.runtime_watch.clone(),
+            self.exit_wait.clone(),
         )
     }
 

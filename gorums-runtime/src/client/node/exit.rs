@@ -3,30 +3,55 @@
 use futures::future::join_all;
 
 use super::Node;
-use crate::util::{DROP_GRACE_PERIOD, RuntimeWatch};
+use crate::util::{ExitWait, TaskGuard};
 
-/// A guard that keeps a node's background tasks alive. They are cancelled a grace period after it is
-/// dropped, so they must not hold it themselves.
-pub(super) struct NodeGuard {
-    /// A handle without a guard.
-    pub(super) node: Node,
-    pub(super) manager: RuntimeWatch,
+/// The guard that keeps a node connected.
+pub(super) enum NodeGuard {
+    /// The guard of the calls that run in tasks. The runtime's end would drop them too late to wait.
+    Task(#[expect(dead_code, reason = "it is held to be dropped")] TaskGuard),
+    /// The guard of the user's handles.
+    Handle {
+        /// A handle with the guard for tasks.
+        node: Node,
+        exit: ExitWait,
+    },
 }
 
 impl Drop for NodeGuard {
     fn drop(&mut self) {
-        let tasks = self.node.tasks();
-        tasks.close_after(DROP_GRACE_PERIOD);
-
-        let node = self.node.clone();
-        self.manager.finish_before_exit(tasks, async move {
-            node.begin_drain();
-            node.drain().await;
-        });
+        if let Self::Handle { node, exit } = self {
+            let draining = node.without_guard();
+            exit.finish(node.tasks(), async move {
+                draining.begin_drain();
+                draining.drain().await;
+            });
+        }
     }
 }
 
 impl Node {
+    /// Returns a handle for a call that runs in a task. It keeps the node connected, but not the
+    /// drop of the user's last handle from waiting.
+    pub(crate) fn for_task(&self) -> Self {
+        let guard = match self.guard.as_deref() {
+            Some(NodeGuard::Handle { node, .. }) => &node.guard,
+            _ => &self.guard,
+        };
+        Self {
+            guard: guard.clone(),
+            steps: self.steps.clone(),
+            ..self.without_guard()
+        }
+    }
+
+    /// Returns the manager's wait at exit, if this is a user's handle.
+    pub(crate) fn exit_wait(&self) -> Option<ExitWait> {
+        match self.guard.as_deref()? {
+            NodeGuard::Handle { exit, .. } => Some(exit.clone()),
+            NodeGuard::Task(_) => None,
+        }
+    }
+
     /// Fixes the requests that [`drain`](Self::drain) waits for.
     pub(crate) fn begin_drain(&self) {
         self.info().drain.begin();

@@ -13,7 +13,7 @@ use crate::net::channel::Endpoint;
 use crate::net::dial::{ConnectionOptions, Connector};
 use crate::observe::telemetry;
 use crate::rpc::{Address, NodeAddress, NodeId, Transport};
-use crate::util::{Mutex, RuntimeWatch, Tasks, WarningLimit};
+use crate::util::{ExitWait, Mutex, RuntimeWatch, Tasks, WarningLimit};
 use crate::wire::StreamMessage;
 
 /// The connected clients that a server can call, as nodes.
@@ -63,6 +63,7 @@ struct ClientPool {
     connection: ConnectionOptions,
     tasks: Tasks,
     runtime_watch: RuntimeWatch,
+    exit_wait: ExitWait,
     state: Mutex<State>,
 }
 
@@ -133,6 +134,7 @@ impl Clients {
             connection: ConnectionOptions::new(ManagerBuilder::DEFAULT_CONNECT_TIMEOUT)
                 .in_process(Connector::none("a client has no address to connect to")),
             runtime_watch: RuntimeWatch::new(&tasks),
+            exit_wait: ExitWait::new(&tasks),
             tasks,
             state: Mutex::new(State {
                 clients: Vec::new(),
@@ -228,6 +230,7 @@ impl Clients {
             &pool.shared,
             tasks,
             pool.runtime_watch.clone(),
+            pool.exit_wait.clone(),
         ))
     }
 

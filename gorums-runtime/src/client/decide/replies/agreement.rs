@@ -8,7 +8,8 @@ use crate::rpc::NodeId;
 impl<T> Replies<T> {
     /// Returns whether the nodes whose latest reply `counts` form a quorum of `system`.
     ///
-    /// Senders outside the system are ignored. [`can_form`](crate::Progress::can_form) tells
+    /// Senders outside the system are ignored, as are nodes whose whole stream was empty.
+    /// [`can_form`](crate::Progress::can_form) tells
     /// whether such a quorum is still possible. It considers all replies of a streaming node, so
     /// keep only each node's latest if a node can withdraw a reply that counts.
     ///

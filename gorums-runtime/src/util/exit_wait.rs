@@ -1,71 +1,42 @@
-//! Ties the background tasks of a manager to its runtime, and to the end of the program.
+//! Delays the end of `main` until a manager's last requests have finished.
 
 use std::sync::{Arc, mpsc};
 use std::task::{Context, Poll, Waker};
-use std::time::Duration;
 
 use futures::FutureExt;
 use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::sync::oneshot;
 use tokio::task::coop::poll_proceed;
 
 use super::sync::Mutex;
-use super::task::Tasks;
+use super::task::{DROP_GRACE_PERIOD, Tasks};
 
-/// The time for which a node's background tasks continue after its last handle is dropped.
-pub(crate) const DROP_GRACE_PERIOD: Duration = Duration::from_secs(2);
-
-/// A guard that closes a task group when its runtime shuts down, which wakes callers on other
-/// runtimes. Every user of the group holds a clone.
+/// A guard whose last clone waits for unfinished work when it is dropped, if its thread may be about
+/// to end the runtime. Only the user's handles hold one, because a task cannot wait.
 #[derive(Clone, Debug)]
-pub(crate) struct RuntimeWatch(Arc<Shared>);
+pub(crate) struct ExitWait(Arc<Shared>);
 
 #[derive(Debug)]
 struct Shared {
     tasks: Tasks,
-    _held: oneshot::Sender<!>,
-    /// Each task of [`RuntimeWatch::finish_before_exit`] holds a clone.
+    /// Each task of [`ExitWait::finish`] holds a clone.
     unfinished: Option<mpsc::Sender<!>>,
     finished: Mutex<mpsc::Receiver<!>>,
 }
 
-impl RuntimeWatch {
+impl ExitWait {
+    /// Creates the guard of the manager that owns `tasks`.
     pub(crate) fn new(tasks: &Tasks) -> Self {
-        Self::with_cleanup(tasks, || {})
-    }
-
-    /// Like [`new`](Self::new), but also runs `cleanup` if the group closes while it has users. The
-    /// watch's task runs it, so it does not run under the locks of the caller of `close`.
-    pub(crate) fn with_cleanup(tasks: &Tasks, cleanup: impl FnOnce() + Send + 'static) -> Self {
-        let (held, dropped) = oneshot::channel();
-        let close_on_drop = CloseOnDrop(Some((tasks.clone(), Box::new(cleanup))));
-        let closed = tasks.closed().clone();
-
-        // A runtime that shuts down drops this task before the task can disarm its guard.
-        tasks.runtime().spawn(async move {
-            tokio::select! {
-                biased;
-                () = closed.cancelled() => drop(close_on_drop),
-                _ = dropped => close_on_drop.disarm(),
-            }
-        });
-
         let (unfinished, finished) = mpsc::channel();
         Self(Arc::new(Shared {
             tasks: tasks.clone(),
-            _held: held,
             unfinished: Some(unfinished),
             finished: Mutex::new(finished),
         }))
     }
 
-    /// Runs `work` in `tasks`, and makes the drop of the last clone wait for it. Does nothing unless
-    /// this thread may be about to end the runtime.
-    pub(crate) fn finish_before_exit(
-        &self,
-        tasks: &Tasks,
-        work: impl Future<Output = ()> + Send + 'static,
-    ) {
+    /// Runs `work` in `tasks`, and makes the last clone wait for it. Does nothing if this thread
+    /// could not wait.
+    pub(crate) fn finish(&self, tasks: &Tasks, work: impl Future<Output = ()> + Send + 'static) {
         if may_wait_for(tasks) {
             let unfinished = self.0.unfinished.clone();
             tasks.spawn(work.map(|()| drop(unfinished)));
@@ -110,22 +81,4 @@ fn is_polled_by_tokio() -> bool {
         }
     }
     false
-}
-
-/// Closes tasks and runs their cleanup when dropped, unless disarmed.
-struct CloseOnDrop(Option<(Tasks, Box<dyn FnOnce() + Send>)>);
-
-impl CloseOnDrop {
-    fn disarm(mut self) {
-        self.0 = None;
-    }
-}
-
-impl Drop for CloseOnDrop {
-    fn drop(&mut self) {
-        if let Some((tasks, cleanup)) = self.0.take() {
-            tasks.close();
-            cleanup();
-        }
-    }
 }
