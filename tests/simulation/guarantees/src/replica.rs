@@ -170,7 +170,8 @@ impl Handler<'_> {
         if self.sometimes(Feature::Workers, 1) {
             self.ctx.release_while(self.enqueue_command()).await;
         }
-        if self.sometimes(Feature::ReleasingHandlers, 2) {
+        if self.plan.handlers == Handlers::Watching || self.sometimes(Feature::ReleasingHandlers, 2)
+        {
             self.ctx.release();
         }
         self.delay().await;

@@ -274,9 +274,7 @@ impl Checker<'_> {
     /// Returns whether the default limit applies to `call`. Unlike a deadline, it excuses no missing
     /// request of a decided call.
     pub(super) fn has_default_limit(&self, call: &Call) -> bool {
-        let kind = call.plan.kind;
-        let has_one_reply = !kind.is_one_way() && !kind.streams_replies() && kind != Kind::Upload;
-        (has_one_reply || call.plan.counts_whole_streams)
+        (call.plan.kind.has_one_reply() || call.plan.counts_whole_streams)
             && self.deadline(call).is_none()
             && self.scenario.default_timeout.is_none()
     }

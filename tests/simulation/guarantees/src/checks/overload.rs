@@ -28,10 +28,16 @@ pub(crate) enum Rare {
     BacklogSkip,
     SemaphoreSkip,
     Shed,
+    DefaultLimit,
 }
 
 impl Rare {
-    pub(crate) const ALL: [Self; 3] = [Self::BacklogSkip, Self::SemaphoreSkip, Self::Shed];
+    pub(crate) const ALL: [Self; 4] = [
+        Self::BacklogSkip,
+        Self::SemaphoreSkip,
+        Self::Shed,
+        Self::DefaultLimit,
+    ];
 
     /// Returns the number of seeds that must reach the event.
     pub(crate) fn min_seeds(self) -> u64 {
@@ -39,6 +45,7 @@ impl Rare {
             Self::BacklogSkip => 300,
             Self::SemaphoreSkip => 500,
             Self::Shed => 750,
+            Self::DefaultLimit => 300,
         }
     }
 
@@ -55,6 +62,9 @@ impl Rare {
             Self::BacklogSkip => errors.any(|(id, it)| is_skip(it) && !has_run(id, it.node_id())),
             Self::SemaphoreSkip => history.runs.iter().any(|run| run.has(RunEnd::Skipped)),
             Self::Shed => errors.any(|(_, it)| it.status().message().starts_with("shed by")),
+            Self::DefaultLimit => {
+                errors.any(|(_, it)| it.status().message().contains("default of 30 s"))
+            }
         }
     }
 }
