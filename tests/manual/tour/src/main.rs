@@ -64,8 +64,5 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let newest = register.read(ReadRequest {}).await?;
     println!("{}", newest.value);
-
-    // Let the slowest replica receive its requests before the process exits.
-    manager.shutdown(Duration::from_secs(2)).await?;
     Ok(())
 }
