@@ -26,7 +26,7 @@ pub(super) struct Rpc {
     pub(super) index: usize,
     /// `None` once the future has completed or the RPC was cancelled.
     pub(super) replies: Option<EncodedReplies>,
-    /// The ticket of a unary request.
+    /// The ticket of a started call to one node.
     pub(super) ticket: Weak<Ticket>,
 }
 
@@ -81,8 +81,9 @@ pub(super) fn start(
         return Rpc::new(index, request.replies(channels).boxed());
     }
 
-    let ticket = channels.outflow().enqueue();
-    let weak_ticket = Arc::downgrade(&ticket);
+    // A ticket costs two allocations, so only a call that may be detached takes one here.
+    let ticket = (is_single && node.is_for_task()).then(|| channels.outflow().enqueue());
+    let weak_ticket = ticket.as_ref().map_or_else(Weak::new, Arc::downgrade);
     let exchange = request.exchange(channels, ticket, None);
     let drain = drain.or_else(|| node.info().drain.track_new_call());
     let replies = if is_single {

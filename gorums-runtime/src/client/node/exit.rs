@@ -44,6 +44,11 @@ impl Node {
         }
     }
 
+    /// Returns whether this is a handle [for a task](Self::for_task).
+    pub(crate) fn is_for_task(&self) -> bool {
+        matches!(self.guard.as_deref(), Some(NodeGuard::Task(_)))
+    }
+
     /// Returns the manager's wait at exit, if this is a user's handle.
     pub(crate) fn exit_wait(&self) -> Option<ExitWait> {
         match self.guard.as_deref()? {

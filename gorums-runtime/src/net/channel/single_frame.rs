@@ -25,34 +25,43 @@ impl Channels {
     /// Sends `frame` with `attempt`, and retries if the node did not process it.
     ///
     /// The copy does not wait for the response, because the requests of hung handlers would then
-    /// fill `queue_limit`.
+    /// fill `queue_limit`. A large request takes a `ticket` for that purpose if it has none.
     pub(crate) async fn send_frame<T, F>(
         &self,
         frame: Bytes,
-        mut ticket: Arc<Ticket>,
+        ticket: Option<Arc<Ticket>>,
         attempt: impl Fn(Bytes) -> F,
     ) -> Result<T, Status>
     where
         F: Future<Output = Result<T, Status>>,
     {
+        let is_large = frame.len() >= MIN_FREED_BYTES;
+        let mut ticket = ticket.or_else(|| is_large.then(|| self.outflow().enqueue()));
+
         let mut retry = TransparentRetry::default();
         let mut frame = frame;
         loop {
-            let sending = pin!(attempt(ticket.track(frame.clone())));
+            let sending = pin!(attempt(match &ticket {
+                Some(ticket) => ticket.track(frame.clone()),
+                None => frame.clone(),
+            }));
             // A later variable is dropped first, which tells a cancellation from a write.
             let current = ticket;
 
             let mut copy = Some(frame);
-            let outcome = tokio::select! {
-                biased;
-                outcome = sending => outcome,
-                never = self.free_once_accepted(&mut copy, &current) => never,
+            let outcome = match &current {
+                Some(ticket) if is_large => tokio::select! {
+                    biased;
+                    outcome = sending => outcome,
+                    never = self.free_once_accepted(&mut copy, ticket) => never,
+                },
+                _ => sending.await,
             };
             ticket = current;
 
             let status = match outcome {
                 Ok(response) => {
-                    ticket.record_response();
+                    self.0.target.read().endpoint.outflow.record_response();
                     return Ok(response);
                 }
                 Err(status) => status,
@@ -67,23 +76,20 @@ impl Channels {
     }
 
     async fn free_once_accepted(&self, copy: &mut Option<Bytes>, ticket: &Ticket) -> ! {
-        if copy.as_ref().is_some_and(|it| it.len() >= MIN_FREED_BYTES) {
-            // The caller may run on an executor without timers.
-            let runtime = self.target().endpoint.tasks.runtime().clone();
-            let earliest = {
-                let _runtime = runtime.enter();
-                sleep(ASSUME_ACCEPTED_AFTER)
-            };
+        // The caller may run on an executor without timers.
+        let runtime = self.target().endpoint.tasks.runtime().clone();
+        let mut timer = {
+            let _runtime = runtime.enter();
+            Box::pin(sleep(ASSUME_ACCEPTED_AFTER))
+        };
 
-            // Most requests end during this wait, so that their write need not wake the task.
-            let mut timer = Box::pin(earliest);
-            timer.as_mut().await;
+        // Most requests end during this wait, so that their write need not wake the task.
+        timer.as_mut().await;
 
-            let written_at = ticket.written().await;
-            timer.as_mut().reset(written_at + ASSUME_ACCEPTED_AFTER);
-            timer.await;
-            *copy = None;
-        }
+        let written_at = ticket.written().await;
+        timer.as_mut().reset(written_at + ASSUME_ACCEPTED_AFTER);
+        timer.await;
+        *copy = None;
         pending().await
     }
 }

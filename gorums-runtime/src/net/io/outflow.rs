@@ -59,6 +59,16 @@ impl Outflow {
         }
     }
 
+    /// Records that the node has responded to a plain gRPC request.
+    pub(crate) fn record_response(&self) {
+        let mut state = self.0.lock();
+        if state.waiting > 0 {
+            state.clock.record_progress(Instant::now);
+        } else {
+            state.clock.stop();
+        }
+    }
+
     /// Returns the time from which the node is stuck for plain gRPC requests, if any is waiting.
     pub(crate) fn stuck_at(&self) -> Option<Instant> {
         let state = self.0.lock();
@@ -100,11 +110,6 @@ impl Ticket {
     /// Waits until the request is written, and returns that time.
     pub(crate) async fn written(&self) -> Instant {
         *self.left_at.wait().await
-    }
-
-    /// Records that the node has responded to the request.
-    pub(crate) fn record_response(&self) {
-        self.outflow.0.lock().clock.record_progress(Instant::now);
     }
 
     /// Returns the time from which the node is stuck, unless the request is written.
