@@ -107,7 +107,7 @@ async fn repeated_replies_from_one_node_are_not_a_majority() {
         for call in calls {
             let error = call.await.expect_err("one node");
             assert_eq!(error.kind(), QuorumCallErrorKind::DeadlineExceeded);
-            assert_eq!(error.replies(), 50);
+            assert_eq!(error.replies(), 1);
         }
         let all = download(&manager)
             .with_timeout(second)
