@@ -2,20 +2,8 @@
 
 use futures::future::join_all;
 
-use super::Node;
-use crate::util::{ExitWait, TaskGuard};
-
-/// The guard that keeps a node connected.
-pub(super) enum NodeGuard {
-    /// The guard of the calls that run in tasks. The runtime's end would drop them too late to wait.
-    Task(#[expect(dead_code, reason = "it is held to be dropped")] TaskGuard),
-    /// The guard of the user's handles.
-    Handle {
-        /// A handle with the guard for tasks.
-        node: Node,
-        exit: ExitWait,
-    },
-}
+use super::{Node, NodeGuard};
+use crate::util::ExitWait;
 
 impl Drop for NodeGuard {
     fn drop(&mut self) {

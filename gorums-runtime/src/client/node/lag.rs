@@ -1,21 +1,11 @@
 //! The stragglers by which a node lags, and whether a failed call waits for them.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 
 use super::Node;
-use crate::util::Mutex;
 
 /// The number of stragglers from which a node has a backlog.
 const MIN_BACKLOG: usize = 8;
-
-/// The calls that have failed early, and left a request on one lane.
-#[derive(Debug, Default)]
-pub(super) struct EarlyFailures {
-    /// Their number since the last decided call.
-    streak: AtomicUsize,
-    /// The lane's count of answered stragglers during the last pause in which it was silent.
-    silent_at: Mutex<Option<u64>>,
-}
 
 impl Node {
     /// Returns the number of the lane's stragglers, if they are enough to be a backlog.

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::iter;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use tokio::sync::Semaphore;
 
-use super::lag::EarlyFailures;
 use crate::client::admission::LaneOrder;
 use crate::client::grpc::{HeldRequests, MessageStreams, StragglerTasks};
 use crate::client::node_state::NodeInfo;
@@ -39,6 +39,15 @@ pub(crate) struct Lane {
     pub(super) one_way_permits: Arc<Semaphore>,
     pub(super) order: LaneOrder,
     pub(super) early_failures: EarlyFailures,
+}
+
+/// The calls that have failed early, and left a request on one lane.
+#[derive(Debug, Default)]
+pub(super) struct EarlyFailures {
+    /// Their number since the last decided call.
+    pub(super) streak: AtomicUsize,
+    /// The lane's count of answered stragglers during the last pause in which it was silent.
+    pub(super) silent_at: Mutex<Option<u64>>,
 }
 
 impl Lane {
