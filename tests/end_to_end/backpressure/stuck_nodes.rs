@@ -131,6 +131,7 @@ async fn node_stays_stuck_although_its_requests_expire() {
         let (_manager, depots) = cluster.connect_with(patient).await;
         broadcast(&depots).await.expect(path);
         cluster.links[2].set_paused(true);
+        cluster.links[2].reversed().set_paused(true);
 
         let start = Instant::now();
         while start.elapsed() < STUCK_AFTER + 6 * SECOND {
