@@ -171,9 +171,7 @@ fn value_that_one_acceptor_has_does_not_return_after_a_growth() {
         lab.block(&[(1, PREPARE), (1, ACCEPT), (2, ACCEPT)]);
         let mut proposal = proposer::prepare(&sleeper, KEY, 100).await?;
         proposal.value = 9;
-        sleeper
-            .call(|all| all.accept(proposal.clone()).first())
-            .await?;
+        sleeper.current().await?.accept(proposal).first().await?;
 
         lab.isolate(&[3]);
         lab.add(&operator, 4).await?;

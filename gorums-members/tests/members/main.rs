@@ -18,5 +18,6 @@ mod copies;
 #[cfg(unix)]
 mod files;
 mod founding;
+mod handlers;
 mod lab;
 mod simulation;
