@@ -177,7 +177,7 @@ pub mod views_gorums {
             gorums_runtime::AggregateCall::new(&self.0, request)
         }
 
-        /// Stores a view. Replies once the view is durable, the handlers of older views have ended, and the member may serve its data.
+        /// Stores a view. Replies once the view is durable, and the member may serve its data.
         /// The member then answers copies in that view. Only operators may call this and the next two.
         pub fn store(
             &self,
@@ -289,7 +289,7 @@ pub mod views_gorums {
             Output = Result<super::State, gorums_runtime::tonic::Status>,
         > + Send;
 
-        /// Stores a view. Replies once the view is durable, the handlers of older views have ended, and the member may serve its data.
+        /// Stores a view. Replies once the view is durable, and the member may serve its data.
         /// The member then answers copies in that view. Only operators may call this and the next two.
         fn store(
             &self,
@@ -523,7 +523,7 @@ pub mod views_client {
             self.inner.unary(req, path, codec).await
         }
 
-        /// Stores a view. Replies once the view is durable, the handlers of older views have ended, and the member may serve its data.
+        /// Stores a view. Replies once the view is durable, and the member may serve its data.
         /// The member then answers copies in that view. Only operators may call this and the next two.
         pub async fn store(
             &mut self,

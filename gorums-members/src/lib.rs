@@ -1,5 +1,6 @@
 #![doc = include_str!("../README.md")]
 
+mod address;
 mod client;
 mod error;
 mod member;
@@ -20,7 +21,7 @@ mod proto {
 
 pub use client::{Repeatable, Views};
 pub use error::{CallError, ChangeError, OpenError, ViewError};
-pub use member::{Member, Operators};
+pub use member::{Member, Operators, check_view};
 pub use operator::Operator;
 pub use restore::{RestoreError, RestoreOptions, Restored, restore};
 pub use view::View;

@@ -7,6 +7,7 @@ use gorums_runtime::prost::Message;
 use gorums_store::{BackupFile, Peer, RestoredViews};
 
 use crate::View;
+use crate::address::check_new_address;
 use crate::error::list;
 use crate::proto::{Entry, Record};
 use crate::view::draw_epoch;
@@ -172,6 +173,8 @@ impl Renewal {
         for entry in &mut members {
             if !options.peers.is_empty() {
                 entry.address = address_of(entry, &options.peers)?;
+                check_new_address(entry.id, &entry.address, Some(&newest.view))
+                    .map_err(RestoreError::Peers)?;
             }
             // The member's own file has gone on since the backup, and may never have stored a view.
             if !has_file(entry.id) {

@@ -66,8 +66,8 @@ impl Acceptor {
 
     /// Adopts `view` if it is newer, and returns whether it has.
     ///
-    /// A disk that has never been listed adopts only a view that lists it. So it belongs to no
-    /// epoch until then.
+    /// A disk without a view adopts only one that lists it. So it belongs to no epoch until then,
+    /// and a stray file cannot pass for a former member's.
     pub(super) fn learn(&mut self, view: &View) -> Result<bool, OtherEpoch> {
         if view.number() == 0 {
             return Ok(false);
@@ -80,7 +80,7 @@ impl Acceptor {
             return Err(OtherEpoch);
         }
 
-        let concerns_disk = self.has_been_listed() || view.lists(self.id, self.disk_id);
+        let concerns_disk = self.view.is_some() || view.lists(self.id, self.disk_id);
         let adopts = concerns_disk && view.number() > self.number();
         if adopts {
             self.view = Some(view.clone());

@@ -1,59 +1,39 @@
-//! The check of each guarded call, and the count of the handlers that have passed it.
+//! The checks of a guarded call, before and after its handler.
+
+use std::num::NonZeroU64;
+use std::sync::atomic::Ordering::SeqCst;
 
 use gorums_runtime::members::{Fence, WeakStream};
 use gorums_runtime::tonic::Status;
+use tokio::sync::Notify;
 
 use super::acceptor::DISK_WITHOUT_VIEWS;
 use super::{Locked, Shared};
 use crate::refusal::refusal;
 use crate::ticket::{Purpose, Ticket};
 
-/// The guarded calls that a member has admitted, by the numbers of their views.
+/// The reply streams and uploads that a member has admitted, with the numbers of their views. Some
+/// may have ended.
 #[derive(Debug, Default)]
-pub(super) struct Admitted {
-    /// The number of handlers in each view that has any. There is rarely more than one.
-    handlers: Vec<(u64, usize)>,
-    /// The reply streams, which can outlive their handlers. Some may have ended.
-    streams: Vec<(u64, WeakStream)>,
-}
+pub(super) struct Streams(Vec<(u64, WeakStream)>);
 
-impl Admitted {
-    pub(super) fn has_handler_before(&self, number: u64) -> bool {
-        self.handlers.iter().any(|(view, _)| *view < number)
-    }
-
-    /// Removes and returns the streams of the views before `number`.
-    pub(super) fn take_streams_before(&mut self, number: u64) -> Vec<WeakStream> {
-        let older = self.streams.extract_if(.., |(view, _)| *view < number);
-        older.map(|(_, stream)| stream).collect()
-    }
-
-    fn add_handler(&mut self, number: u64) {
-        match self.handlers.iter_mut().find(|(view, _)| *view == number) {
-            Some((_, count)) => *count += 1,
-            None => self.handlers.push((number, 1)),
-        }
-    }
-
-    fn remove_handler(&mut self, number: u64) {
-        self.handlers.retain_mut(|(view, count)| {
-            *count -= usize::from(*view == number);
-            *count > 0
-        });
-    }
-
-    fn add_stream(&mut self, number: u64, stream: WeakStream) {
+impl Streams {
+    fn add(&mut self, number: u64, stream: WeakStream) {
         // Forgetting the ended streams only before the list grows takes constant time on average.
-        if self.streams.len() == self.streams.capacity() {
-            self.streams.retain(|(_, stream)| stream.strong_count() > 0);
-            self.streams.reserve(self.streams.len());
+        if self.0.len() == self.0.capacity() {
+            self.0.retain(|(_, stream)| stream.strong_count() > 0);
+            self.0.reserve(self.0.len());
         }
-        self.streams.push((number, stream));
+        self.0.push((number, stream));
     }
 }
 
 impl Fence for Shared {
-    fn enter(&self, ticket: Option<&[u8]>, stream: Option<WeakStream>) -> Result<u64, Status> {
+    fn enter(
+        &self,
+        ticket: Option<&[u8]>,
+        stream: Option<WeakStream>,
+    ) -> Result<NonZeroU64, Status> {
         let mut locked = self.lock();
         let number = match ticket {
             // Nearly all calls are in the stored view, and need no parsing.
@@ -67,22 +47,39 @@ impl Fence for Shared {
             None => locked.check_without_ticket()?,
         };
 
-        locked.admitted.add_handler(number);
         if let Some(stream) = stream {
-            locked.admitted.add_stream(number, stream);
+            locked.streams.add(number, stream);
         }
-        Ok(number)
+        Ok(NonZeroU64::new(number).expect("views start at 1"))
     }
 
-    fn leave(&self, view: u64) {
-        let mut locked = self.lock();
-        locked.admitted.remove_handler(view);
-
-        let is_older = view < locked.acceptor.number();
-        drop(locked);
-        if is_older {
-            self.older_handler_ended.notify_waiters();
+    fn check(&self, view: NonZeroU64) -> Result<(), Status> {
+        if view.get() >= self.number.load(SeqCst) {
+            return Ok(());
         }
+
+        // The lock also waits until the call's stream has failed, so its handler cannot complete it.
+        Err(self.lock().refuse_running())
+    }
+
+    fn changes(&self) -> &Notify {
+        &self.changes
+    }
+}
+
+impl Shared {
+    /// Ends the calls in the views before the stored one. No copy can start while the state is
+    /// `locked`, so these calls acknowledge nothing that a copy misses.
+    pub(super) fn end_older_calls(&self, locked: &mut Locked) {
+        let number = locked.acceptor.number();
+        self.number.store(number, SeqCst);
+
+        let refusal = locked.refuse_running();
+        let older = locked.streams.0.extract_if(.., |(view, _)| *view < number);
+        for stream in older.filter_map(|(_, stream)| stream.upgrade()) {
+            stream.fail(refusal.clone());
+        }
+        self.changes.notify_waiters();
     }
 }
 
@@ -114,7 +111,7 @@ impl Locked {
             )));
         }
 
-        // A handler of an older view could still acknowledge a write that the copy has missed.
+        // The member could still acknowledge a write of an older view, if only after a crash.
         if ticket.purpose == Purpose::Copy && number > self.settled {
             let reason = format!("the member is not ready for a copy in view {number} yet");
             return Err(Status::unavailable(reason));
@@ -130,10 +127,10 @@ impl Locked {
         Err(self.refuse("the call names no view; make it through `Views` of gorums-members"))
     }
 
-    pub(super) fn refuse_stream(&self) -> Status {
+    fn refuse_running(&self) -> Status {
         let own = self.acceptor.number();
         self.refuse(format!(
-            "view {own} has ended the stream; call again in that view"
+            "view {own} has ended the call; call again in that view"
         ))
     }
 

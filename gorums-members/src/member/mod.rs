@@ -7,6 +7,7 @@ mod polling;
 mod service;
 mod standing;
 
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures::FutureExt;
@@ -15,7 +16,7 @@ use gorums_runtime::errors::ManagerError;
 use gorums_runtime::server::{Router, Servable};
 use gorums_runtime::status::Problem;
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{NodeId, System, members};
+use gorums_runtime::{Context, NodeId, System, members};
 use gorums_store::{Disk, DiskFailed};
 use tokio::sync::{Notify, watch};
 
@@ -25,7 +26,7 @@ use crate::ticket::{Purpose, Ticket};
 use crate::{OpenError, View};
 use acceptor::Acceptor;
 pub(crate) use acceptor::DISK_WITHOUT_VIEWS;
-use fence::Admitted;
+use fence::Streams;
 pub use operators::Operators;
 use standing::Standing;
 
@@ -46,7 +47,9 @@ struct Shared {
     state: Mutex<Locked>,
     /// Held while the system's members change, so that an older view cannot overtake a newer one.
     following: Mutex<()>,
-    older_handler_ended: Notify,
+    /// The number of the stored view, for handlers to read without the lock.
+    number: AtomicU64,
+    changes: Notify,
     standing: watch::Sender<Standing>,
 }
 
@@ -57,9 +60,9 @@ struct Locked {
     saved: future::Shared<BoxFuture<'static, Result<(), DiskFailed>>>,
     /// The ticket of a client in the stored view, if that lists the disk.
     own_ticket: Option<Vec<u8>>,
-    /// The number of the latest view that is durable, and before which no handler runs.
+    /// The number of the latest view that is durable, on a disk that may serve.
     settled: u64,
-    admitted: Admitted,
+    streams: Streams,
     /// The view of the other members, while this one has none.
     heard: Option<View>,
     /// Whether a call has named a view since the start.
@@ -100,15 +103,20 @@ impl Member {
         let stored = disk.open_views()?;
         let acceptor = Acceptor::load(system.id().get(), entries.collect(), &stored)
             .map_err(OpenError::Damaged)?;
+        if let Some(view) = &acceptor.view {
+            disk.set_epoch(view.epoch());
+        }
+        members::require_guards(system);
 
         let shared = Arc::new(Shared {
             system: system.clone(),
             disk,
             operators,
             seeds,
+            number: AtomicU64::new(acceptor.number()),
             state: Mutex::new(Locked::new(acceptor)),
             following: Mutex::default(),
-            older_handler_ended: Notify::new(),
+            changes: Notify::new(),
             standing: watch::Sender::new(Standing::Counts),
         });
         shared.update_standing(&mut shared.lock());
@@ -125,19 +133,20 @@ impl Member {
     /// this disk, and is not older than the member's. **It must be idempotent**, because a client
     /// repeats its call in a newer view.
     ///
-    /// A change of members waits for the handlers of older views. It cancels their reply streams,
-    /// which then fail whatever the handlers return. So a handler that waits for events must also
-    /// await [`Context::cancelled`](gorums_runtime::Context::cancelled). An upload is not
-    /// cancelled.
+    /// A change of members waits for no handler. If the view changes before a handler has ended, its
+    /// call fails with `FailedPrecondition`, whatever the handler returns. The handler still runs to
+    /// its end, but its context is [cancelled](Context::cancelled), and its streams fail. A handler
+    /// that acknowledges its work through a call of its own must use [`check_view`].
     ///
-    /// The status service, and replicas that you add to the result, are not guarded. They refuse
-    /// calls through `Views`. The server's interceptors must let the other members call
-    /// `members.Views/Get`.
+    /// The system does not start if you add a replica to the result, unless that is
+    /// [stateless](gorums_runtime::server::ReplicaServer::stateless), as the status service is. The
+    /// server's interceptors must let the other members call `members.Views/Get`.
     pub fn guard(&self, services: impl Servable<Router>) -> Router {
         let descriptors = include_bytes!("../../generated/descriptors.binpb");
         let views = ViewsReplicaServer::shared(Arc::clone(&self.0))
             .descriptor_set(&descriptors[..])
-            .accept_any_encoding();
+            .accept_any_encoding()
+            .stateless();
 
         members::guard(services.into_service(), Arc::clone(&self.0) as _).add_replica(views)
     }
@@ -178,6 +187,20 @@ impl Member {
     }
 }
 
+/// Fails if the member has left the view of a [guarded](Member::guard) handler's call.
+///
+/// A member makes this check itself before it replies. So you need it only in a handler that
+/// acknowledges in another way, such as a multicast to learners. Call it after the handler has read
+/// or changed its state, and before each such message. Otherwise a change of members can lose an
+/// acknowledged write.
+///
+/// # Errors
+///
+/// `FailedPrecondition`, with the member's view.
+pub fn check_view(context: &Context) -> Result<(), Status> {
+    members::check_view(context)
+}
+
 impl Shared {
     /// Starts to store `view`, if it is newer. From then on, the member refuses older calls.
     fn learn(&self, view: &View) -> Result<(), Status> {
@@ -191,16 +214,13 @@ impl Shared {
             return Ok(());
         }
 
+        self.disk.set_epoch(view.epoch());
         locked.save(&self.disk);
         locked.own_ticket = own_ticket(&locked.acceptor);
         self.update_standing(&mut locked);
-        let older_streams = locked.admitted.take_streams_before(view.number());
-        let refusal = locked.refuse_stream();
+        self.end_older_calls(&mut locked);
         drop(locked);
 
-        for stream in older_streams.iter().filter_map(|stream| stream.upgrade()) {
-            stream.fail(refusal.clone());
-        }
         // The view is valid, so this fails only for a system that has stopped.
         let _ = self.follow_view();
         Ok(())
@@ -239,7 +259,7 @@ impl Locked {
             saved: future::ok(()).boxed().shared(),
             own_ticket: own_ticket(&acceptor),
             settled: acceptor.number(),
-            admitted: Admitted::default(),
+            streams: Streams::default(),
             heard: None,
             has_seen_ticket: false,
             is_outnumbered: false,

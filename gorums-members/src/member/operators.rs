@@ -21,8 +21,11 @@ impl Operators {
         Self(Rule::Anyone)
     }
 
-    /// Admits a caller that claims no id, and whose certificate would prove the id of a member:
-    /// one of its view, or of the list with which the system was started.
+    /// Admits a caller that claims no id, and whose certificate would prove the id of a member of
+    /// the view. A member that has no view yet also trusts the list with which it was started.
+    ///
+    /// To remove or replace a member, use the certificate of another one. A certificate that the
+    /// members share stays valid after the removal of one of them.
     ///
     /// A system without TLS then has no operators.
     pub fn with_member_certificates() -> Self {

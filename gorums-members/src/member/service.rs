@@ -47,6 +47,13 @@ impl ViewsReplica for Shared {
             ));
         }
 
+        if !self.operators.admit(ctx, &self.system, next.members()) {
+            return Err(Status::permission_denied(
+                "the next view would no longer admit this operator, so its command could not finish; \
+                 use another member's certificate",
+            ));
+        }
+
         let accept = |acceptor: &mut Acceptor| acceptor.accept(&voters, proposal.ballot, &next);
         until_cancelled(ctx, self.vote(&voters, accept)).await
     }
@@ -55,13 +62,21 @@ impl ViewsReplica for Shared {
 impl Shared {
     fn authorize(&self, context: &Context) -> Result<(), Status> {
         let locked = self.lock();
-        let view = locked.acceptor.view.clone().or(locked.heard.clone());
+        let stored = locked.acceptor.view.clone();
+        let heard = locked.heard.clone();
         drop(locked);
 
-        let seeds = self.seeds.iter().map(|(id, address)| (*id, &**address));
-        let members = view.iter().flat_map(View::members).chain(seeds);
+        let is_operator = match &stored {
+            // The member's own list can still have a member that has been removed.
+            Some(view) => self.operators.admit(context, &self.system, view.members()),
+            None => {
+                let seeds = self.seeds.iter().map(|(id, address)| (*id, &**address));
+                let members = heard.iter().flat_map(View::members).chain(seeds);
+                self.operators.admit(context, &self.system, members)
+            }
+        };
 
-        if self.operators.admit(context, &self.system, members) {
+        if is_operator {
             return Ok(());
         }
         Err(Status::permission_denied(
@@ -77,14 +92,6 @@ impl Shared {
         };
         // After a crash, the member must not serve older views again.
         saved.await.map_err(unavailable)?;
-
-        loop {
-            let ended = self.older_handler_ended.notified();
-            if !self.lock().admitted.has_handler_before(number) {
-                break;
-            }
-            ended.await;
-        }
         self.disk.ready().await.map_err(unavailable)?;
 
         let mut locked = self.lock();
@@ -143,7 +150,7 @@ async fn until_cancelled<T>(
         biased;
         outcome = step => outcome,
         () = context.cancelled() => Err(Status::deadline_exceeded(
-            "the member still waits for its disk, its check for lost state, or a handler of an older view",
+            "the member still waits for its disk, or its check for lost state",
         )),
     }
 }

@@ -11,7 +11,7 @@ use super::acceptor::DISK_WITHOUT_VIEWS;
 /// A member's part in its cluster, as far as it knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// The stored view lists the disk, or the file has served without views and has stored none.
+    /// The stored view lists the disk, or the file has served without views and the member knows none.
     Counts,
     /// Neither this member nor another that it reaches has a view.
     AwaitsInit,
@@ -28,14 +28,14 @@ pub(super) enum Standing {
 impl Standing {
     pub(super) fn of(locked: &Locked) -> Self {
         let acceptor = &locked.acceptor;
-        if acceptor.view.is_none() && acceptor.disk_id == DISK_WITHOUT_VIEWS {
-            return Self::Counts;
-        }
         if locked.is_outnumbered {
             return Self::Outnumbered;
         }
         let Some(view) = acceptor.view.as_ref().or(locked.heard.as_ref()) else {
-            return Self::AwaitsInit;
+            return match acceptor.disk_id {
+                DISK_WITHOUT_VIEWS => Self::Counts,
+                _ => Self::AwaitsInit,
+            };
         };
 
         let own = acceptor.seeds.iter().find(|seed| seed.id == acceptor.id);

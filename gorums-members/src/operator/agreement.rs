@@ -20,6 +20,10 @@ const FIRST_BACKOFF: Duration = Duration::from_millis(10);
 /// The low bits of a ballot, which are random so that two operators rarely tie.
 const RANDOM_BALLOT_BITS: u32 = 32;
 
+const STUCK_PROPOSAL: &str = "An earlier command may have agreed on that view, so no other can take \
+    its place. Start its missing members. If they are lost for good, stop all members, and run \
+    `restore` on their files";
+
 /// The end of an agreement.
 #[derive(Debug)]
 pub(super) enum Agreement {
@@ -52,8 +56,15 @@ impl<H: Send + Sync + 'static> Known<H> {
             if let Phase::Granted(promises) = phase {
                 let latest = promises.iter().max_by_key(|ballots| ballots.accepted);
                 let accepted = latest.and_then(|ballots| View::received(ballots.next.as_ref()));
-                let next = accepted.unwrap_or_else(|| wanted.clone());
-                self.require_majority_of(&next, voters).await?;
+                let next = accepted.as_ref().unwrap_or(wanted).clone();
+                match self.require_majority_of(&next, voters).await {
+                    Ok(()) => {}
+                    Err(error) if accepted.is_some() && voters.number() > 0 => {
+                        let error = error.with_advice(STUCK_PROPOSAL);
+                        return Err(ChangeError::NoNextMajority(error));
+                    }
+                    Err(error) => return Err(ChangeError::NoNextMajority(error)),
+                }
 
                 phase = self.run_phase(voters, ballot, Some(&next)).await?;
                 if let Phase::Granted(_) = phase {
@@ -77,10 +88,9 @@ impl<H: Send + Sync + 'static> Known<H> {
         self: &Arc<Self>,
         next: &View,
         voters: &View,
-    ) -> Result<(), ChangeError> {
+    ) -> Result<(), ViewError> {
         if voters.number() > 0 {
-            let stored = self.store(voters, next, None).await;
-            return stored.map(drop).map_err(ChangeError::NoNextMajority);
+            return self.store(voters, next, None).await.map(drop);
         }
 
         // All founders have just promised, on the disks that `voters` lists.
@@ -96,8 +106,7 @@ impl<H: Send + Sync + 'static> Known<H> {
         if next.has_majority(founders.iter()) {
             return Ok(());
         }
-        let error = ViewError::no_majority(next, founders.iter(), &[]);
-        Err(ChangeError::NoNextMajority(error))
+        Err(ViewError::no_majority(next, founders.iter(), &[]))
     }
 
     /// Asks the `voters` to accept `next`, or without one for their promises.

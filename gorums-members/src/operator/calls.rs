@@ -6,13 +6,15 @@ use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::Code;
 use gorums_runtime::{Configuration, NodeId, Replies, members};
 
+use crate::address::check_new_address;
 use crate::client::Known;
+use crate::member::DISK_WITHOUT_VIEWS;
 use crate::proto::views_gorums::{ViewsConfiguration, ViewsNode};
 use crate::proto::{Entry, GetRequest, State};
 use crate::{ChangeError, View, ViewError};
 
-const WAITING_MEMBER: &str = "A member that runs may wait for its check for lost state, or for a \
-    handler of an older view. A handler that waits for events must also await `Context::cancelled`";
+const WAITING_MEMBER: &str =
+    "A member that runs may wait for its disk, or for its check for lost state";
 
 impl<H: Send + Sync + 'static> Known<H> {
     /// Returns the `given` address of the member `id`, or else that in `view`, or else its seed's.
@@ -35,13 +37,19 @@ impl<H: Send + Sync + 'static> Known<H> {
         })
     }
 
-    /// Returns the entry for the member that runs at `address`, if it can join `view`.
+    /// Returns the entry for the member that runs at `address`, if it can join. `view` is the one
+    /// in which the command has started.
     pub(super) async fn identify(
         &self,
         id: NodeId,
         address: &str,
         view: &View,
     ) -> Result<Entry, ChangeError> {
+        let check_address = |address| {
+            check_new_address(id.get(), address, Some(view)).map_err(ChangeError::Invalid)
+        };
+        check_address(address)?;
+
         let nodes = members::configuration(&self.manager, [(id, address)], None);
         let nodes = nodes.map_err(|error| ChangeError::Invalid(error.to_string()))?;
         let node = nodes.node(id).expect("the configuration has that node");
@@ -55,10 +63,20 @@ impl<H: Send + Sync + 'static> Known<H> {
 
         // The operator's way to the member, such as a tunnel, need not be that of the others.
         let own = state.address();
+        check_address(own)?;
         if own != address {
             return Err(ChangeError::Invalid(format!(
                 "member {id} lists itself at {own:?}, not at {address:?}; give that address, or \
                  correct the member's list"
+            )));
+        }
+
+        // The copy would spread the data of such a file, and could replace the cluster's own.
+        let has_foreign_data = state.disk_id == DISK_WITHOUT_VIEWS && state.view.is_none();
+        if has_foreign_data && !view.lists(id.get(), DISK_WITHOUT_VIEWS) {
+            return Err(ChangeError::Invalid(format!(
+                "the file of member {id} has served without views, and {view} does not list it; \
+                 check its directory, or start that member with an empty directory"
             )));
         }
 

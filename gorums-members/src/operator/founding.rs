@@ -6,6 +6,7 @@ use futures::future::try_join_all;
 use gorums_runtime::Node;
 
 use super::agreement::Agreement;
+use crate::address::check_new_address;
 use crate::client::Known;
 use crate::error::list;
 use crate::member::DISK_WITHOUT_VIEWS;
@@ -50,6 +51,10 @@ impl<H: Send + Sync + 'static> Known<H> {
     ) -> Result<View, ChangeError> {
         let has_view = |state: &State| state.view.is_some() || state.heard.is_some();
         if !states.iter().any(has_view) {
+            for founder in voters.entries() {
+                check_new_address(founder.id, &founder.address, None)
+                    .map_err(ChangeError::Invalid)?;
+            }
             require_same_list(voters, states)?;
             if let Agreement::Reached(view) = self.agree(voters, &first_view(voters)?).await? {
                 self.adopt(Some(view.clone()), self.nodes_of(&view)?);

@@ -14,8 +14,13 @@ pub(super) enum Goal<'a> {
 
 impl<H: Send + Sync + 'static> Known<H> {
     /// Returns the successor of `view` on the way to `goal`. It differs by at most one member, so
-    /// that the majorities of both intersect.
-    pub(super) async fn next_view(&self, view: &View, goal: Goal<'_>) -> Result<View, ChangeError> {
+    /// that the majorities of both intersect. The command has started in the view `first`.
+    pub(super) async fn next_view(
+        &self,
+        first: &View,
+        view: &View,
+        goal: Goal<'_>,
+    ) -> Result<View, ChangeError> {
         let (Goal::Add(id, _) | Goal::Remove(id) | Goal::Replace(id, _)) = goal;
         let mut others = view.entries().to_vec();
         others.retain(|entry| entry.id != id.get());
@@ -25,7 +30,7 @@ impl<H: Send + Sync + 'static> Known<H> {
         };
 
         // Each round asks again, because the disk can be lost during the command.
-        let new = self.identify(id, address, view).await?;
+        let new = self.identify(id, address, first).await?;
         let is_outdated = view.entry(new.id).is_some_and(|old| *old != new);
 
         // A wrong address fails here, before a replacement has removed the member.

@@ -74,7 +74,8 @@ where
     ///
     /// # Errors
     ///
-    /// See [`ChangeError`]. Fails if the view has that id with another disk or address.
+    /// See [`ChangeError`]. Fails if the view has that id with another disk or address, or the
+    /// member's file has data from outside this cluster.
     pub async fn add(
         &self,
         id: impl Into<NodeId>,
@@ -87,6 +88,8 @@ where
     }
 
     /// Removes the member `id`, whether or not it runs. It may be stopped once this has returned.
+    ///
+    /// This also succeeds if there is no such member, so that you can repeat the command.
     ///
     /// # Errors
     ///
@@ -127,13 +130,15 @@ where
         Ok(view)
     }
 
-    /// Takes rounds from `view` on, until this command has agreed on a view that meets `goal`.
-    async fn change(&self, mut view: View, goal: Goal<'_>) -> Result<View, ChangeError> {
+    /// Takes rounds from `first` on, until this command has agreed on a view that meets `goal`.
+    async fn change(&self, first: View, goal: Goal<'_>) -> Result<View, ChangeError> {
+        let mut view = first.clone();
+
         // Even a command with nothing to change agrees on a view. Otherwise the proposal of a dead
         // operator could take effect later.
         let mut has_agreed = false;
         for _ in 0..MAX_ROUNDS {
-            let next = self.views.known.next_view(&view, goal).await?;
+            let next = self.views.known.next_view(&first, &view, goal).await?;
             let outcome = if has_agreed && next.entries() == view.entries() {
                 match self.finish(&view, goal).await {
                     Ok(()) => return Ok(view),

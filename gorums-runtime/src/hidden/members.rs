@@ -2,17 +2,31 @@
 
 use std::sync::Arc;
 
+use tonic::Status;
+
 pub use crate::client::call::ErrorsSoFar;
 use crate::errors::ManagerError;
 use crate::server::Router;
 pub use crate::server::peer::{Fence, FencedStream, TICKET, WeakStream};
-use crate::server::service::ServiceName;
-use crate::status::StatusService;
 use crate::{Configuration, Context, Manager, Node, NodeId, System};
 
-/// Puts the replicas that `router` has now behind `fence`, apart from the status service.
+/// Puts the replicas that `router` has now behind `fence`, unless they are stateless.
 pub fn guard(router: Router, fence: Arc<dyn Fence>) -> Router {
-    router.fenced(fence, StatusService::NAME)
+    router.fenced(fence)
+}
+
+/// Makes `system` refuse to serve a replica that is neither guarded nor stateless.
+pub fn require_guards(system: &System) {
+    system.require_guards();
+}
+
+/// Checks the view of a guarded handler again.
+///
+/// # Errors
+///
+/// See [`Fence::check`].
+pub fn check_view(context: &Context) -> Result<(), Status> {
+    context.check_view()
 }
 
 /// Returns a configuration of the nodes with these ids and addresses, and leaves the manager's own

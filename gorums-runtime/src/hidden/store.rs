@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use crate::errors::SystemError;
 use crate::server::HEALTH_SERVICE;
 pub use crate::server::peer::Gate;
 use crate::server::service::{ReplicaServer, ServiceName};
 use crate::status::StatusService;
-use crate::{Server, System};
+use crate::{RunningSystem, Server, System};
 
 /// The service of `gorums-members`. A member that waits for its check may first need a newer view.
 const VIEWS_SERVICE: &str = "members.Views";
@@ -20,8 +21,20 @@ pub fn gate<S: ServiceName>(hold_time: Duration) -> Gate {
 
 /// Adds the store's `service` to `server`, and puts all services behind `gate`.
 pub fn guard<S: ServiceName>(mut server: Server, service: ReplicaServer<S>, gate: Gate) -> Server {
-    server.router = server.router.add_replica(service).behind(gate);
+    server.router = server.router.add_replica(service.stateless()).behind(gate);
     server
+}
+
+/// Stops `system`, and runs `farewell` between its last handler and the close of its manager.
+///
+/// # Errors
+///
+/// See [`RunningSystem::stop`].
+pub async fn stop(
+    system: RunningSystem,
+    farewell: impl Future<Output = ()> + Send + 'static,
+) -> Result<(), SystemError> {
+    system.stop_with(Box::pin(farewell)).await
 }
 
 /// Makes `system` name its `founders` in its calls, and refuse the members that name others. Only

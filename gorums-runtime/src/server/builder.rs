@@ -439,6 +439,7 @@ impl Server {
 
     /// Fails if a guard names a method that the server does not have.
     pub(crate) fn check_guards(&self) -> Result<(), ServerError> {
+        self.router.check_fence(false)?;
         Ok(self.router.check_guards(&self.standard.guarded_methods())?)
     }
 

@@ -28,6 +28,17 @@ pub enum ServerError {
     /// A guard names a method that the server does not have.
     #[error(transparent)]
     Guard(#[from] UnmatchedName),
+    /// A member of `gorums-members` has a replica that is neither guarded nor
+    /// [stateless](crate::server::ReplicaServer::stateless).
+    #[error(
+        "{service} is not guarded, so it would answer with empty state after the loss of a disk; pass it to \
+         Member::guard, or declare it with ReplicaServer::stateless if no quorum relies on its state"
+    )]
+    #[non_exhaustive]
+    Unguarded {
+        /// The name of the replica's service.
+        service: &'static str,
+    },
     /// The credentials cannot be used to serve.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     #[error(transparent)]

@@ -123,7 +123,7 @@ pub(crate) fn service(
         manager,
         problems,
     });
-    let service = service.accept_any_encoding();
+    let service = service.accept_any_encoding().stateless();
     #[cfg(feature = "reflection")]
     let service = service.descriptor_set(include_bytes!("../../proto/status.binpb"));
     service

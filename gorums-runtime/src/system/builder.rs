@@ -267,6 +267,7 @@ impl SystemBuilder {
             clients,
             reverse,
             problems: Arc::default(),
+            has_views: false.into(),
             #[cfg(feature = "_tls-any")]
             tls,
             unserved: Mutex::new(Some(Unserved { incoming, pipes })),

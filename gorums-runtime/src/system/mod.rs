@@ -13,6 +13,7 @@ pub use running::RunningSystem;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use http::HeaderValue;
 use tokio::io::DuplexStream;
@@ -97,6 +98,8 @@ struct SystemParts {
     reverse: ReverseService,
     #[cfg(feature = "_tls-any")]
     tls: Option<SystemTls>,
+    /// Whether `gorums-members` has opened a member on this system.
+    has_views: AtomicBool,
     /// `None` once the system serves.
     unserved: Mutex<Option<Unserved>>,
 }
@@ -386,7 +389,8 @@ impl System {
     ///
     /// [`SystemError::ServesAlready`] if called more than once. Also fails if the server has other
     /// `Clients` than the [system's](Self::clients), has TLS of its own, or has a guard that names
-    /// an unknown method.
+    /// an unknown method. With `gorums-members`, fails if a replica is neither guarded nor
+    /// [stateless](crate::server::ReplicaServer::stateless).
     ///
     /// # Panics
     ///
@@ -427,6 +431,11 @@ impl System {
         ))
     }
 
+    /// Makes [`serve`](Self::serve) fail unless each replica is guarded or stateless.
+    pub(crate) fn require_guards(&self) {
+        self.0.has_views.store(true, Ordering::Relaxed);
+    }
+
     fn check_server(&self, server: &Server) -> Result<(), SystemError> {
         if server.router.has_other_clients_than(&self.0.clients) {
             return Err(SystemError::Unsupported {
@@ -441,6 +450,9 @@ impl System {
                 remedy: "pass the credentials to SystemBuilder::tls",
             });
         }
+
+        let has_views = self.0.has_views.load(Ordering::Relaxed);
+        server.router.check_fence(has_views)?;
         Ok(server.check_guards()?)
     }
 }

@@ -1,6 +1,8 @@
 //! The background task of a serving system, and its shutdown.
 
 use futures::StreamExt;
+use futures::future::BoxFuture;
+use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -15,20 +17,26 @@ use crate::rpc::NodeId;
 use crate::server::accept::Incoming;
 use crate::server::{Server, ServerError, ended};
 use crate::status::MemberWarnings;
-use crate::util::delayable;
+use crate::util::{debug_fields, delayable};
 
 /// A [`System`](crate::System) that serves in the background.
 /// [`System::serve`](crate::System::serve) starts it.
 ///
 /// Dropping it stops the system like [`stop`](Self::stop), but does not wait.
-#[derive(Debug)]
 #[must_use = "dropping a running system stops it"]
 pub struct RunningSystem {
     manager: Manager,
     reverse: ReverseService,
     task: JoinHandle<Result<(), ServerError>>,
+    /// Takes a step that follows the last handler, and can still call the members.
+    farewell: oneshot::Sender<BoxFuture<'static, ()>>,
     stop: DropGuard,
 }
+
+debug_fields!(RunningSystem, |running| {
+    manager: running.manager,
+    task: running.task,
+});
 
 impl RunningSystem {
     pub(super) fn start(
@@ -42,6 +50,7 @@ impl RunningSystem {
         let logger = tokio::spawn(log_peer_events(own_id, manager.connectivity().events()));
         let logger = AbortOnDrop::new(logger.abort_handle());
 
+        let (farewell, mut last_step) = oneshot::channel::<BoxFuture<'static, ()>>();
         let task_stop = stop.clone();
         let task_manager = manager.clone();
         let reverse_calls = EndOnDrop(reverse.clone());
@@ -68,6 +77,9 @@ impl RunningSystem {
             };
 
             let (served, stopped_at) = futures::join!(serving, stopping);
+            if let Ok(step) = last_step.try_recv() {
+                step.await;
+            }
 
             // The manager closes last, because running handlers may still call their peers.
             let remaining = grace.saturating_sub(stopped_at.elapsed());
@@ -82,6 +94,7 @@ impl RunningSystem {
             manager,
             reverse,
             task: tokio::spawn(delayable(task)),
+            farewell,
             stop: stop.drop_guard(),
         }
     }
@@ -107,6 +120,17 @@ impl RunningSystem {
     ///
     /// If the future is dropped, the system still stops.
     pub async fn stop(self) -> Result<(), SystemError> {
+        drop(self.stop);
+        Ok(ended(self.task).await?)
+    }
+
+    /// Like [`stop`](Self::stop), but runs `farewell` before the manager closes.
+    pub(crate) async fn stop_with(
+        self,
+        farewell: BoxFuture<'static, ()>,
+    ) -> Result<(), SystemError> {
+        // This fails only if the system has ended already.
+        drop(self.farewell.send(farewell));
         drop(self.stop);
         Ok(ended(self.task).await?)
     }

@@ -93,8 +93,8 @@ pub(crate) struct Receipt {
 impl Receipt {
     pub(crate) const STARTED: Self = Self::new(1, 0);
     pub(crate) const REFUSED: Self = Self::new(1, 1);
-    /// The panic of a handler that is already counted as started.
-    pub(crate) const PANICKED: Self = Self::new(0, 1);
+    /// The loss of a message whose handler is already counted as started, as by a panic.
+    pub(crate) const FAILED: Self = Self::new(0, 1);
 
     pub(crate) const fn new(settled: u64, lost: u64) -> Self {
         Self { settled, lost }

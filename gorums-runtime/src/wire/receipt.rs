@@ -106,7 +106,7 @@ mod tests {
             for fate in [
                 Receipt::STARTED,
                 Receipt::STARTED,
-                Receipt::PANICKED,
+                Receipt::FAILED,
                 Receipt::REFUSED,
             ] {
                 receipts.add(fate);

@@ -80,6 +80,12 @@ impl Disk {
         self.backend.commit_views(record, completion);
         durable
     }
+
+    /// Calls [`Backend::set_epoch`]. Only `gorums-members` may use this.
+    #[doc(hidden)]
+    pub fn set_epoch(&self, epoch: u64) {
+        self.backend.set_epoch(epoch);
+    }
 }
 
 /// The storage behind a [`Disk`]. Test an implementation with [`conformance`](crate::conformance).
@@ -122,6 +128,10 @@ pub trait Backend: Debug + Send + Sync {
     /// Records must be written in order, and fail together with batches. Unlike a batch, a record
     /// must complete even while the replica may not serve the loaded state. The default fails.
     fn commit_views(&self, _record: ViewRecord, _completion: Completion) {}
+
+    /// Notes the epoch of the member's view, for the check for lost state of `Store`.
+    #[doc(hidden)]
+    fn set_epoch(&self, _epoch: u64) {}
 }
 
 /// A list of changes that become durable together.

@@ -230,7 +230,7 @@ impl HandlerSlot {
             Err(panic) => {
                 let had_started = !context.settle(Receipt::REFUSED);
                 if had_started && CallId::is_one_way(encoder.call_id) {
-                    context.add_receipt(Receipt::PANICKED);
+                    context.add_receipt(Receipt::FAILED);
                 }
 
                 let status = panicked(encoder.method, &panic);

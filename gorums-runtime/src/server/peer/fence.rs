@@ -1,25 +1,38 @@
-//! Lets `gorums-members` refuse a call just before its handler, and count the running handlers.
+//! Lets `gorums-members` check the view of a call before and after its handler.
 
 use std::fmt::Debug;
+use std::num::NonZeroU64;
 use std::sync::{Arc, Weak};
 
+use tokio::sync::Notify;
 use tonic::Status;
 
 /// The metadata key whose value names the view of a call.
 pub const TICKET: &str = "gorums-view";
 
-/// The rule by which a server admits the handlers of its guarded services.
+/// The rule by which a server admits the calls of its guarded services.
 pub trait Fence: Debug + Send + Sync {
-    /// Counts a handler as running, and returns the number of its view. `stream` is the call's
-    /// reply stream, if it has one.
+    /// Admits a handler, and returns the number of its view. `stream` stands for the call's reply
+    /// stream or upload, if it has one.
     ///
     /// # Errors
     ///
     /// The status fails the call, and the handler does not start.
-    fn enter(&self, ticket: Option<&[u8]>, stream: Option<WeakStream>) -> Result<u64, Status>;
+    fn enter(
+        &self,
+        ticket: Option<&[u8]>,
+        stream: Option<WeakStream>,
+    ) -> Result<NonZeroU64, Status>;
 
-    /// Counts the end of a handler for which `enter` has returned `view`.
-    fn leave(&self, view: u64);
+    /// Checks a handler for which `enter` has returned `view`.
+    ///
+    /// # Errors
+    ///
+    /// Once a later view has replaced that one.
+    fn check(&self, view: NonZeroU64) -> Result<(), Status>;
+
+    /// Returns the source of a notification after each change of the view.
+    fn changes(&self) -> &Notify;
 }
 
 /// A server's fence, and the services behind it.
@@ -29,49 +42,20 @@ pub(crate) struct FencedServices {
     pub(crate) names: Vec<&'static str>,
 }
 
-impl FencedServices {
-    /// Admits the handler of a call to `service`. Returns `None` if that is not guarded.
-    pub(crate) fn enter(
-        &self,
-        service: &str,
-        ticket: Option<&[u8]>,
-        stream: Option<WeakStream>,
-    ) -> Result<Option<Pass<'_>>, Status> {
-        if self.names.contains(&service) {
-            let view = self.fence.enter(ticket, stream)?;
-            return Ok(Some(Pass {
-                services: self,
-                view,
-            }));
-        }
-
-        // The caller relies on a guard that the service lacks.
-        match ticket {
-            Some(_) => Err(Status::unimplemented(format!(
-                "the call names a view, but {service} is not guarded; pass the service to Member::guard"
-            ))),
-            None => Ok(None),
-        }
-    }
+/// Returns the refusal of a call that relies on a guard which its `service` lacks.
+#[cold]
+pub(crate) fn refuse_unguarded(service: &str) -> Status {
+    Status::unimplemented(format!(
+        "the call names a view, but {service} is not guarded; run a program with gorums-members, and \
+         pass the service to Member::guard"
+    ))
 }
 
-/// The proof that a fence has admitted a handler. Dropping it counts the handler's end.
-pub(crate) struct Pass<'a> {
-    services: &'a FencedServices,
-    view: u64,
-}
-
-impl Drop for Pass<'_> {
-    fn drop(&mut self) {
-        self.services.fence.leave(self.view);
-    }
-}
-
-/// The end of a reply stream, as a fence sees it.
+/// A stream of replies or requests, as a fence sees it.
 pub trait FencedStream: Send + Sync {
-    /// Cancels the handler, and fails the call with `status`, unless the stream is closed.
+    /// Ends the stream, unless it is closed. Its call then fails with `status`.
     fn fail(&self, status: Status);
 }
 
-/// A handle that does not keep its reply stream open.
+/// A handle that does not keep its stream open.
 pub type WeakStream = Weak<dyn FencedStream>;

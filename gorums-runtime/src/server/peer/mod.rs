@@ -12,7 +12,7 @@ pub(crate) use auth::{Identity, Member, Members};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
 pub use fence::{Fence, FencedStream, TICKET, WeakStream};
-pub(crate) use fence::{FencedServices, Pass};
+pub(crate) use fence::{FencedServices, refuse_unguarded};
 pub use gate::Gate;
 pub(crate) use hop::Hop;
 pub(crate) use id_registry::{Process, Registration};
@@ -60,6 +60,8 @@ pub(crate) struct Peer {
     /// The gate of the server, if it has one.
     pub(super) gate: Option<Gate>,
     pub(super) fence: Option<Arc<FencedServices>>,
+    /// Whether the headers name a view.
+    pub(super) names_view: bool,
     pub(crate) address: Option<SocketAddr>,
     /// The totals of the client's node stream, if it has asked for receipts.
     pub(crate) receipts: Option<Arc<Receipts>>,
@@ -79,6 +81,7 @@ impl Peer {
         let fence = extensions.remove();
 
         let peer = Self {
+            names_view: metadata.contains_key(TICKET),
             metadata,
             merged: MetadataCache::default(),
             extensions,

@@ -176,19 +176,27 @@ where
             context.pass_gate().await?;
         }
 
-        let _pass = if context.has_fence() {
-            context.pass_fence(sink.stream())?
-        } else {
-            None
-        };
-
+        let is_guarded = context.enter_view(|| sink.stream())?;
         let replica = replicas.of(&context)?;
         context.settle(Receipt::STARTED);
         let output = function.call(&*replica, &context, input, &sink).await;
         context.record_return();
         // Unless a detached sink remains, this completes the stream.
         drop(sink);
+
+        if is_guarded {
+            leave_view(&context)?;
+        }
         outcome(&context, output)
+    })
+}
+
+/// Fails if the call's view has been replaced, because a copy may have missed the handler's work.
+fn leave_view(context: &Context) -> Result<(), Status> {
+    context.check_view().inspect_err(|_| {
+        if context.is_one_way() {
+            context.add_receipt(Receipt::FAILED);
+        }
     })
 }
 

@@ -68,6 +68,7 @@ pub(crate) struct Replica {
     pub(crate) options: ServiceOptions,
     /// Whether plain gRPC requests may have any encoding, whatever `options` accept.
     accepts_any_encoding: bool,
+    pub(super) is_stateless: bool,
     /// The encoded descriptors of the service, for reflection.
     pub(super) descriptor_set: Option<Bytes>,
     /// The router's state, or the defaults if there is no router.
@@ -115,6 +116,7 @@ impl<S> ReplicaServer<S> {
             on_stream: on_stream.into(),
             options: ServiceOptions::default(),
             accepts_any_encoding: false,
+            is_stateless: false,
             descriptor_set: None,
             shared: Arc::default(),
         };
@@ -148,6 +150,17 @@ impl<S> ReplicaServer<S> {
     /// ```
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.inner.options.timeout = Some(timeout);
+        self
+    }
+
+    /// Declares that no quorum relies on the replica's state, as for a service that only shows
+    /// statistics.
+    ///
+    /// A member of `gorums-members` starts only if each of its replicas is guarded, or has this
+    /// declaration. It never guards such a replica, which therefore **also answers on an empty
+    /// disk**, and refuses calls that name a view. Other servers ignore the declaration.
+    pub fn stateless(mut self) -> Self {
+        self.inner.is_stateless = true;
         self
     }
 
