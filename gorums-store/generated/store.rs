@@ -27,6 +27,9 @@ pub struct Greeting {
     /// Whether the sender has a disk id that no view has listed. Its greeting is then no acceptance.
     #[prost(bool, tag = "9")]
     pub awaits_view: bool,
+    /// The epoch of the sender's view, or 0. Files of two epochs neither reject nor accept each other.
+    #[prost(fixed64, tag = "10")]
+    pub epoch: u64,
 }
 
 /// The latest known run of another member.
@@ -98,6 +101,9 @@ pub struct Label {
     pub view_record: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
     #[prost(bool, tag = "15")]
     pub has_been_listed: bool,
+    /// The member of the same epoch that has rejected this file as outdated, or 0. Version 0.2.0 erases it.
+    #[prost(uint32, tag = "16")]
+    pub outdated_by: u32,
 }
 
 #[allow(missing_docs)]

@@ -68,14 +68,11 @@ pub enum StoreError {
         /// The expected owner.
         owner: Box<Owner>,
     },
-    /// The file is empty or outdated: another member has recorded a later state. The witness
-    /// reports the same if its own file is from an earlier cluster with the same name.
+    /// The file is empty or outdated: another member has recorded a later state. Without views, the
+    /// witness reports the same if its own file is from an earlier cluster with the same name.
     #[error(
-        "{} is not the latest state of member {}: {witness}.\n\
-         First check that member {} uses the right directory, because a file from an earlier cluster with the same name causes this error too.\n\
-         If that directory is right, restore this member's latest file if you have it. Otherwise {}\n\
-         If you have just restored all members from a backup, instead check that both this member and member {} use their restored files.",
-        path.display(), owner.member, witness.0, owner.replacement, witness.0
+        "{} is not the latest state of member {}: {witness}.\n{}",
+        path.display(), owner.member, witness.remedies(owner)
     )]
     Lost {
         /// The file's path.
@@ -158,11 +155,42 @@ impl ReadError {
 
 /// The member that reported another member's lost state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Witness(pub(super) NodeId);
+pub struct Witness {
+    pub(super) member: NodeId,
+    /// Whether the verdict cannot stem from a wrong directory at the witness.
+    pub(super) is_final: bool,
+}
+
+impl Witness {
+    pub(super) fn new(member: NodeId) -> Self {
+        Self {
+            member,
+            is_final: false,
+        }
+    }
+
+    fn remedies(self, owner: &Owner) -> String {
+        let witness = self.member;
+        let replacement = owner.replacement;
+        if self.is_final {
+            return format!(
+                "The file remembers this, so a restart does not help.\n\
+                 Put this member's latest file back if you have it. Otherwise {replacement}\n\
+                 If most members have only such copies, use `restore`."
+            );
+        }
+
+        format!(
+            "First check that member {witness} uses the right directory, because a file from an earlier cluster with the same name causes this error too.\n\
+             If that directory is right, restore this member's latest file if you have it. Otherwise {replacement}\n\
+             If you have just restored all members from a backup, instead check that both this member and member {witness} use their restored files."
+        )
+    }
+}
 
 impl fmt::Display for Witness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self(member) = self;
+        let member = self.member;
         write!(
             f,
             "member {member} has seen a later state, which may contain acknowledged writes"

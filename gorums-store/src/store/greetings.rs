@@ -6,17 +6,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
+use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::{Node, NodeId};
 use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::label::Runs;
 use super::proto::members_gorums::MembersNode;
 use super::refusals::Refusals;
 use super::run::Run;
 use super::witnesses::Answer;
+use crate::Durable;
 
 pub(super) const GREETING_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -35,6 +37,9 @@ const MAX_DISCONNECTED_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// The time between two raises of the run's counter.
 const COUNTER_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The time that a stopping member spends on its last announcement.
+const MAX_FAREWELL_TIME: Duration = Duration::from_secs(1);
+
 impl Run {
     /// Returns the other members that the system lists now.
     pub(super) fn others(&self) -> Vec<NodeId> {
@@ -50,20 +55,51 @@ impl Run {
     pub(super) async fn count_changes(&self) {
         loop {
             sleep(COUNTER_INTERVAL).await;
-            if !self.writer().take_has_changes() {
+            let Some((counter, durable)) = self.raise_counter() else {
                 continue;
-            }
-
-            let (counter, durable) = {
-                let mut label = self.store.label();
-                (label.raise_counter(), self.save(&label))
             };
+
             // A witness of a value that a crash can undo would reject the member's own file.
             if durable.await.is_err() {
                 return;
             }
             self.announced.send_replace(Some(counter));
         }
+    }
+
+    /// Starts to store the next value of the counter, if commits have changed data since the last.
+    fn raise_counter(&self) -> Option<(u64, Durable)> {
+        let mut label = self.store.label();
+        let has_changes = self.writer().take_has_changes();
+        has_changes.then(|| (label.raise_counter(), self.save(&label)))
+    }
+
+    /// Tells the connected members the last value of the counter, so that they reject an earlier
+    /// copy of the file. Call this after the last handler.
+    pub(super) async fn say_farewell(&self) {
+        if self.announced.borrow().is_none() || self.witness().is_some() {
+            return;
+        }
+
+        drop(self.raise_counter());
+        // An earlier value may not have been announced yet.
+        let counter = self.store.label().counters.last().copied();
+        let Some(counter @ 1..) = counter else {
+            return;
+        };
+
+        let announce = async {
+            if self.writer().sync_label().await.is_err() {
+                return;
+            }
+
+            let connectivity = self.system.connectivity();
+            let members = self.system.manager().nodes();
+            let others = members.filter(|node| node.id() != self.system.id());
+            let connected = others.filter(|node| connectivity.is_connected(node.id()));
+            join_all(connected.map(|node| self.greet(node, Some(counter)))).await;
+        };
+        let _ = timeout(MAX_FAREWELL_TIME, announce).await;
     }
 
     /// Greets all other members, including those that are added later.
@@ -146,10 +182,10 @@ impl Run {
             Runs::All
         };
 
-        let greeting = self.store.label().greeting(announced, runs);
+        let greeting = self.greeting(&self.store.label(), announced, runs);
         let call = MembersNode::new(node).meet(greeting);
-        let timeout = announced.map_or(GREETING_TIMEOUT, |_| ANNOUNCEMENT_TIMEOUT);
-        let reply = call.with_timeout(timeout).never_shed().await?;
+        let limit = announced.map_or(GREETING_TIMEOUT, |_| ANNOUNCEMENT_TIMEOUT);
+        let reply = call.with_timeout(limit).never_shed().await?;
 
         if self.receive(member, &reply).is_err() {
             // The run has ended.

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::event::{WARNING_INTERVAL, emit};
-use super::label::{MAX_MEMBERS, NO_DISK_ID};
+use super::label::{MAX_MEMBERS, NO_DISK_ID, Runs};
 use super::proto::{Greeting, Label};
 use super::witnesses::Witnesses;
 use super::writer::{Failure, Writer};
@@ -81,6 +81,14 @@ impl Run {
         *self.rejected_by.borrow()
     }
 
+    /// Returns a greeting from the member with this `label`; see [`Label::greeting`].
+    pub(super) fn greeting(&self, label: &Label, announced: Option<u64>, runs: Runs) -> Greeting {
+        Greeting {
+            epoch: self.store.0.views.epoch(),
+            ..label.greeting(announced, runs)
+        }
+    }
+
     /// Checks this member's state against the `greeting` of `member`, and starts to record the run
     /// that it announces.
     ///
@@ -88,9 +96,15 @@ impl Run {
     ///
     /// Returns the witness if this or an earlier greeting has shown lost state.
     pub(super) fn receive(&self, member: NodeId, greeting: &Greeting) -> Result<(), Witness> {
+        let shares_epoch = self.store.0.views.shares_epoch(greeting);
+        if shares_epoch == Some(false) {
+            return Ok(());
+        }
+
         let mut label = self.store.label();
         if self.witness().is_none() && label.is_outdated_by(greeting) {
-            self.reject(&mut label, Witness(member));
+            let is_final = shares_epoch.is_some() && !label.disputes(member.get(), greeting);
+            self.reject(&mut label, Witness { member, is_final });
         }
         // A rejected file must not vouch for other members, or record their runs.
         if let Some(witness) = self.witness() {
@@ -117,11 +131,14 @@ impl Run {
         self.gate.close("the member has lost its state");
         self.writer().seal();
 
-        // The mark keeps a member without its volume out even if the witness loses its own volume
-        // next. No other file is marked, because a witness on a leftover directory rejects healthy
-        // members too, and they must serve again once it has gone.
-        if label.is_new() {
-            label.rejected_by = witness.0.get();
+        // A mark keeps the member out even if the witness is down at its next start. Other files get
+        // none, because a witness on a leftover directory rejects healthy members too, and they must
+        // serve again once it has gone.
+        if witness.is_final {
+            label.outdated_by = witness.member.get();
+            drop(self.save(label));
+        } else if label.is_new() {
+            label.rejected_by = witness.member.get();
             drop(self.save(label));
         }
         self.rejected_by.send_replace(Some(witness));
@@ -132,7 +149,7 @@ impl Run {
         self.writer().set_label(label.encode_to_vec())
     }
 
-    /// Waits until a member has reported lost state, and a new file has stored its mark.
+    /// Waits until a member has reported lost state, and the file has stored its mark, if any.
     pub(super) async fn lost_state(&self) -> End {
         let mut rejected_by = self.rejected_by.subscribe();
         let _ = rejected_by.wait_for(Option::is_some).await;

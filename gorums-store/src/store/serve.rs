@@ -43,8 +43,8 @@ impl Store {
     /// * [`StoreError::Open`] if the system has no cluster name, or another name or id than the
     ///   file. Also if the file cannot be written, or the store has been served before, or the file
     ///   stores a view of `gorums-members` and the program uses none.
-    /// * [`StoreError::Lost`] if the file was rejected while it was new.
-    /// * [`StoreError::System`] if the system already serves.
+    /// * [`StoreError::Lost`] if the file [remembers a rejection](crate#lost-state).
+    /// * [`StoreError::System`] if the system already serves, or refuses the services.
     ///
     /// # Panics
     ///
@@ -90,11 +90,15 @@ impl Store {
 
     /// Fails with the error that the file is marked with, if any.
     fn check_mark(&self) -> Result<(), StoreError> {
+        let final_witness = self.label().final_witness();
+        if let Some(witness) = final_witness {
+            return Err(self.lost(witness));
+        }
         let Some(witness) = self.label().mark() else {
             return Ok(());
         };
 
-        let member = witness.0;
+        let member = witness.member;
         let path = self.0.path.display();
         // The message has the event's name too, because most subscribers do not print that.
         emit!(
@@ -145,7 +149,8 @@ impl Store {
 
 /// A durable member that serves in the background. [`Store::serve`] starts it.
 ///
-/// Dropping it stops the member like [`stop`](Self::stop), but does not wait.
+/// Dropping it stops the member too, but only [`stop`](Self::stop) waits for that, and tells the
+/// other members about the last commits.
 #[derive(Debug)]
 #[must_use = "dropping a running member stops it"]
 pub struct RunningMember {
@@ -182,7 +187,8 @@ impl RunningMember {
     }
 
     /// Stops the system as [`RunningSystem::stop`] does, and gives the disk ten seconds to sync the
-    /// earlier commits.
+    /// earlier commits. After its last handler, the member takes up to a second to tell the
+    /// connected members its state, so that they reject an earlier copy of its file.
     ///
     /// If the file has been [deleted](crate#a-deleted-file), this waits until its copy is made.
     ///
@@ -199,7 +205,9 @@ impl RunningMember {
     ///
     /// If the future is dropped, the member still stops, and dropping the store does not wait.
     pub async fn stop(self) -> Result<(), StoreError> {
-        let (flushed, stopped) = tokio::join!(self.monitor.stop(), self.system.stop());
+        let run = Arc::clone(&self.monitor.run);
+        let stopping = store::stop(self.system, async move { run.say_farewell().await });
+        let (flushed, stopped) = tokio::join!(self.monitor.stop(), stopping);
         flushed?;
         Ok(stopped?)
     }

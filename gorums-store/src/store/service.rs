@@ -6,7 +6,7 @@ use gorums_runtime::{Context, NodeId};
 use super::label::Runs;
 use super::proto::Greeting;
 use super::proto::members_gorums::MembersReplica;
-use super::refusals::{refuse_unlisted, refuse_without_view};
+use super::refusals::{refuse_other_epoch, refuse_unlisted, refuse_without_view};
 use super::run::Run;
 
 /// The header with the id that a caller claims.
@@ -15,6 +15,11 @@ const NODE_ID_HEADER: &str = "gorums-node-id";
 impl MembersReplica for Run {
     async fn meet(&self, ctx: &Context, greeting: Greeting) -> Result<Greeting, Status> {
         ctx.release();
+        // This comes first, because the caller may count the refusal of a non-member as an acceptance.
+        if self.store.0.views.shares_epoch(&greeting) == Some(false) {
+            return Err(refuse_other_epoch());
+        }
+
         let member = self.authorize(ctx, greeting.disk_id)?;
         self.receive(member, &greeting)
             .map_err(|_| Status::unavailable("the member has lost its state"))?;
@@ -48,7 +53,7 @@ impl Run {
         } else {
             Runs::All
         };
-        label.greeting(announced, runs)
+        self.greeting(&label, announced, runs)
     }
 
     /// Returns the id of a caller that may greet this member. The system need not list the caller,

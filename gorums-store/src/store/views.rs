@@ -1,13 +1,14 @@
 //! The disk id and the view record, which `gorums-members` keeps in the label.
 
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 
 use gorums_runtime::prost::Message;
 use tokio::sync::Notify;
 
 use super::Inner;
 use super::label::NO_DISK_ID;
+use super::proto::Greeting;
 use crate::{BoxError, Completion, StoredViews, ViewRecord};
 
 /// The program's use of views in this run. The flags are set under the lock of the label.
@@ -15,6 +16,8 @@ use crate::{BoxError, Completion, StoredViews, ViewRecord};
 pub(super) struct Views {
     is_enabled: AtomicBool,
     has_drawn_disk_id: AtomicBool,
+    /// The epoch of the member's view, or 0. The label lacks it, because 0.2.0 would not update it.
+    epoch: AtomicU64,
     listed: Notify,
 }
 
@@ -22,6 +25,20 @@ impl Views {
     /// Returns whether this run has drawn the disk id. No file with that id can then be later.
     pub(super) fn has_drawn_disk_id(&self) -> bool {
         self.has_drawn_disk_id.load(Relaxed)
+    }
+
+    pub(super) fn epoch(&self) -> u64 {
+        self.epoch.load(Relaxed)
+    }
+
+    pub(super) fn set_epoch(&self, epoch: u64) {
+        self.epoch.store(epoch, Relaxed);
+    }
+
+    /// Returns whether the sender of `greeting` has this member's epoch, or `None` if either has none.
+    pub(super) fn shares_epoch(&self, greeting: &Greeting) -> Option<bool> {
+        let epoch = self.epoch();
+        (epoch != 0 && greeting.epoch != 0).then_some(epoch == greeting.epoch)
     }
 
     /// Waits until this run has queued a record that lists the disk. Only one task may wait, once.

@@ -210,12 +210,17 @@ struct Backup {
 }
 
 impl Backup {
-    /// Lists the members that reject this file, if there are any.
+    /// Lists the members that reject this file or have done so, if there are any.
     fn accepted(&self, copies: &[Self]) -> Option<Accepted> {
-        let witnesses: Vec<u32> = copies
+        let earlier = self
+            .label
+            .final_witness()
+            .map(|witness| witness.member.get());
+        let witnesses: BTreeSet<u32> = copies
             .iter()
             .filter(|copy| copy.label.rejects(&self.label))
             .map(|copy| copy.label.member)
+            .chain(earlier)
             .collect();
         if witnesses.is_empty() {
             return None;
@@ -224,7 +229,7 @@ impl Backup {
         Some(Accepted {
             path: self.path.clone(),
             member: self.label.member,
-            witnesses,
+            witnesses: witnesses.into_iter().collect(),
         })
     }
 
@@ -244,6 +249,7 @@ impl Backup {
         }
 
         if let Some(bytes) = self.new_record {
+            label.outdated_by = 0;
             label.set_view_record(ViewRecord {
                 bytes,
                 has_been_listed: true,
@@ -292,7 +298,7 @@ fn validate(system: &str, copies: &[Backup]) -> Result<(), RestoreError> {
 
     for copy in copies {
         if let Some(witness) = copy.label.mark() {
-            return Err(copy.not_a_backup(witness.0.get()));
+            return Err(copy.not_a_backup(witness.member.get()));
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod disk_ids;
+mod epochs;
 mod guards;
 mod handlers;
 mod log;
