@@ -46,3 +46,9 @@ fn generated_file_of_the_example_matches_its_proto() {
     let proto = "examples/register/register.proto";
     check(proto, "examples/register/generated", &["register.rs"]);
 }
+
+#[test]
+fn generated_file_of_the_tests_matches_its_proto() {
+    let proto = "tests/members/jobs/jobs.proto";
+    check(proto, "tests/members/jobs/generated", &["jobs.rs"]);
+}

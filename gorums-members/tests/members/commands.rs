@@ -189,3 +189,15 @@ fn wiped_seed_passes_on_the_view_that_it_has_heard() {
         Ok(())
     });
 }
+
+#[test]
+fn failed_copy_to_a_bare_majority_gives_no_advice_for_programmers() {
+    founded(Abd, 5, async |lab| {
+        lab.block(&[(3, KEYS)]);
+        let operator = Operator::new(lab.client(1).await, abd::copy);
+        let error = operator.repair(3).await.unwrap_err().to_string();
+        assert!(error.contains("the copy has failed"), "{error}");
+        assert!(!error.contains("configuration_of"), "{error}");
+        Ok(())
+    });
+}

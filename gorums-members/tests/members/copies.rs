@@ -4,7 +4,7 @@ use futures::join;
 use gorums_faults::Failure;
 use gorums_faults::models::registers::{Operation, Outcome};
 use gorums_runtime::{Backoff, Retry};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::lab::Protocol::{Abd, CasPaxos};
 use crate::lab::{ACCEPT, KEY, KEYS, Lab, PREPARE, VIEWS, assert_fails, founded, ids, ms};
@@ -74,7 +74,7 @@ async fn grow_during_a_write(
     grown?;
 
     lab.isolate(&[1, 2]);
-    assert_eq!(lab.read(&operator).await?, 7);
+    assert_eq!(lab.read(&operator).await?, 7, "the write is lost");
     Ok(())
 }
 
@@ -86,8 +86,18 @@ fn member_that_has_not_heard_of_the_view_answers_no_copy() {
 }
 
 #[test]
-fn member_with_a_handler_of_an_older_view_answers_no_copy() {
+fn handler_that_outlasts_its_view_acknowledges_no_write() {
     founded(Abd, 3, async |lab| {
+        lab.rules().slow.insert((2, ACCEPT), ms(10_000));
+        grow_during_a_write(lab, &[], async || {}).await
+    });
+}
+
+#[test]
+#[should_panic(expected = "the write is lost")]
+fn write_is_lost_without_the_check_at_the_end_of_a_handler() {
+    founded(Abd, 3, async |lab| {
+        lab.rules().skips_exit_check = true;
         lab.rules().slow.insert((2, ACCEPT), ms(10_000));
         grow_during_a_write(lab, &[], async || {}).await
     });
@@ -102,23 +112,15 @@ fn member_whose_view_is_not_durable_answers_no_copy() {
 }
 
 #[test]
-fn stuck_handlers_hold_up_the_operator_but_no_client() {
+fn stuck_handlers_hold_up_no_change() {
     founded(Abd, 3, async |lab| {
         let client = lab.client(1).await;
         lab.rules().slow = (1..=3).map(|id| ((id, PREPARE), ms(60_000))).collect();
         assert!(lab.read(&client).await.is_err());
         lab.rules().slow.clear();
 
-        let error = lab.add(&lab.client(1).await, 4).await.unwrap_err();
-        for part in ["needs that member and a majority", "`Context::cancelled`"] {
-            assert!(error.to_string().contains(part), "{error}");
-        }
-        let start = Instant::now();
+        lab.add(&lab.client(1).await, 4).await?;
         lab.write(&client, 1).await?;
-        assert!(start.elapsed() < ms(500));
-
-        sleep(ms(60_000)).await;
-        lab.add(&client, 4).await?;
         Ok(())
     });
 }

@@ -207,3 +207,35 @@ fn rollout_with_a_wrong_directory_loses_nothing() {
         Ok(())
     });
 }
+
+#[test]
+fn used_file_without_views_cannot_join() {
+    founded(Abd, 3, async |lab| {
+        let client = lab.client(1).await;
+        lab.write(&client, 1).await?;
+        lab.rules().polls = true;
+
+        for id in [2, 4] {
+            lab.restart_in(id, EARLIER_DATA).await;
+            // The calls of clients make a member poll for the view.
+            lab.write(&client, id.into()).await?;
+            sleep(ms(2500)).await;
+
+            assert_fails(lab.add(&client, id).await, "empty directory");
+            assert_fails(lab.replace(&client, id).await, "empty directory");
+        }
+        assert_eq!(client.view().await?.number(), 1);
+        Ok(())
+    });
+}
+
+#[test]
+fn removed_founder_with_earlier_data_can_return() {
+    run(Abd, 3, EARLIER_DATA, async |lab| {
+        lab.init(1..=3).await?;
+        let client = lab.client(1).await;
+        lab.remove(&client, 3).await?;
+        assert_eq!(ids(&lab.add(&client, 3).await?), [1, 2, 3]);
+        Ok(())
+    });
+}

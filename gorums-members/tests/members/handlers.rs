@@ -2,15 +2,18 @@
 
 use futures::StreamExt;
 use gorums_faults::Failure;
-use gorums_members::{Operator, Views};
-use gorums_runtime::NodeId;
+use gorums_members::{Member, Operators, Views};
+use gorums_runtime::server::Router;
 use gorums_runtime::tonic::Code;
-use tokio::time::{Instant, sleep};
+use gorums_runtime::{NodeId, System};
+use gorums_store::Disk;
+use tokio::time::Instant;
 
-use crate::abd;
+use crate::acceptor::Acceptor;
 use crate::lab::Protocol::Abd;
 use crate::lab::{KEY, KEYS, Lab, TIMEOUT, assert_fails, founded, ms};
 use crate::proto::KeysRequest;
+use crate::proto::acceptors_gorums::AcceptorsReplicaServer;
 
 #[test]
 fn service_without_a_guard_refuses_calls_in_a_view() {
@@ -39,7 +42,7 @@ async fn scan_during_a_change(lab: &Lab) -> Result<(), Failure> {
 
     lab.rules().slow.clear();
     lab.rules().detaches = false;
-    let _ = lab.add(&lab.client(1).await, 2).await;
+    lab.add(&lab.client(1).await, 2).await?;
 
     let start = Instant::now();
     assert_eq!(
@@ -67,17 +70,33 @@ fn change_fails_a_detached_stream_and_does_not_wait_for_it() {
 }
 
 #[test]
-fn change_fails_a_stream_at_once_and_waits_for_its_handler() {
+fn change_fails_a_stream_at_once_and_does_not_wait_for_its_handler() {
     founded(Abd, 1, async |lab| {
         let client = lab.client(1).await;
         lab.write(&client, 1).await?;
         lab.rules().slow.insert((1, KEYS), ms(10_000));
         scan_during_a_change(lab).await?;
 
-        let operator = Operator::new(client, abd::copy);
-        assert!(operator.repair(2).await.is_err());
-        sleep(ms(10_000)).await;
-        operator.repair(2).await?;
+        assert_eq!(lab.value_at(&client, 2).await?, 1);
         Ok(())
     });
+}
+
+#[tokio::test]
+async fn member_does_not_start_with_an_unguarded_replica() -> Result<(), Failure> {
+    let system = System::builder(1, [(1, "member-1:4000")]);
+    let system = system.listen("127.0.0.1:0").bind().await?;
+    let disk = Disk::in_memory();
+    let member = Member::open(&system, disk.clone(), Operators::anyone())?;
+    let replica = AcceptorsReplicaServer::new(Acceptor::open(disk)?);
+
+    let added_later = member.guard(Router::new()).add_replica(replica.clone());
+    let never_guarded = Router::from(replica.clone());
+    for services in [added_later, never_guarded] {
+        assert_fails(system.serve(services), "register.Acceptors is not guarded");
+    }
+
+    let services = member.guard(Router::new()).add_replica(replica.stateless());
+    let running = system.serve(services.add_replica(system.status_service()))?;
+    Ok(running.stop().await?)
 }

@@ -19,5 +19,6 @@ mod copies;
 mod files;
 mod founding;
 mod handlers;
+mod jobs;
 mod lab;
 mod simulation;

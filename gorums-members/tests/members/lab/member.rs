@@ -13,7 +13,7 @@ use gorums_runtime::{Context, DetachedSink, ReplySink, System};
 use gorums_store::{Backend, Batch, Completion, Disk, DiskError, Pair, StoredViews, ViewRecord};
 use tokio::time::sleep;
 
-use super::{EARLIER_DATA, GET, KEYS};
+use super::{ACCEPT, EARLIER_DATA, GET, KEYS};
 use crate::acceptor::Acceptor;
 use crate::proto::acceptors_gorums::{AcceptorsReplica, AcceptorsReplicaServer};
 use crate::proto::{Key, KeysRequest, Slot};
@@ -37,6 +37,8 @@ pub(crate) struct Rules {
     pub(crate) detaches: bool,
     pub(crate) sinks: Vec<DetachedSink<Key>>,
     pub(crate) polls: bool,
+    /// A planted fault: whether the members acknowledge a write whose handler has outlasted its view.
+    pub(crate) skips_exit_check: bool,
     /// The member whose views and votes never become durable.
     pub(crate) stalled: Option<u32>,
     /// The number of handlers that have started.
@@ -120,7 +122,14 @@ impl ServerInterceptor for Network {
         if !delay.is_zero() {
             sleep(delay).await;
         }
-        next.run(call).await
+
+        let skips_exit_check = self.rules.lock().skips_exit_check && call.name() == ACCEPT;
+        match next.run(call).await {
+            Err(status) if skips_exit_check && status.message().contains("has ended the call") => {
+                Ok(AnyMessage::new(Slot::default()))
+            }
+            outcome => outcome,
+        }
     }
 }
 

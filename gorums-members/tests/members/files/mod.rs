@@ -1,204 +1,22 @@
-//! Members on real files and sockets: backups, outdated files, and TLS.
+//! Members on real files and sockets: backups, outdated files, and addresses.
 
-use std::collections::BTreeMap;
+mod operators;
+mod site;
+mod witnesses;
+
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
-use futures::future::join_all;
 use gorums_faults::Failure;
-use gorums_members::{
-    ChangeError, Member, Operator, Operators, RestoreError, RestoreOptions, Restored, View,
-};
-use gorums_runtime::server::Router;
+use gorums_members::{Operator, RestoreOptions};
+use gorums_runtime::Manager;
 use gorums_runtime::status::ClusterStatus;
-use gorums_runtime::tonic::metadata::MetadataMap;
-use gorums_runtime::{Credentials, Manager, ManagerBuilder, System};
-use gorums_store::{Disk, Owner, Peer, RunningMember, Store, StoreError};
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
-use tempfile::TempDir;
+use gorums_store::StoreError;
 use tokio::time::timeout;
 
-use crate::abd;
-use crate::acceptor::Acceptor;
-use crate::lab::{KEY, assert_fails, ids};
-use crate::proposer::{self, Acceptors};
-use crate::proto::acceptors_gorums::AcceptorsReplicaServer;
-
-const SYSTEM: &str = "register";
-const CLUSTER: &str = "files";
-const TIMEOUT: Duration = Duration::from_secs(20);
-
-struct Running {
-    member: Member,
-    running: RunningMember,
-}
-
-/// The machines of a cluster.
-struct Site {
-    dir: TempDir,
-    peers: Vec<(u32, String)>,
-    authority: Option<CertifiedIssuer<'static, KeyPair>>,
-    starts_alone: bool,
-    members: BTreeMap<u32, Running>,
-}
-
-fn owner(id: u32) -> Owner {
-    Owner {
-        system: SYSTEM,
-        member: id,
-        founders: Vec::new(),
-        replacement: "run `replace`",
-    }
-}
-
-fn addresses(view: &View) -> Vec<(u32, String)> {
-    let members = view.members();
-    members
-        .map(|(id, address)| (id.get(), address.to_owned()))
-        .collect()
-}
-
-impl Site {
-    fn new(size: u32) -> Self {
-        let dir = TempDir::new().unwrap();
-        let address = |id| format!("unix:{}/{id}.sock", dir.path().display());
-        Self {
-            peers: (1..=size).map(|id| (id, address(id))).collect(),
-            dir,
-            authority: None,
-            starts_alone: false,
-            members: BTreeMap::new(),
-        }
-    }
-
-    /// Starts and founds a cluster that holds the value 1.
-    async fn founded(size: u32) -> Result<Self, Failure> {
-        let mut site = Self::new(size);
-        site.start(1..=size).await?;
-        site.init().await?;
-        site.listed().await;
-        abd::write(&site.client().await?, KEY, 1).await?;
-        Ok(site)
-    }
-
-    fn path(&self, id: u32) -> PathBuf {
-        self.dir.path().join(format!("{id}.redb"))
-    }
-
-    fn credentials(&self, name: &str) -> Option<Credentials> {
-        let authority = self.authority.as_ref()?;
-        let key = KeyPair::generate().unwrap();
-        let mut params = CertificateParams::default();
-        params.subject_alt_names = vec![
-            SanType::URI(name.try_into().unwrap()),
-            SanType::DnsName("localhost".try_into().unwrap()),
-        ];
-
-        let certificate = params.signed_by(&key, authority).unwrap();
-        let builder = Credentials::builder()
-            .certificate(certificate.pem(), key.serialize_pem())
-            .authorities(authority.pem());
-        Some(builder.server_name("localhost").build().unwrap())
-    }
-
-    async fn start(&mut self, ids: impl IntoIterator<Item = u32>) -> Result<(), Failure> {
-        for id in ids {
-            let store = Store::open(self.path(id), owner(id))?;
-            if self.starts_alone {
-                store.start_alone();
-            }
-
-            let builder = System::builder(id, self.peers.clone()).cluster(CLUSTER);
-            let (builder, operators) = match self.credentials(&format!("gorums://node/{id}")) {
-                Some(credentials) => (
-                    builder.tls(credentials),
-                    Operators::with_member_certificates(),
-                ),
-                None => (builder, Operators::anyone()),
-            };
-            let system = builder.bind().await?;
-
-            let member = Member::open(&system, store.disk(), operators)?;
-            let services = member.guard(AcceptorsReplicaServer::new(Acceptor::open(store.disk())?));
-            let running = store.serve(&system, services.add_replica(system.status_service()))?;
-            self.members.insert(id, Running { member, running });
-        }
-        Ok(())
-    }
-
-    /// Waits until the running members serve.
-    async fn listed(&self) {
-        for Running { member, running } in self.members.values() {
-            member.listed().await;
-            running.ready().await.unwrap();
-        }
-    }
-
-    /// Stops members together, and waits until they have closed their files.
-    async fn stop(&mut self, ids: impl IntoIterator<Item = u32>) {
-        let ids: Vec<u32> = ids.into_iter().collect();
-        let members = ids.iter().map(|id| self.members.remove(id).unwrap());
-        join_all(members.map(|member| member.running.stop())).await;
-
-        let deadline = Instant::now() + TIMEOUT;
-        for id in ids {
-            while Store::open(self.path(id), owner(id)).is_err() {
-                assert!(Instant::now() < deadline, "member {id} keeps its file open");
-                tokio::task::yield_now().await;
-            }
-        }
-    }
-
-    fn manager(&self) -> ManagerBuilder {
-        Manager::builder()
-            .nodes(self.peers.clone())
-            .cluster(CLUSTER)
-            .default_timeout(TIMEOUT)
-    }
-
-    async fn client(&self) -> Result<Acceptors, Failure> {
-        Ok(proposer::connect(self.manager().connect_lazy().await?))
-    }
-
-    async fn init(&self) -> Result<View, Failure> {
-        Ok(Operator::new(self.client().await?, abd::copy)
-            .init()
-            .await?)
-    }
-
-    async fn replace(&self, id: u32) -> Result<View, ChangeError> {
-        let operator = Operator::new(self.client().await.unwrap(), abd::copy);
-        operator.replace(id, None).await
-    }
-
-    async fn read(&self) -> Result<u64, Failure> {
-        Ok(abd::read(&self.client().await?, KEY).await?)
-    }
-
-    fn restore(&self, ids: &[u32], accept_lost_writes: bool) -> Result<Restored, RestoreError> {
-        let peers = self.peers.iter().cloned();
-        let options = RestoreOptions {
-            peers: peers.map(|(id, address)| Peer { id, address }).collect(),
-            accept_lost_writes,
-            ..RestoreOptions::default()
-        };
-        gorums_members::restore(SYSTEM, ids.iter().map(|id| self.path(*id)), &options)
-    }
-
-    /// Stops the cluster, and copies all files to new machines.
-    async fn back_up(&mut self) -> Self {
-        let size = self.peers.len() as u32;
-        self.stop(1..=size).await;
-
-        let copy = Self::new(size);
-        for id in 1..=size {
-            fs::copy(self.path(id), copy.path(id)).unwrap();
-        }
-        copy
-    }
-}
+use crate::lab::{assert_fails, ids};
+use crate::{abd, proposer};
+use site::{CLUSTER, SYSTEM, Site, TIMEOUT, addresses};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_files_of_five_are_restored_and_the_others_replaced() -> Result<(), Failure> {
@@ -503,59 +321,80 @@ async fn status_shows_a_member_that_does_not_count() -> Result<(), Failure> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn programs_own_rule_decides_who_is_an_operator() -> Result<(), Failure> {
-    let site = Site::new(1);
-    let system = System::builder(1, site.peers.clone()).cluster(CLUSTER);
-    let system = system.bind().await?;
-    let operators = Operators::matching(|context| context.metadata().contains_key("operator"));
-    let member = Member::open(&system, Disk::in_memory(), operators)?;
-    let _running = system.serve(member.guard(Router::new()))?;
-    assert_fails(site.init().await, "only an operator");
+async fn restore_clears_a_proposal_that_has_lost_its_majority() -> Result<(), Failure> {
+    let mut site = Site::founded(3).await?;
+    site.stop([2, 3]).await;
+    site.abstains = true;
+    site.start([2, 3]).await?;
+    site.listed().await;
 
-    let mut metadata = MetadataMap::new();
-    metadata.insert("operator", "yes".parse()?);
-    let manager = site.manager().metadata(metadata).connect_lazy().await?;
-    let operator = Operator::new(proposer::connect(manager), abd::copy);
-    assert_eq!(operator.init().await?.number(), 1);
+    // Only member 1 accepts the view with member 4.
+    site.peers
+        .push((4, format!("unix:{}/4.sock", site.dir.path().display())));
+    site.start([4]).await?;
+    assert_fails(site.replace(4).await, "only an operator");
+    site.stop([2, 3, 4]).await;
+    site.abstains = false;
+    site.start([3]).await?;
+    site.listed().await;
+
+    let operator = Operator::new(site.client().await?, abd::copy);
+    assert_fails(operator.remove(2).await, "run `restore`");
+
+    site.stop([1, 3]).await;
+    site.restore(&[1, 3], false)?;
+    site.start([1, 3]).await?;
+    site.listed().await;
+    let operator = Operator::new(site.client().await?, abd::copy);
+    assert_eq!(ids(&operator.remove(2).await?), [1, 3]);
+    assert_eq!(site.read().await?, 1);
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_members_certificate_without_an_id_makes_an_operator() -> Result<(), Failure> {
-    let mut params = CertificateParams::default();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params
-        .distinguished_name
-        .push(rcgen::DnType::CommonName, "authority");
-    let mut site = Site::new(2);
-    site.authority = Some(CertifiedIssuer::self_signed(params, KeyPair::generate()?)?);
-    site.start([1, 2]).await?;
+async fn restore_refuses_an_address_that_names_no_host() -> Result<(), Failure> {
+    let mut site = Site::founded(3).await?;
+    site.stop(1..=3).await;
 
-    let connect = async |name| {
-        let credentials = site.credentials(name).unwrap();
-        let manager = site.manager().tls(credentials);
-        proposer::connect(manager.connect_lazy().await.unwrap())
-    };
-    for name in ["gorums://client", "gorums://node/9"] {
-        let init = Operator::new(connect(name).await, abd::copy).init().await;
-        assert_fails(init, "only an operator");
+    for address in [
+        "0.0.0.0:4000",
+        "[::]:4000",
+        "[::ffff:0.0.0.0]:4000",
+        "0:4000",
+    ] {
+        site.peers[1].1 = address.to_owned();
+        assert_fails(site.restore(&[1, 2, 3], false), "--listen");
     }
+    Ok(())
+}
 
-    let operator = Operator::new(connect("gorums://node/2").await, abd::copy);
-    operator.init().await?;
-    abd::write(&connect("gorums://client").await, KEY, 1).await?;
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_refuse_an_address_that_names_no_host() -> Result<(), Failure> {
+    let mut site = Site::new(2);
+    let port = std::net::TcpListener::bind("127.0.0.1:0")?
+        .local_addr()?
+        .port();
+    let reachable = format!("127.0.0.1:{port}");
+    let founder = site.peers[0].clone();
+    site.listens_on = Some(reachable.clone());
+    site.peers[1].1 = format!("0.0.0.0:{port}");
+    site.start([2]).await?;
 
-    // The process of a member claims its id.
-    operator.remove(2).await?;
-    let system = System::builder(2, site.peers.clone())
-        .cluster(CLUSTER)
-        .listen(format!("unix:{}/other.sock", site.dir.path().display()));
-    let system = system
-        .tls(site.credentials("gorums://node/2").unwrap())
-        .bind()
-        .await?;
-    let as_member = Operator::new(proposer::connect(system.manager().clone()), abd::copy);
-    assert_fails(as_member.repair(1).await, "only an operator");
-    operator.repair(1).await?;
+    site.listens_on = None;
+    site.start([1]).await?;
+    assert_fails(site.init().await, "--listen");
+
+    site.stop([1]).await;
+    site.peers = vec![founder];
+    site.starts_alone = true;
+    site.start([1]).await?;
+    site.init().await?;
+
+    let operator = Operator::new(site.client().await?, abd::copy);
+    for address in [reachable, format!("0.0.0.0:{port}")] {
+        assert_fails(operator.add(2, Some(&address)).await, "--listen");
+        assert_fails(operator.replace(2, Some(&address)).await, "--listen");
+    }
     Ok(())
 }
