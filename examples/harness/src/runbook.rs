@@ -225,9 +225,15 @@ impl Runbook<'_> {
         for member in &mut restored {
             member.serving()?;
         }
-        let stray = site.watch("", 3)?;
-        for member in restored {
-            contains(&member.failure()?, "and member 3 use their restored files")?;
+        let mut stray = site.watch("", 3)?;
+        if self.has_views {
+            stray.wait_for("files of another `init` or `restore`")?;
+            site.expect("saved")?;
+            drop(restored);
+        } else {
+            for member in restored {
+                contains(&member.failure()?, "and member 3 use their restored files")?;
+            }
         }
         drop(stray);
         site.replace_file(3)?;

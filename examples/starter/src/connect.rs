@@ -19,15 +19,18 @@ pub async fn as_client(options: &Options, timeout: Duration) -> Result<Manager, 
     Ok(builder.connect_lazy().await?)
 }
 
-/// Returns a manager with a peer's certificate, which lets it change the members.
-pub async fn as_operator(options: &Options, timeout: Duration) -> Result<Manager, Box<dyn Error>> {
+/// Returns a manager that may change the members. It has the certificate of the first of the peers
+/// `signers` that has one in the directory.
+#[cfg_attr(not(feature = "tls"), expect(unused_variables))]
+pub async fn as_operator(
+    options: &Options,
+    signers: &[u32],
+    timeout: Duration,
+) -> Result<Manager, Box<dyn Error>> {
     let builder = builder(options, timeout)?;
     #[cfg(feature = "tls")]
     let builder = match &options.tls {
-        Some(dir) => {
-            let ids = options.peers().into_iter().map(|(id, _)| id);
-            builder.tls(crate::tls::Files::read_any_peer(dir, ids)?.credentials()?)
-        }
+        Some(dir) => builder.tls(crate::tls::Files::read_any_peer(dir, signers)?.credentials()?),
         None => builder,
     };
 

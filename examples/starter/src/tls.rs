@@ -43,8 +43,8 @@ impl Files {
 
     /// Reads the files of the first of the peers `ids` that has a certificate in `dir`, or else a
     /// Secret's files.
-    pub fn read_any_peer(dir: &Path, ids: impl Iterator<Item = u32>) -> Result<Self, String> {
-        let mut names = ids.map(|id| format!("node-{id}.pem"));
+    pub fn read_any_peer(dir: &Path, ids: &[u32]) -> Result<Self, String> {
+        let mut names = ids.iter().map(|id| format!("node-{id}.pem"));
         if let Some(own) = names.find(|name| dir.join(name).exists()) {
             return Self::read(dir, &own);
         }

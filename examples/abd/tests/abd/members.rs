@@ -102,6 +102,15 @@ fn removal_keeps_a_write_that_one_remaining_member_has_missed() {
 }
 
 #[test]
+fn removal_of_an_unknown_member_succeeds_and_says_so() {
+    let site = Site::found();
+    let output = site.members("remove 33");
+    let notes = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(notes.contains("there was no member 33"), "{notes}");
+    assert_eq!(success(output), format!("view 2: {FOUNDERS}\n"));
+}
+
+#[test]
 fn repair_copies_a_missed_write_to_its_member() {
     let mut site = Site::found();
     site.kill(1);

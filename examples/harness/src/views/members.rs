@@ -1,5 +1,6 @@
 //! The `members` subcommand: shows or changes the view.
 
+use std::io::{self, Write};
 use std::str::FromStr;
 
 use clap::Subcommand;
@@ -85,7 +86,14 @@ impl Members {
             Some(Command::Add { member }) => {
                 operator.add(member.id, member.address.as_deref()).await
             }
-            Some(Command::Remove { id }) => operator.remove(*id).await,
+            Some(Command::Remove { id }) => {
+                // A mistyped id must not pass for a removal.
+                let view = replicas.view().await?;
+                if view.members().all(|(member, _)| member.get() != *id) {
+                    let _ = writeln!(io::stderr(), "there was no member {id} in {view}");
+                }
+                operator.remove(*id).await
+            }
             Some(Command::Replace { member }) => {
                 operator.replace(member.id, member.address.as_deref()).await
             }
