@@ -362,8 +362,12 @@ impl fmt::Display for QuorumCallError {
             write!(
                 f,
                 "{separator} a majority of this subset must be one of the {base} nodes that it \
-                 was cut from, and `Manager::configuration_of` defines a new set"
+                 was cut from"
             )?;
+            // A subset that can hold such a majority may be as its program intends.
+            if nodes <= base / 2 {
+                write!(f, ", and `Manager::configuration_of` defines a new set")?;
+            }
             separator = ';';
         }
 
