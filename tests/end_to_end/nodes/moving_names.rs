@@ -1,4 +1,4 @@
-//! `use_stale_addresses`, while a name vanishes and returns with a new address.
+//! A name that vanishes and returns with a new address, mostly with `use_stale_addresses`.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use gorums_runtime::testing::{Link, Servers, Socket};
-use gorums_runtime::{CallOptions, Manager, NodeId, Server, Transport};
+use gorums_runtime::{Backoff, CallOptions, Manager, ManagerBuilder, NodeId, Server, Transport};
 use tests::numbered::numbered_gorums::{NumberedConfiguration, NumberedNode};
 use tests::numbered_replica::{Cluster, request};
 use tests::{MS, SECOND, on_both};
@@ -25,8 +25,9 @@ const UNUSED: u8 = 200;
 struct State {
     /// The addresses of each server's name. The lookup of a missing name fails.
     records: BTreeMap<u8, Vec<u8>>,
-    /// The server at each address. All other addresses are silent.
+    /// The server at each address. All other addresses are silent, or refuse connections.
     hosts: BTreeMap<u8, u8>,
+    refuses: bool,
     lookup_time: Duration,
     /// The start of each lookup.
     lookups: Vec<Instant>,
@@ -43,6 +44,15 @@ struct Site {
 impl Site {
     /// Starts each server at the address of its number. Returns a manager that has called them all.
     async fn start(transport: Transport) -> (Self, Manager) {
+        Self::start_with(
+            Manager::builder()
+                .transport(transport)
+                .use_stale_addresses(),
+        )
+        .await
+    }
+
+    async fn start_with(mut builder: ManagerBuilder) -> (Self, Manager) {
         let cluster = Cluster::start(0);
         let server = |number| (Server::new(cluster.router(number)), Link::new());
         let link = |_| Link::new().with_delay(5 * MS);
@@ -52,7 +62,6 @@ impl Site {
             links: (1..=SERVERS).map(link).collect(),
         };
 
-        let mut builder = Manager::builder().transport(transport);
         for server in 1..=SERVERS {
             site.start_at(server, server);
             builder = builder.node(NodeId::new(server.into()), format!("replica:{server}"));
@@ -62,8 +71,7 @@ impl Site {
         let network = site.clone();
         let builder = builder
             .resolver(move |name| dns.clone().look_up(name))
-            .connector(move |address| network.clone().connect(address))
-            .use_stale_addresses();
+            .connector(move |address| network.clone().connect(address));
         let manager = builder.connect_lazy().await.expect("a manager");
 
         let replicas = NumberedConfiguration::new(manager.configuration());
@@ -98,6 +106,9 @@ impl Site {
         self.state().dialled.push(last);
 
         let Some(server) = self.state().hosts.get(&last).copied() else {
+            if self.state().refuses {
+                return Err(io::ErrorKind::ConnectionRefused.into());
+            }
             return pending().await;
         };
         let id = NodeId::new(server.into());
@@ -296,4 +307,70 @@ async fn lookups_end_with_their_attempt() {
     let lookups = site.state().lookups.len();
     sleep(60 * SECOND).await;
     assert_eq!(site.state().lookups.len(), lookups);
+}
+
+/// Makes majority calls in two lanes for `time`, as a member does.
+async fn call_for(manager: &Manager, time: Duration) {
+    let replicas = NumberedConfiguration::new(manager.configuration());
+    let end = Instant::now() + time;
+    while Instant::now() < end {
+        for lane in ["a", "b"] {
+            let replicas = replicas.with_options(CallOptions::replace().with_lane(lane));
+            let replies = replicas.aggregate(request(1)).majority().await;
+            replies.expect("two servers are up");
+            sleep(40 * MS).await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lookups_of_a_name_that_stays_missing_back_off() {
+    const WINDOW: Duration = Duration::from_secs(20);
+
+    let max_delay = Backoff::default().max();
+    let stale = Manager::builder().use_stale_addresses();
+    let cases = [
+        ("silent stale address", stale.clone(), false),
+        ("refusing stale address", stale, true),
+        ("no stale address", Manager::builder(), false),
+    ];
+
+    let mut rates = Vec::new();
+    for (case, builder, refuses) in cases {
+        let (site, manager) = Site::start_with(builder).await;
+        site.state().refuses = refuses;
+        site.stop(1);
+        call_for(&manager, WINDOW).await;
+
+        site.state().lookups.clear();
+        call_for(&manager, WINDOW).await;
+        let lookups = site.state().lookups.len();
+        rates.push((case, lookups as f64 / WINDOW.as_secs_f64()));
+
+        site.start_at(1, 11);
+        call_for(&manager, max_delay + 500 * MS).await;
+        assert!(site.state().dialled.contains(&11), "{case}");
+    }
+
+    // The jitter shortens a delay by up to half.
+    let max_rate = 2.0 / max_delay.as_secs_f64();
+    assert!(rates.iter().all(|(_, rate)| *rate <= max_rate), "{rates:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn name_that_returns_soon_is_found_at_once() {
+    let stale = Manager::builder().use_stale_addresses();
+    for builder in [stale, Manager::builder()] {
+        let (site, manager) = Site::start_with(builder).await;
+        site.state().refuses = true;
+
+        // An earlier outage must not count.
+        for (outage, address, lag) in [(30 * SECOND, 11, 3 * SECOND), (2 * SECOND, 12, 400 * MS)] {
+            site.stop(1);
+            call_for(&manager, outage).await;
+            site.start_at(1, address);
+            call_for(&manager, lag).await;
+            assert!(site.state().dialled.contains(&address), "{outage:?}");
+        }
+    }
 }

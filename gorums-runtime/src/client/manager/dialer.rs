@@ -101,7 +101,7 @@ impl Dialer {
             let timeout = connection.connect_timeout;
             connection
                 .resolver
-                .keep_last_answers(tasks.clone(), timeout);
+                .keep_last_answers(tasks.clone(), timeout, connection.backoff);
         }
 
         // A system ends its member's service itself, because it waits for the handlers.

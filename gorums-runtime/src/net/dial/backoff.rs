@@ -19,6 +19,9 @@ use crate::util::MAX_TIMER;
 /// number of replies that decided it. The same holds while calls retry the node. It does not hold
 /// after TLS errors, or for streams that the node rejects.
 ///
+/// The lookups of a host name that does not resolve slow down in any case. Each waits for a tenth of
+/// the time since the first failed one, up to `max`. So a name that returns soon is found at once.
+///
 /// ```
 /// use std::time::Duration;
 /// use gorums_runtime::Backoff;

@@ -13,13 +13,15 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDrop;
 
+use super::backoff::Backoff;
 use super::lookup::{LookupFn, within};
+use super::lookup_backoff::LookupBackoff;
 use crate::util::{Mutex, Tasks};
 
 /// The time for which an attempt waits for a lookup, if the name has a last answer.
 const MAX_LOOKUP_WAIT: Duration = Duration::from_millis(250);
 
-/// The interval between the lookups of an attempt that dials stale addresses.
+/// The shortest interval between the lookups of an attempt that dials stale addresses.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The time after which a lookup by the system's resolver counts as lost. The resolver's own
@@ -36,6 +38,7 @@ pub(super) struct LastAnswers {
     source: LookupFn,
     tasks: Tasks,
     connect_timeout: Duration,
+    backoff: Backoff,
 }
 
 /// The addresses of a node.
@@ -61,6 +64,8 @@ struct Name {
     /// Each answer marks this as changed, even if the addresses are the same.
     addresses: watch::Sender<Vec<SocketAddr>>,
     refresh: Mutex<Option<Refresh>>,
+    /// Shared by all attempts, so that more lanes or attempts cause no more lookups.
+    backoff: Arc<Mutex<LookupBackoff>>,
 }
 
 /// A lookup that outlives the attempt that started it.
@@ -71,16 +76,22 @@ struct Refresh {
 }
 
 impl LastAnswers {
-    pub(super) fn new(source: LookupFn, tasks: Tasks, connect_timeout: Duration) -> Self {
+    pub(super) fn new(
+        source: LookupFn,
+        tasks: Tasks,
+        connect_timeout: Duration,
+        backoff: Backoff,
+    ) -> Self {
         Self {
             names: Arc::default(),
             source,
             tasks,
             connect_timeout,
+            backoff,
         }
     }
 
-    /// Looks up `name`, and returns its last answer if the lookup fails or is slow.
+    /// Looks up `name`, and returns its last answer if the lookup fails, is slow or is not due.
     pub(super) async fn resolve(&self, name: &str) -> io::Result<Resolved> {
         let name = self.entry(name);
         let answers = name.addresses.subscribe();
@@ -88,9 +99,11 @@ impl LastAnswers {
             return self.look_up_first(&name).await.map(Resolved::fresh);
         }
 
-        // The attempt needs the rest of its time to connect.
-        let wait = MAX_LOOKUP_WAIT.min(self.connect_timeout / 2);
-        let _ = timeout(wait, self.refresh(&name)).await;
+        if name.is_due() {
+            // The attempt needs the rest of its time to connect.
+            let wait = MAX_LOOKUP_WAIT.min(self.connect_timeout / 2);
+            let _ = timeout(wait, self.refresh(&name)).await;
+        }
 
         let last = answers.borrow();
         let addresses = last.clone();
@@ -103,6 +116,11 @@ impl LastAnswers {
             answers,
         });
         Ok(Resolved { addresses, renewal })
+    }
+
+    /// Lets the next lookup of `name` start at once.
+    pub(super) fn skip_backoff(&self, name: &str) {
+        self.entry(name).backoff.lock().skip();
     }
 
     /// Returns the state of the name `text`, which is empty for a new name.
@@ -119,6 +137,7 @@ impl LastAnswers {
             text: text.to_owned(),
             addresses: watch::Sender::default(),
             refresh: Mutex::default(),
+            backoff: Arc::new(Mutex::new(LookupBackoff::new(self.backoff))),
         });
         names.insert(text.to_owned(), Arc::clone(&name));
         name
@@ -129,6 +148,7 @@ impl LastAnswers {
         // The user's lookup can be cancelled, so it ends with its attempt.
         if !self.source.is_system() {
             let addresses = self.source.look_up(&name.text).await?;
+            name.backoff.lock().reset();
             name.addresses.send_replace(addresses.clone());
             return Ok(addresses);
         }
@@ -160,11 +180,17 @@ impl LastAnswers {
 
         let (sender, receiver) = oneshot::channel();
         let last_answer = name.addresses.clone();
+        let backoff = Arc::clone(&name.backoff);
         let task = self.tasks.spawn(async move {
             let outcome = lookup.await;
+            match &outcome {
+                Ok(addresses) if !addresses.is_empty() => backoff.lock().reset(),
+                _ => backoff.lock().fail(),
+            }
             if let Ok(addresses) = &outcome {
                 last_answer.send_replace(addresses.clone());
             }
+
             // Fails only if the name is forgotten.
             let _ = sender.send(outcome.map_err(Arc::new));
         });
@@ -198,7 +224,9 @@ impl Renewal {
         loop {
             let answered = timeout(LOOKUP_INTERVAL, self.answers.changed()).await;
             if answered.is_err() {
-                drop(self.last_answers.refresh(&self.name));
+                if self.name.is_due() {
+                    drop(self.last_answers.refresh(&self.name));
+                }
                 continue;
             }
 
@@ -211,6 +239,11 @@ impl Renewal {
 }
 
 impl Name {
+    /// Returns whether the back-off of the latest failed lookup has passed.
+    fn is_due(&self) -> bool {
+        self.backoff.lock().is_due()
+    }
+
     /// Returns whether the name has neither an address nor a running lookup.
     fn is_blank(&self) -> bool {
         let refresh = self.refresh.lock();

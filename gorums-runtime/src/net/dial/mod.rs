@@ -7,6 +7,7 @@ mod direct;
 mod handshake;
 mod last_answers;
 mod lookup;
+mod lookup_backoff;
 mod opening;
 mod options;
 mod preface;

@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::backoff::Backoff;
 use super::last_answers::{LastAnswers, Resolved};
 use super::lookup::{LookupFn, within};
 use crate::rpc::{Address, NodeAddress};
@@ -13,6 +14,17 @@ use crate::util::{Tasks, debug_fields};
 
 /// The address passed to connectors that do not use one.
 const PLACEHOLDER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
+
+/// The error of a lookup that has failed or has found no address.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct Unresolved(String);
+
+impl Unresolved {
+    pub(super) fn is_in(error: &io::Error) -> bool {
+        error.get_ref().is_some_and(|cause| cause.is::<Self>())
+    }
+}
 
 /// The resolver of a manager's addresses: the system's by default, or supplied by the user.
 #[derive(Clone)]
@@ -49,9 +61,14 @@ impl Resolver {
     }
 
     /// Falls back to each name's last answer from now on. Slow lookups continue in `tasks`.
-    pub(crate) fn keep_last_answers(&mut self, tasks: Tasks, connect_timeout: Duration) {
+    pub(crate) fn keep_last_answers(
+        &mut self,
+        tasks: Tasks,
+        connect_timeout: Duration,
+        backoff: Backoff,
+    ) {
         let source = self.source.clone();
-        self.last_answers = Some(LastAnswers::new(source, tasks, connect_timeout));
+        self.last_answers = Some(LastAnswers::new(source, tasks, connect_timeout, backoff));
     }
 
     /// Forgets the last answers for all names but those of `nodes`.
@@ -68,12 +85,17 @@ impl Resolver {
         last_answers.retain(|name| names.contains(name));
     }
 
-    /// Like [`resolve`](Self::resolve), but fails after `timeout`.
+    /// Like [`resolve`](Self::resolve), but fails after `timeout`. Its callers have their own
+    /// pace, so the lookup does not wait for a back-off.
     pub(crate) async fn resolve_within(
         &self,
         address: &Address,
         timeout: Duration,
     ) -> io::Result<Vec<SocketAddr>> {
+        if let (Some(last_answers), Address::Name { name, .. }) = (&self.last_answers, address) {
+            last_answers.skip_backoff(name);
+        }
+
         let answer = within(timeout, self.resolve(address)).await?;
         Ok(answer.addresses)
     }
@@ -97,12 +119,13 @@ impl Resolver {
         };
 
         let answer = resolved.map_err(|error| {
-            io::Error::new(error.kind(), format!("cannot resolve {name}: {error}"))
+            let cause = Unresolved(format!("cannot resolve {name}: {error}"));
+            io::Error::new(error.kind(), cause)
         })?;
         if answer.addresses.is_empty() {
             Err(io::Error::new(
                 io::ErrorKind::NotFound,
-                format!("{name} has no IP address"),
+                Unresolved(format!("{name} has no IP address")),
             ))
         } else {
             Ok(answer)

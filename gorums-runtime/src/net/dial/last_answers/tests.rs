@@ -44,7 +44,12 @@ impl Dns {
 
         let source = LookupFn::system_with(mock);
         Self {
-            last_answers: LastAnswers::new(source, Tasks::new(), connect_timeout),
+            last_answers: LastAnswers::new(
+                source,
+                Tasks::new(),
+                connect_timeout,
+                Backoff::default(),
+            ),
             reply,
             lookups,
         }
