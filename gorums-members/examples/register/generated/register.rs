@@ -296,8 +296,11 @@ pub mod acceptors_gorums {
                 Self::PATH,
             )
             .with_reply_stream()
-            .with_concurrency();
+            .with_concurrency()
+            .with_idempotency();
     }
+
+    impl gorums_runtime::calls::Idempotent for methods::Keys {}
 }
 
 /// Generated client implementations.
