@@ -51,6 +51,13 @@ fn within_reach<R>(replies: &Replies<R>, rest: &Outstanding<'_>) -> usize {
     }
 }
 
+/// Returns whether the call's [minimum](Replies::min_nodes) is within reach. A configuration that
+/// is smaller still waits for its own nodes.
+fn may_reach_minimum<R>(replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
+    let min_nodes = replies.min_nodes();
+    within_reach(replies, rest) >= min_nodes || replies.voters().nodes().len() < min_nodes
+}
+
 /// The aggregation of [`AggregateCall::first`](crate::AggregateCall::first).
 #[derive(Clone, Copy, Debug)]
 pub struct FirstReply;
@@ -109,7 +116,7 @@ impl<R> Ending<R> for Threshold {
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
-        within_reach(replies, rest) >= self.min_within_reach
+        within_reach(replies, rest) >= self.min_within_reach && may_reach_minimum(replies, rest)
     }
 }
 
@@ -159,14 +166,15 @@ impl<R, S: QuorumSystem<Node = NodeId>> Ending<R> for QuorumOf<S> {
     }
 
     fn is_complete(&self, replies: &mut Replies<R>) -> Option<bool> {
-        Some(replies.form(&self.system))
+        let is_quorum = replies.form(&self.system);
+        Some(is_quorum && replies.reaches_threshold(replies.min_nodes()))
     }
 
     fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
         // A streaming node can count although it is lost.
         let mut lost = positions(&self.system, rest.lost().iter().copied());
         lost.subtract(&replies.counted_in(&self.system));
-        is_within_reach(&self.system, lost, &self.absent)
+        is_within_reach(&self.system, lost, &self.absent) && may_reach_minimum(replies, rest)
     }
 }
 
@@ -239,6 +247,12 @@ impl<S: QuorumSystem<Node = NodeId>, K: PartialEq, F> MatchingState<S, K, F> {
         let key = (self.key)(reply);
         self.groups.add(&node, key).is_some()
     }
+
+    /// Returns the group of the node at `position`.
+    fn group_of(&self, position: usize) -> Option<&NodeSet> {
+        let mut groups = self.groups.groups().map(|(_, nodes)| nodes);
+        groups.find(|nodes| nodes.contains(position))
+    }
 }
 
 debug_fields!([S, K, F] MatchingReplies<S, K, F>, |_| {});
@@ -275,7 +289,10 @@ impl<S: QuorumSystem<Node = NodeId>, K: PartialEq, F> MatchingReplies<S, K, F> {
             } else {
                 let has_quorum = state.add(node, reply);
                 if has_quorum {
-                    state.winner = self.system.universe().position(&node);
+                    let position = self.system.universe().position(&node);
+                    let group = position.and_then(|position| state.group_of(position));
+                    let is_large = group.is_some_and(|group| group.len() >= replies.min_nodes());
+                    state.winner = position.filter(|_| is_large);
                 }
             }
         }
@@ -300,10 +317,7 @@ where
 
         let state = self.state.lock();
         let universe = self.system.universe();
-        let (_, agreeing) = state
-            .groups
-            .groups()
-            .find(|(_, nodes)| nodes.contains(winner))?;
+        let agreeing = state.group_of(winner)?;
 
         replies.assess_outage(&self.system);
         Some(replies.take_from(|node| {
@@ -318,7 +332,7 @@ where
         Some(winner.is_some())
     }
 
-    fn reachable(&self, _: &Replies<R>, rest: &Outstanding<'_>) -> bool {
+    fn reachable(&self, replies: &Replies<R>, rest: &Outstanding<'_>) -> bool {
         let state = &mut *self.state.lock();
         let newly_lost = rest.lost().iter().skip(state.counted_lost).copied();
         state
@@ -327,6 +341,7 @@ where
         state.counted_lost = rest.lost().len();
 
         state.groups.verdict(&state.unavailable) != Verdict::Impossible
+            && may_reach_minimum(replies, rest)
     }
 
     fn selects_replies(&self) -> bool {

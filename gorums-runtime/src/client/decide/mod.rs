@@ -31,6 +31,7 @@ pub use ending::{
 };
 pub use grace::AllowsGrace;
 pub(super) use grace::{Grace, KnownOutcome};
+pub(super) use losses::Losses;
 pub(super) use outage::{Outage, expedite};
 pub use progress::Progress;
 pub use replies::Replies;
@@ -45,6 +46,10 @@ use crate::util::debug_fields;
 pub trait Decide<Q>: Method {
     /// The result of the quorum function: the reply type, or the method's `custom_return_type`.
     type Output: Send + 'static;
+
+    /// Whether the result is a single node's reply, so that no larger quorum could improve it.
+    #[doc(hidden)]
+    const TAKES_ONE_REPLY: bool = false;
 
     /// Returns the result of the call, or `None` if more replies are needed. Called after each
     /// successful reply, and at the further moments that the [`Decider`] asks for.

@@ -56,6 +56,8 @@ pub struct Replies<T> {
     voters: Arc<Voters>,
     /// The number of nodes that the per-node function skipped.
     skipped: usize,
+    /// The fewest nodes with which a built-in ending may succeed.
+    min_nodes: usize,
     /// Whether a node can have several replies here.
     streams_replies: bool,
     /// The number of replies that have counted, including those that were taken.
@@ -113,6 +115,7 @@ impl<T> Replies<T> {
             empty_streams: Vec::new(),
             voters: Arc::clone(voters),
             skipped: 0,
+            min_nodes: 0,
             streams_replies: false,
             arrived: 0,
             is_extended: false,

@@ -31,7 +31,7 @@ use crate::net::dial::Backoff;
 use crate::observe::telemetry;
 use crate::rpc::status::{bounded, could_not_connect};
 use crate::rpc::{Deadline, NodeId, claimed_id};
-use crate::util::{Mutex, emit, until};
+use crate::util::{Flag, Mutex, emit, until};
 use crate::wire::{CallId, Capacity, QueueBody, ReverseBody, StreamNumber, Support};
 
 /// The time after which a stream without response headers counts as connected.
@@ -61,6 +61,8 @@ pub(super) struct Driver {
     next_drain: Mutex<Option<Instant>>,
     /// Whether the node accepted the first stream.
     first_outcome: SetOnce<Result<(), Status>>,
+    /// Set from the node's acceptance of a stream until the lane has no stream.
+    is_connected: Flag,
     /// Notified when a stream has ended.
     ended: Notify,
     /// Notified when one-way messages may have been confirmed or lost.
@@ -105,6 +107,7 @@ impl Driver {
             emptied: Mutex::default(),
             next_drain: Mutex::default(),
             first_outcome: SetOnce::new(),
+            is_connected: Flag::default(),
             ended: Notify::new(),
             settled: Notify::new(),
             moved: Notify::new(),
@@ -316,6 +319,7 @@ impl Driver {
         if self.is_default_lane && !is_assumed_connected {
             self.info.connect();
         }
+        self.is_connected.set();
         let _ = self.first_outcome.set(Ok(()));
 
         let reverse = reverse.map(Arc::new);
@@ -527,6 +531,9 @@ impl Driver {
         }
         if self.is_default_lane {
             self.info.disconnect(&reason);
+        }
+        if self.is_connected.take() && !self.info.drain.has_begun() {
+            self.opener.channels.report_lost_stream();
         }
         let _ = self.first_outcome.set(Err(reason));
     }

@@ -8,6 +8,7 @@ use futures::FutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::coop::unconstrained;
 
+use super::loss::LossGuard;
 use crate::net::io::{BoxedConnection, Connection, PingSettings};
 use crate::net::tls::TlsError;
 use crate::util::Flag;
@@ -39,6 +40,9 @@ pub(crate) trait Dialled: Sized + Send + 'static {
     /// Fails the connection, and sets `has_failed`, once the node has been silent for three
     /// intervals. Does nothing if the protocol leaves that to its stream.
     fn detect_silence(&mut self, _interval: Duration, _has_failed: Arc<Flag>) {}
+
+    /// Holds `guard` until the connection ends. Drops it if the protocol leaves that to its stream.
+    fn report_loss(&mut self, _guard: LossGuard) {}
 }
 
 /// Sends `opening`, and returns the first byte of the answer.

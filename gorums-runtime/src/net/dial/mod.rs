@@ -8,6 +8,7 @@ mod handshake;
 mod last_answers;
 mod lookup;
 mod lookup_backoff;
+mod loss;
 mod opening;
 mod options;
 mod preface;

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use tokio::task::coop::unconstrained;
 
 use super::handshake::{Dialled, aborted, closed, explain, first_byte, refused};
+use super::loss::LossGuard;
 use crate::net::flow::{Filter, Http2Io};
 use crate::net::io::{
     BoxedConnection, BulkTransfer, Outflow, PingSettings, TransferWatch, UNPROXIED_MARKER,
@@ -41,6 +42,7 @@ pub(crate) struct PrefacedIo {
     /// Notified of the first GOAWAY, and `None` afterwards.
     on_goaway: Option<watch::Sender<()>>,
     outflow: Option<Arc<Outflow>>,
+    loss: Option<LossGuard>,
 }
 
 impl Dialled for PrefacedIo {
@@ -74,6 +76,7 @@ impl Dialled for PrefacedIo {
             bulk: None,
             on_goaway: None,
             outflow: None,
+            loss: None,
         })
     }
 
@@ -96,6 +99,10 @@ impl Dialled for PrefacedIo {
 
     fn detect_silence(&mut self, interval: Duration, has_failed: Arc<Flag>) {
         self.connection.detect_silence(interval, has_failed);
+    }
+
+    fn report_loss(&mut self, guard: LossGuard) {
+        self.loss = Some(guard);
     }
 }
 

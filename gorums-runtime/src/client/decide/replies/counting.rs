@@ -72,9 +72,23 @@ impl<T> Replies<T> {
         positions(system, self.counted_nodes())
     }
 
-    /// Returns whether at least `nodes` nodes count.
+    /// Keeps the built-in endings from succeeding with fewer than `nodes` nodes.
+    #[inline]
+    pub(in crate::client) fn set_min_nodes(&mut self, nodes: usize) {
+        self.min_nodes = nodes;
+    }
+
+    /// Returns the fewest nodes with which a built-in ending may succeed.
+    #[inline]
+    pub(in crate::client) fn min_nodes(&self) -> usize {
+        self.min_nodes
+    }
+
+    /// Returns whether at least `nodes` nodes count, and no fewer than the
+    /// [minimum](Self::min_nodes).
     #[inline]
     pub(in crate::client) fn reaches_threshold(&mut self, nodes: usize) -> bool {
+        let nodes = nodes.max(self.min_nodes);
         let suffices = self.counted() >= nodes;
         self.shortage = (!suffices).then(|| match self.counts_whole_streams() {
             true => Shortage::Streams(nodes),
