@@ -46,6 +46,13 @@ pub enum ViewError {
         /// The reason for each missing answer, and its remedy.
         absent: String,
     },
+    /// The seeds belong to clusters with different [epochs](View::epoch), and the client cannot tell
+    /// which is its own. The text lists each seed's epoch.
+    #[error(
+        "no majority of the seeds agrees on an epoch: {0}. Correct the seeds' addresses, or start \
+         those that are down, and give each cluster its own name"
+    )]
+    SeedsDisagree(String),
     /// The cluster holds data from before its first view, and the manager lacks some of its
     /// members.
     #[error(
@@ -131,6 +138,16 @@ impl CallError {
                 last,
                 earlier_may_be_handled,
             } => *earlier_may_be_handled || last.may_be_handled(),
+        }
+    }
+}
+
+/// Converts the error of a call on a handle of [`Views::current`](crate::Views::current).
+impl From<QuorumCallError> for CallError {
+    fn from(last: QuorumCallError) -> Self {
+        Self::Call {
+            last,
+            earlier_may_be_handled: false,
         }
     }
 }

@@ -143,10 +143,8 @@ impl Client {
             key: key.to_owned(),
         };
         if self.flaw == Some(Flaw::SmallQuorum) {
-            return self
-                .replicas
-                .call(|all| all.query(request()).threshold(1))
-                .await;
+            let current = self.replicas.current().await?;
+            return Ok(current.query(request()).threshold(1).await?);
         }
 
         self.replicas

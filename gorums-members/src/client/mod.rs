@@ -1,8 +1,10 @@
 //! A client that follows the views.
 
+mod background;
 mod repeatable;
 mod route;
 mod search;
+mod seeds;
 mod unfounded;
 
 use std::fmt;
@@ -15,6 +17,7 @@ use futures::FutureExt;
 use gorums_runtime::errors::{NodeError, QuorumCallError, QuorumCallErrorKind};
 use gorums_runtime::members::ErrorsSoFar;
 use gorums_runtime::tonic::Code;
+use gorums_runtime::views::{AbortOnDrop, CountsNodes};
 use gorums_runtime::{CallOptions, Configuration, Manager};
 use tokio::time::timeout;
 
@@ -30,10 +33,26 @@ const MAX_SEARCH_WAIT: Duration = Duration::from_secs(1);
 /// changes. `H` is the service's generated handle, such as `RegisterConfiguration`.
 ///
 /// Clones are cheap, and share the view and the connections.
+///
+/// The client does not poll. It learns a view from a member's refusal. It asks for the view when a
+/// call gets replies from no majority, and when it loses the connection to a member. So an idle
+/// client follows too, unless it loses all its connections at once.
+///
+/// # Epochs
+///
+/// An address can pass to another cluster with the same name, and the old site of a restore can
+/// return. The client tells these clusters apart by their [epochs](View::epoch):
+///
+/// * It changes its epoch only if a majority of all its seeds has another, and no majority of its
+///   own view answers within a second.
+/// * A new client takes the epoch of a majority of its seeds. Without one, it waits up to a second
+///   for the other seeds, and fails with [`ViewError::SeedsDisagree`] if they show two epochs.
 pub struct Views<H> {
     pub(crate) known: Arc<Known<H>>,
     /// The only route of a copy, which must not move to another view.
     pinned: Option<Arc<Route<H>>>,
+    /// The task that searches in the background. It ends with the last clone.
+    background: Arc<AbortOnDrop>,
 }
 
 impl<H: Send + Sync + 'static> Views<H> {
@@ -53,19 +72,30 @@ impl<H: Send + Sync + 'static> Views<H> {
         manager: Manager,
         bind: impl Fn(Configuration, CallOptions) -> H + Send + Sync + 'static,
     ) -> Self {
+        let known = Known::new(manager, Box::new(bind));
+        let background = Arc::new(background::search_on_doubt(&known));
         Self {
-            known: Known::new(manager, Box::new(bind)),
+            known,
             pinned: None,
+            background,
         }
     }
 
     /// Makes one quorum call in the newest known view, and repeats it if a member refuses it with
     /// a newer one, or it fails and the seeds know a newer one. Each attempt has its own timeout.
     ///
-    /// Its quorum must be a majority of the handle's nodes, or more.
+    /// It compiles only for a method with an `idempotency_level`; see [`Repeatable`].
     ///
-    /// The call is not repeated in another [epoch](View::epoch). It fails, and later calls use that
-    /// epoch. So restart a client whose operation has lasted from before a restore.
+    /// A built-in ending waits for at least a majority of the view, so `threshold(2)` waits for
+    /// three of five members. With `matching`, that many must agree. `first` does not compile. For a
+    /// weaker read, use [`current`](Self::current).
+    ///
+    /// **A quorum function is not checked**, and must itself wait for a majority before it reports a
+    /// success. Its result is returned even if that stands for a failure. Only later calls then use
+    /// a newer view.
+    ///
+    /// The call is not repeated in another [epoch](Self#epochs). It fails, and later calls may use
+    /// that epoch. So restart a client whose operation has lasted from before a restore.
     ///
     /// # Errors
     ///
@@ -75,6 +105,14 @@ impl<H: Send + Sync + 'static> Views<H> {
     ///
     /// Dropping the future drops the current attempt.
     pub async fn call<C: Repeatable>(&self, call: impl Fn(&H) -> C) -> Result<C::Value, CallError> {
+        const {
+            assert!(
+                !C::TAKES_ONE_REPLY,
+                "`first` can return a stale reply; end the call with `majority`, or make it on a \
+                 handle of `Views::current`"
+            );
+        }
+
         let mut route = match self.pinned.clone().or_else(|| self.known.route()) {
             Some(route) => route,
             None => self.known.shared_search().await?,
@@ -83,6 +121,7 @@ impl<H: Send + Sync + 'static> Views<H> {
         let mut earlier_may_be_handled = false;
         loop {
             let mut attempt = call(&route.handle).into_future();
+            attempt.set_min_nodes(route.majority());
             let mut errors_seen = 0;
             let outcome = poll_fn(|cx| {
                 if let Poll::Ready(outcome) = attempt.poll_unpin(cx) {
@@ -102,7 +141,10 @@ impl<H: Send + Sync + 'static> Views<H> {
             });
 
             let last = match outcome.await {
-                Attempt::Ended(Ok(value)) => return Ok(value),
+                Attempt::Ended(Ok(value)) => {
+                    self.learn_from_decision(&route, &attempt);
+                    return Ok(value);
+                }
                 Attempt::Ended(Err(error)) => error,
                 Attempt::Overtaken(next) => {
                     route = next;
@@ -124,7 +166,8 @@ impl<H: Send + Sync + 'static> Views<H> {
     }
 
     /// Returns a handle for the current view, for the calls that [`call`](Self::call) cannot
-    /// repeat: those that yield replies while they run, `each`, one-way calls and uploads.
+    /// make: those that are not idempotent, need less than a majority or yield replies while they
+    /// run, `each`, one-way calls and uploads.
     ///
     /// Once the view changes, the handle's calls and reply streams fail with `FailedPrecondition`.
     /// Then get a new handle.
@@ -177,6 +220,7 @@ impl<H: Send + Sync + 'static> Views<H> {
         Self {
             known: Arc::clone(&self.known),
             pinned: Some(self.known.bind(Some(view.clone()), nodes, Purpose::Copy)),
+            background: Arc::clone(&self.background),
         }
     }
 
@@ -187,6 +231,20 @@ impl<H: Send + Sync + 'static> Views<H> {
         next.filter(|_| self.pinned.is_none())
     }
 
+    /// Prepares later calls after a decided `call`, whose result may stand for a failure.
+    fn learn_from_decision(&self, route: &Route<H>, call: &(impl CountsNodes + ErrorsSoFar)) {
+        let errors = call.errors_so_far();
+        let has_majority = call.counted_nodes() >= route.majority();
+        if has_majority && errors.is_empty() {
+            return;
+        }
+
+        let next = self.route_after(route, errors);
+        if !has_majority && next.is_none() && self.pinned.is_none() {
+            self.known.doubts.notify_one();
+        }
+    }
+
     /// Like [`route_after`](Self::route_after), but also asks the seeds if that may help.
     async fn route_after_failure(
         &self,
@@ -194,8 +252,14 @@ impl<H: Send + Sync + 'static> Views<H> {
         error: &QuorumCallError,
     ) -> Option<Arc<Route<H>>> {
         let next = self.route_after(route, error.errors());
-        if next.is_some() || self.pinned.is_some() || !may_have_wrong_members(error) {
+        if next.is_some() || self.pinned.is_some() {
             return next;
+        }
+        if !may_have_wrong_members(error) {
+            if has_ended_unheard(error, route) {
+                self.known.doubts.notify_one();
+            }
+            return None;
         }
 
         let search = self.known.shared_search();
@@ -224,11 +288,20 @@ fn may_have_wrong_members(error: &QuorumCallError) -> bool {
     })
 }
 
+/// Returns whether a call has failed before a majority could refuse it, as one with a threshold
+/// above the size of an old view does.
+fn has_ended_unheard<H>(error: &QuorumCallError, route: &Route<H>) -> bool {
+    error.kind() == QuorumCallErrorKind::Incomplete
+        && error.errors().is_empty()
+        && error.replied().len() < route.majority()
+}
+
 impl<H> Clone for Views<H> {
     fn clone(&self) -> Self {
         Self {
             known: Arc::clone(&self.known),
             pinned: self.pinned.clone(),
+            background: Arc::clone(&self.background),
         }
     }
 }

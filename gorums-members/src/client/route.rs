@@ -6,8 +6,10 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, WeakShared};
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::metadata::MetadataMap;
-use gorums_runtime::{CallOptions, Configuration, Manager, members};
+use gorums_runtime::{CallOptions, Configuration, Manager, members, views};
+use tokio::sync::Notify;
 
+use super::seeds::Cluster;
 use crate::ticket::{Purpose, Ticket};
 use crate::{View, ViewError, refusal};
 
@@ -35,6 +37,17 @@ impl<H> Route<H> {
         }
     }
 
+    pub(super) fn cluster(&self) -> Cluster {
+        let view = self.view.as_ref();
+        view.map_or(Cluster::Unfounded, |view| Cluster::Epoch(view.epoch()))
+    }
+
+    /// Returns the size of a majority of the view, also if a copy calls only some of its members.
+    pub(super) fn majority(&self) -> usize {
+        let view = self.view.as_ref();
+        view.map_or(self.nodes.size() / 2 + 1, View::majority)
+    }
+
     /// Returns whether the program has removed one of the nodes from the manager.
     fn has_closed_node(&self) -> bool {
         self.nodes.nodes().any(members::is_closed)
@@ -48,6 +61,8 @@ pub(crate) struct Known<H> {
     route: RwLock<Option<Arc<Route<H>>>>,
     /// The running search, which all calls that need one share.
     search: Mutex<Option<WeakShared<Search<H>>>>,
+    /// Notified of each sign that the members may have changed, such as a lost connection.
+    pub(super) doubts: Arc<Notify>,
 }
 
 impl<H: Send + Sync + 'static> Known<H> {
@@ -57,6 +72,7 @@ impl<H: Send + Sync + 'static> Known<H> {
             bind,
             route: RwLock::default(),
             search: Mutex::default(),
+            doubts: Arc::default(),
         })
     }
 
@@ -81,13 +97,16 @@ impl<H: Send + Sync + 'static> Known<H> {
         self.route().filter(|next| next.succeeds(route))
     }
 
-    /// Moves on to `view` if it follows the known one. Only a search can change the epoch.
+    /// Moves on to `view` if it follows the known one. Only a search can choose the epoch.
     pub(crate) fn learn(&self, view: &View) {
         let Some(known) = self.route() else {
             return;
         };
 
-        if known.view.as_ref().is_none_or(|known| view.is_after(known))
+        if known
+            .view
+            .as_ref()
+            .is_some_and(|known| view.is_after(known))
             && let Ok(nodes) = self.nodes_of(view)
         {
             let route = self.bind(Some(view.clone()), nodes, Purpose::Client);
@@ -96,7 +115,16 @@ impl<H: Send + Sync + 'static> Known<H> {
     }
 
     /// Moves on to a `view` that a majority of its `nodes` has confirmed, unless the known route is
-    /// as good. Returns the better one.
+    /// as good, or in another cluster. Returns the resulting route.
+    pub(super) fn follow(&self, view: View, nodes: Configuration) -> Arc<Route<H>> {
+        let route = self.bind(Some(view), nodes, Purpose::Client);
+        self.replace_if(&route, |known| {
+            route.cluster() == known.cluster() && route.succeeds(known)
+        });
+        self.route().unwrap_or(route)
+    }
+
+    /// Like [`follow`](Self::follow), but also leaves another cluster for the epoch of `view`.
     pub(crate) fn adopt(&self, view: Option<View>, nodes: Configuration) -> Arc<Route<H>> {
         let route = self.bind(view, nodes, Purpose::Client);
         self.replace_if(&route, |known| match (&route.view, &known.view) {
@@ -163,6 +191,8 @@ impl<H: Send + Sync + 'static> Known<H> {
             // The handle is the program's, so it is dropped without the lock.
             drop(known);
             drop(replaced);
+
+            views::listen_for_losses(&route.nodes, &self.doubts);
         }
     }
 }

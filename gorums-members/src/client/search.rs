@@ -1,16 +1,28 @@
 //! Finds the current view: asks the seeds, and the members of each view that they name, until a
-//! majority of the newest view of some epoch has answered.
+//! majority of the newest view of the client's epoch has answered.
+//!
+//! Another cluster can have the same name, and the address of a seed. So no single seed may choose
+//! the epoch:
+//!
+//! | The client has | It takes |
+//! |---|---|
+//! | an epoch | that epoch, or if that has no majority, the epoch of a majority of the seeds |
+//! | a cluster without a view | the cluster of a majority of the seeds |
+//! | nothing | the cluster of a majority of the seeds, or else the only epoch that they show |
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
+use gorums_runtime::Configuration;
 use gorums_runtime::errors::NodeError;
-use gorums_runtime::{Configuration, Node};
+use tokio::time::{Instant, timeout_at};
 
 use super::route::{Known, Route};
+use super::seeds::{Asked, Cluster, Seeds};
 use super::unfounded;
 use crate::error::list;
 use crate::proto::views_gorums::ViewsNode;
@@ -20,51 +32,75 @@ use crate::{View, ViewError};
 /// The number of views whose members one search asks. A faulty member could name ever more.
 const MAX_VIEWS: usize = 64;
 
+/// The time for which a confirmed view waits for the answers that could speak against its epoch.
+const MAX_OBJECTION_WAIT: Duration = Duration::from_secs(1);
+
+/// A view, with its nodes.
+type Found = (View, Configuration);
+
 /// The progress of one search.
 #[derive(Default)]
 struct Search {
-    /// The newest view of each epoch, with its nodes.
-    newest: BTreeMap<u64, (View, Configuration)>,
+    /// The newest view of each epoch.
+    newest: BTreeMap<u64, Found>,
     views_seen: usize,
-    asked: Vec<Node>,
-    pending: FuturesUnordered<BoxFuture<'static, Result<State, NodeError>>>,
-    states: Vec<State>,
-    errors: Vec<NodeError>,
+    /// The seeds come first.
+    asked: Vec<Asked>,
+    seed_count: usize,
+    /// The calls, each with its index in `asked`.
+    pending: FuturesUnordered<BoxFuture<'static, (usize, Result<State, NodeError>)>>,
+    /// The end of the wait for objections, once any view is confirmed.
+    objections_due: Option<Instant>,
+}
+
+/// The end of a search.
+enum Verdict<'a> {
+    /// A view for a client that has no other epoch.
+    Follow(&'a Found),
+    /// A view that a majority of the seeds supports, whichever epoch the client has.
+    Adopt(&'a Found),
+    Unfounded,
+    /// The seeds of a new client show several clusters, and none has a majority.
+    Ambiguous,
 }
 
 impl<H: Send + Sync + 'static> Known<H> {
     /// Searches for the current view, and returns its route.
     pub(crate) async fn search(&self) -> Result<Arc<Route<H>>, ViewError> {
-        let mut search = Search::default();
         let seeds = self.manager.configuration();
+        let mut search = Search::default();
         search.ask(&seeds);
-        if let Some(view) = self.route().and_then(|route| route.view.clone()) {
-            self.consider(view, &mut search)?;
-        }
+        search.seed_count = search.asked.len();
 
-        while let Some(answer) = search.pending.next().await {
-            match answer {
-                Ok(state) => {
-                    if let Some(view) = View::received(state.view.as_ref().or(state.heard.as_ref()))
-                    {
-                        self.consider(view, &mut search)?;
-                    }
-                    search.states.push(state);
+        loop {
+            // A call or another search can change the route meanwhile.
+            let route = self.route();
+            if let Some(view) = route.as_ref().and_then(|route| route.view.clone()) {
+                self.consider(view, &mut search)?;
+            }
+
+            let own = route.map(|route| route.cluster());
+            match search.verdict(own) {
+                Some(Verdict::Follow((view, nodes))) => {
+                    return Ok(self.follow(view.clone(), nodes.clone()));
                 }
-                Err(error) => search.errors.push(error),
+                Some(Verdict::Adopt((view, nodes))) => {
+                    return Ok(self.adopt(Some(view.clone()), nodes.clone()));
+                }
+                Some(Verdict::Unfounded) => break,
+                Some(Verdict::Ambiguous) => return Err(search.error(own)),
+                None if search.pending.is_empty() => return Err(search.error(own)),
+                None => {}
             }
 
-            if let Some((view, nodes)) = search.confirmed() {
-                return Ok(self.adopt(Some(view.clone()), nodes.clone()));
-            }
-            if search.newest.is_empty() && unfounded::serves(&seeds, &search.states, &search.errors)
-            {
-                unfounded::check_list(&seeds, &search.states, &search.errors).await?;
-                return Ok(self.adopt(None, seeds));
+            if let Some(view) = search.receive().await {
+                self.consider(view, &mut search)?;
             }
         }
 
-        Err(search.into_error())
+        let serving = search.seeds().unfounded();
+        unfounded::check_list(&seeds, &serving).await?;
+        Ok(self.adopt(None, seeds))
     }
 
     /// Asks the members of `view` too, if it is the newest of its epoch.
@@ -89,50 +125,149 @@ impl<H: Send + Sync + 'static> Known<H> {
 impl Search {
     fn ask(&mut self, nodes: &Configuration) {
         for node in nodes.nodes() {
-            let is_same =
-                |asked: &Node| asked.id() == node.id() && asked.address() == node.address();
+            let is_same = |asked: &Asked| {
+                asked.node.id() == node.id() && asked.node.address() == node.address()
+            };
             if self.asked.iter().any(is_same) {
                 continue;
             }
 
+            let index = self.asked.len();
             let call = ViewsNode::new(node.clone()).get(GetRequest {});
+            let call = call.independent().never_shed().into_future();
             self.pending
-                .push(call.independent().never_shed().into_future().boxed());
-            self.asked.push(node.clone());
+                .push(call.map(move |answer| (index, answer)).boxed());
+            self.asked.push(Asked {
+                node: node.clone(),
+                answer: None,
+            });
         }
     }
 
-    fn confirmed(&self) -> Option<&(View, Configuration)> {
-        let mut newest = self.newest.values();
-        newest.find(|(view, _)| view.has_majority(self.states.iter()))
+    /// Waits for the next answer, or for the end of the wait for objections. Returns the view that
+    /// the answer names.
+    async fn receive(&mut self) -> Option<View> {
+        let mut epochs = self.newest.keys();
+        if self.objections_due.is_none() && epochs.any(|epoch| self.confirmed(*epoch).is_some()) {
+            self.objections_due = Some(Instant::now() + MAX_OBJECTION_WAIT);
+        }
+
+        let (index, answer) = match self.objections_due.filter(|_| !self.has_waited()) {
+            Some(due) => timeout_at(due, self.pending.next()).await.ok()??,
+            None => self.pending.next().await?,
+        };
+        self.asked[index].answer = Some(answer);
+
+        let state = self.asked[index].state()?;
+        View::received(state.view.as_ref().or(state.heard.as_ref()))
     }
 
-    fn into_error(self) -> ViewError {
-        let views = self.newest.values().map(|(view, _)| view);
-        if let Some(view) = views.max_by_key(|view| view.number()) {
-            return self.without_majority_of(view);
+    /// Returns the end of the search for a client of the `own` cluster, if the answers suffice.
+    fn verdict(&self, own: Option<Cluster>) -> Option<Verdict<'_>> {
+        // The seeds' addresses can pass to another cluster while the client's own is healthy.
+        if let Some(Cluster::Epoch(epoch)) = own {
+            if let Some(found) = self.confirmed(epoch) {
+                return Some(Verdict::Follow(found));
+            }
+            if self.may_be_confirmed(epoch) && !self.has_waited() {
+                return None;
+            }
+        }
+
+        let seeds = self.seeds();
+        match (seeds.majority(), own) {
+            (Some(Cluster::Epoch(epoch)), _) => self.confirmed(epoch).map(Verdict::Adopt),
+            (Some(Cluster::Unfounded), None | Some(Cluster::Unfounded)) => Some(Verdict::Unfounded),
+            (None, None) if seeds.have_all_answered() || self.has_waited() => {
+                match Vec::from_iter(seeds.clusters())[..] {
+                    [Cluster::Epoch(epoch)] => self.confirmed(epoch).map(Verdict::Follow),
+                    [] | [Cluster::Unfounded] => None,
+                    _ => Some(Verdict::Ambiguous),
+                }
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the newest view of `epoch`, if a majority of it has answered.
+    fn confirmed(&self, epoch: u64) -> Option<&Found> {
+        let newest = self.newest.get(&epoch);
+        newest.filter(|(view, _)| view.has_majority(self.states()))
+    }
+
+    /// Returns whether the pending answers could complete a majority of the newest view of `epoch`.
+    fn may_be_confirmed(&self, epoch: u64) -> bool {
+        self.newest.get(&epoch).is_some_and(|(view, _)| {
+            let may_count = |id: &u32| {
+                self.asked.iter().any(|asked| match asked.state() {
+                    Some(state) => state.id == *id && view.counts(state),
+                    None => asked.answer.is_none() && asked.node.id().get() == *id,
+                })
+            };
+            view.ids().filter(may_count).count() >= view.majority()
+        })
+    }
+
+    fn has_waited(&self) -> bool {
+        self.objections_due.is_some_and(|due| due <= Instant::now())
+    }
+
+    fn seeds(&self) -> Seeds<'_> {
+        let views: Vec<&View> = self.newest.values().map(|(view, _)| view).collect();
+        Seeds::new(&self.asked[..self.seed_count], &views)
+    }
+
+    fn states(&self) -> impl Iterator<Item = &State> + Clone {
+        self.asked.iter().filter_map(Asked::state)
+    }
+
+    fn errors(&self) -> Vec<NodeError> {
+        let errors = self.asked.iter().filter_map(Asked::error);
+        errors.cloned().collect()
+    }
+
+    /// Returns the error of a search that has found no view for a client of the `own` cluster.
+    fn error(&self, own: Option<Cluster>) -> ViewError {
+        let seeds = self.seeds();
+        let mut clusters = seeds.clusters();
+        clusters.extend(own);
+        let is_ambiguous = clusters.len() > 1;
+
+        let only = clusters.first().copied().filter(|_| !is_ambiguous);
+        let own_epoch = own.filter(|own| *own != Cluster::Unfounded);
+        if let Some(Cluster::Epoch(epoch)) = own_epoch.or(seeds.majority()).or(only)
+            && let Some((view, _)) = self.newest.get(&epoch)
+        {
+            return match is_ambiguous {
+                false => self.without_majority_of(view),
+                true => ViewError::no_majority(view, self.states(), &self.errors()).with_advice(
+                    &format!("That view has epoch {epoch:016x}, and of the seeds, {seeds}"),
+                ),
+            };
+        }
+        if is_ambiguous {
+            return ViewError::SeedsDisagree(seeds.to_string());
         }
 
         if self.asked.is_empty() {
             return ViewError::Unreachable("the manager has no nodes".to_owned());
         }
-        if self.states.is_empty() {
-            return ViewError::Unreachable(list(&self.errors));
+        if self.states().next().is_none() {
+            return ViewError::Unreachable(list(self.errors()));
         }
 
         let answers = self
-            .states
-            .iter()
+            .states()
             .map(|state| format!("member {} has none", state.id));
-        let errors = self.errors.iter().map(ToString::to_string);
+        let errors = self.errors().into_iter().map(|error| error.to_string());
         ViewError::NotFounded(list(answers.chain(errors)))
     }
 
     fn without_majority_of(&self, view: &View) -> ViewError {
-        let error = ViewError::no_majority(view, self.states.iter(), &self.errors);
+        let error = ViewError::no_majority(view, self.states(), &self.errors());
 
         let is_lost = |id: &u32| {
-            let state = self.states.iter().find(|state| state.id == *id);
+            let state = self.states().find(|state| state.id == *id);
             state.is_some_and(|state| !view.counts(state))
         };
         let remaining = view.ids().filter(|id| !is_lost(id)).count();

@@ -1,14 +1,45 @@
 //! Clients with an old view or a wrong list.
 
+mod endings;
+mod epochs;
+mod idle;
+mod values;
+
 use futures::StreamExt;
 use gorums_faults::Failure;
-use gorums_runtime::{Manager, NodeId};
+use gorums_runtime::{Backoff, Manager, ManagerBuilder, NodeId};
 use tokio::time::{Instant, sleep};
 
 use crate::lab::Protocol::Abd;
-use crate::lab::{KEY, Lab, TIMEOUT, assert_fails, founded, ids, ms};
+use crate::lab::{GET, KEY, Lab, TIMEOUT, assert_fails, founded, ids, ms};
 use crate::proto::acceptors_gorums::AcceptorsConfiguration;
 use crate::{abd, proposer};
+
+/// Returns a manager like those of the lab, with the settings of `configure`.
+async fn manager_with(
+    lab: &Lab,
+    configure: impl FnOnce(ManagerBuilder) -> ManagerBuilder,
+) -> Manager {
+    // The lab numbers the hosts of its managers.
+    drop(lab.manager([]).await);
+    let builder = lab.cluster.systems().client(lab.latest_client());
+    let builder = builder
+        .default_timeout(TIMEOUT)
+        .backoff(Backoff::new(ms(5), ms(20)));
+    configure(builder).connect_lazy().await.unwrap()
+}
+
+/// Returns whether a client asks any member for its view, during `step` or soon after it.
+async fn has_search(lab: &Lab, step: impl Future<Output = ()>) -> bool {
+    // The requests of an earlier search may be on their way.
+    sleep(ms(100)).await;
+    let blocked = lab.rules().blocked.clone();
+    lab.rules().blocked_after = Some((GET, blocked));
+
+    step.await;
+    sleep(3 * TIMEOUT).await;
+    lab.rules().blocked_after.take().is_none()
+}
 
 /// A client of view 1 writes after a growth to five, and member 3 is down for it.
 async fn write_after_a_growth(lab: &Lab, between: impl AsyncFnOnce()) -> Result<(), Failure> {
