@@ -17,7 +17,7 @@ use futures::FutureExt;
 use gorums_runtime::errors::{NodeError, QuorumCallError, QuorumCallErrorKind};
 use gorums_runtime::members::ErrorsSoFar;
 use gorums_runtime::tonic::Code;
-use gorums_runtime::views::{AbortOnDrop, CountsNodes};
+use gorums_runtime::views::{CountsNodes, Task};
 use gorums_runtime::{CallOptions, Configuration, Manager};
 use tokio::time::timeout;
 
@@ -52,7 +52,7 @@ pub struct Views<H> {
     /// The only route of a copy, which must not move to another view.
     pinned: Option<Arc<Route<H>>>,
     /// The task that searches in the background. It ends with the last clone.
-    background: Arc<AbortOnDrop>,
+    background: Arc<Task>,
 }
 
 impl<H: Send + Sync + 'static> Views<H> {
@@ -241,7 +241,7 @@ impl<H: Send + Sync + 'static> Views<H> {
 
         let next = self.route_after(route, errors);
         if !has_majority && next.is_none() && self.pinned.is_none() {
-            self.known.doubts.notify_one();
+            self.known.doubts.raise();
         }
     }
 
@@ -257,7 +257,7 @@ impl<H: Send + Sync + 'static> Views<H> {
         }
         if !may_have_wrong_members(error) {
             if has_ended_unheard(error, route) {
-                self.known.doubts.notify_one();
+                self.known.doubts.raise();
             }
             return None;
         }

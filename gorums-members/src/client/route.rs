@@ -6,8 +6,8 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, WeakShared};
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::tonic::metadata::MetadataMap;
-use gorums_runtime::{CallOptions, Configuration, Manager, members, views};
-use tokio::sync::Notify;
+use gorums_runtime::views::Signal;
+use gorums_runtime::{CallOptions, Configuration, Manager, members};
 
 use super::seeds::Cluster;
 use crate::ticket::{Purpose, Ticket};
@@ -61,8 +61,8 @@ pub(crate) struct Known<H> {
     route: RwLock<Option<Arc<Route<H>>>>,
     /// The running search, which all calls that need one share.
     search: Mutex<Option<WeakShared<Search<H>>>>,
-    /// Notified of each sign that the members may have changed, such as a lost connection.
-    pub(super) doubts: Arc<Notify>,
+    /// Raised at each sign that the members may have changed, such as a lost connection.
+    pub(super) doubts: Signal,
 }
 
 impl<H: Send + Sync + 'static> Known<H> {
@@ -72,7 +72,7 @@ impl<H: Send + Sync + 'static> Known<H> {
             bind,
             route: RwLock::default(),
             search: Mutex::default(),
-            doubts: Arc::default(),
+            doubts: Signal::default(),
         })
     }
 
@@ -192,7 +192,7 @@ impl<H: Send + Sync + 'static> Known<H> {
             drop(known);
             drop(replaced);
 
-            views::listen_for_losses(&route.nodes, &self.doubts);
+            self.doubts.raise_on_losses(&route.nodes);
         }
     }
 }
