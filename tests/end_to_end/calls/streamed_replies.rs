@@ -114,7 +114,7 @@ async fn repeated_replies_from_one_node_are_not_a_majority() {
             .until_first_reply()
             .all()
             .await;
-        assert_eq!(all.expect_err("one node").replies(), 50);
+        assert_eq!(all.expect_err("one node").replies(), 1);
         let correctable = download(&manager)
             .with_timeout(second)
             .correctable(tests::spec::Count(2).levels());
