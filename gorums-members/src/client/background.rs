@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gorums_runtime::views::Task;
+use gorums_runtime::members::Task;
 
 use super::route::Known;
 

@@ -15,9 +15,8 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use gorums_runtime::errors::{NodeError, QuorumCallError, QuorumCallErrorKind};
-use gorums_runtime::members::ErrorsSoFar;
+use gorums_runtime::members::{CountsNodes, ErrorsSoFar, Task};
 use gorums_runtime::tonic::Code;
-use gorums_runtime::views::{CountsNodes, Task};
 use gorums_runtime::{CallOptions, Configuration, Manager};
 use tokio::time::timeout;
 

@@ -3,8 +3,7 @@
 use gorums_runtime::QuorumCall;
 use gorums_runtime::calls::{Decide, Decided, Idempotent, WithNodeIds};
 use gorums_runtime::errors::QuorumCallError;
-use gorums_runtime::members::ErrorsSoFar;
-use gorums_runtime::views::CountsNodes;
+use gorums_runtime::members::{CountsNodes, ErrorsSoFar};
 
 /// One [`QuorumCall`] of an idempotent method that has not started, with or without
 /// [`with_node_ids`](QuorumCall::with_node_ids). It yields nothing before its result.

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, WeakShared};
 use gorums_runtime::errors::NodeError;
+use gorums_runtime::members::Signal;
 use gorums_runtime::tonic::metadata::MetadataMap;
-use gorums_runtime::views::Signal;
 use gorums_runtime::{CallOptions, Configuration, Manager, members};
 
 use super::seeds::Cluster;

@@ -130,8 +130,7 @@ impl Member {
     /// reach the member's view.
     ///
     /// A guarded handler starts only for a call through [`Views`](crate::Views) whose view lists
-    /// this disk, and is not older than the member's. **It must be idempotent**, because a client
-    /// repeats its call in a newer view.
+    /// this disk, and is not older than the member's.
     ///
     /// A change of members waits for no handler. If the view changes before a handler has ended, its
     /// call fails with `FailedPrecondition`, whatever the handler returns. The handler still runs to
