@@ -1,6 +1,8 @@
 //! Both protocols under random faults and lost disks, while two operators change the members and
 //! die in mid-command.
 
+mod founded;
+
 use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -18,6 +20,7 @@ use crate::acceptor::Acceptor;
 use crate::lab::{Protocol, ms};
 use crate::proposer::{self, Acceptors};
 use crate::proto::acceptors_gorums::AcceptorsReplicaServer;
+use founded::FirstDisks;
 
 const REPLICAS: u32 = 5;
 const KEYS: [&str; 2] = ["a", "b"];
@@ -28,6 +31,7 @@ const MIN_REDUNDANT_SIZE: usize = 3;
 struct Client {
     acceptors: Acceptors,
     protocol: Protocol,
+    totals: Arc<Totals>,
     /// The value that the client has last seen under each key.
     seen: [u64; KEYS.len()],
 }
@@ -58,11 +62,13 @@ impl gorums_faults::Client for Client {
             }
             Operation::Write(key, value) => {
                 abd::write(acceptors, KEYS[key], value).await.ok()?;
+                self.totals.writes.fetch_add(1, Relaxed);
                 Some(Outcome::Written)
             }
             Operation::CompareAndSwap { key, expected, new } => {
                 let swap = proposer::compare_and_set(acceptors, KEYS[key], expected, new);
                 let is_set = swap.await.ok()?;
+                self.totals.writes.fetch_add(1, Relaxed);
                 if is_set {
                     self.seen[key] = new;
                 }
@@ -80,6 +86,8 @@ impl gorums_faults::Client for Client {
 #[derive(Default)]
 struct Totals {
     seeds: AtomicU64,
+    /// The writes and swaps that have returned.
+    writes: AtomicU64,
     views: AtomicU64,
     lost_disks: AtomicU64,
     replaced_disks: AtomicU64,
@@ -200,15 +208,23 @@ fn random_replica() -> NodeId {
     NodeId::new(fastrand::u32(1..=REPLICAS))
 }
 
-fn start_member(system: &System, disk: Disk) -> Router {
-    let disk = gorums_store::Disk::from(disk);
+fn start_member(system: &System, disk: gorums_store::Disk) -> Router {
     let member = Member::open(system, disk.clone(), Operators::anyone()).expect("a valid view");
     let acceptor = Acceptor::open(disk).expect("valid slots");
     member.guard(AcceptorsReplicaServer::new(acceptor))
 }
 
-fn simulation(protocol: Protocol, totals: &Arc<Totals>) -> Simulation<Client> {
+fn simulation(seed: u64, protocol: Protocol, totals: &Arc<Totals>) -> Simulation<Client> {
+    let first_disks = FirstDisks::default();
+    let member = move |system: &System, disk: Disk| match seed % 5 {
+        // One run in five tests `init` too.
+        0 => start_member(system, disk.into()),
+        _ => start_member(system, first_disks.open(system, disk)),
+    };
+
+    let client_totals = Arc::clone(totals);
     let client = move |manager| Client {
+        totals: Arc::clone(&client_totals),
         acceptors: proposer::connect(manager),
         protocol,
         seen: [0; KEYS.len()],
@@ -225,7 +241,7 @@ fn simulation(protocol: Protocol, totals: &Arc<Totals>) -> Simulation<Client> {
     let administrator = Rc::clone(&site);
     let rival = Rc::clone(&site);
 
-    Simulation::new(REPLICAS, start_member, clients)
+    Simulation::new(REPLICAS, member, clients)
         .client_managers(|manager| manager.default_timeout(ms(300)))
         .lost_disks(move |id| site.may_lose(id))
         .operator(move |manager| {
@@ -240,19 +256,24 @@ fn simulation(protocol: Protocol, totals: &Arc<Totals>) -> Simulation<Client> {
 
 fn check(protocol: Protocol) {
     let totals = Arc::new(Totals::default());
-    Simulation::seeds(0..30, |_| {
+    Simulation::seeds(0..30, |seed| {
         totals.seeds.fetch_add(1, Relaxed);
-        simulation(protocol, &totals)
+        simulation(seed, protocol, &totals)
     });
 
     let seeds = totals.seeds.load(Relaxed);
+    let writes = totals.writes.load(Relaxed);
     let views = totals.views.load(Relaxed);
     let lost = totals.lost_disks.load(Relaxed);
     let replaced = totals.replaced_disks.load(Relaxed);
-    println!("{protocol:?}: {views} views, {lost} lost disks, {replaced} of them replaced");
+    println!(
+        "{protocol:?}: {writes} writes, {views} views, {lost} lost disks, {replaced} of them replaced"
+    );
 
     // A single seed may be quiet.
-    assert!(seeds < 30 || (views > 3 * seeds && replaced > seeds / 10));
+    if seeds >= 30 {
+        assert!(writes > 15 * seeds && views > 3 * seeds && replaced > seeds / 3);
+    }
 }
 
 #[test]
