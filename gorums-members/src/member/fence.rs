@@ -3,9 +3,8 @@
 use std::num::NonZeroU64;
 use std::sync::atomic::Ordering::SeqCst;
 
-use gorums_runtime::members::{Fence, WeakStream};
+use gorums_runtime::members::{Fence, ViewWaiters, WeakStream};
 use gorums_runtime::tonic::Status;
-use tokio::sync::Notify;
 
 use super::acceptor::DISK_WITHOUT_VIEWS;
 use super::{Locked, Shared};
@@ -62,8 +61,8 @@ impl Fence for Shared {
         Err(self.lock().refuse_running())
     }
 
-    fn changes(&self) -> &Notify {
-        &self.changes
+    fn waiters(&self) -> &ViewWaiters {
+        &self.waiters
     }
 }
 
@@ -79,7 +78,7 @@ impl Shared {
         for stream in older.filter_map(|(_, stream)| stream.upgrade()) {
             stream.fail(refusal.clone());
         }
-        self.changes.notify_waiters();
+        self.waiters.wake();
     }
 }
 

@@ -13,12 +13,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures::FutureExt;
 use futures::future::{self, BoxFuture};
 use gorums_runtime::errors::ManagerError;
+use gorums_runtime::members::ViewWaiters;
 use gorums_runtime::server::{Router, Servable};
 use gorums_runtime::status::Problem;
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, NodeId, System, members};
 use gorums_store::{Disk, DiskFailed};
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 
 use crate::proto::Entry;
 use crate::proto::views_gorums::ViewsReplicaServer;
@@ -49,7 +50,7 @@ struct Shared {
     following: Mutex<()>,
     /// The number of the stored view, for handlers to read without the lock.
     number: AtomicU64,
-    changes: Notify,
+    waiters: ViewWaiters,
     standing: watch::Sender<Standing>,
 }
 
@@ -116,7 +117,7 @@ impl Member {
             number: AtomicU64::new(acceptor.number()),
             state: Mutex::new(Locked::new(acceptor)),
             following: Mutex::default(),
-            changes: Notify::new(),
+            waiters: ViewWaiters::default(),
             standing: watch::Sender::new(Standing::Counts),
         });
         shared.update_standing(&mut shared.lock());

@@ -9,7 +9,7 @@ use tonic::Status;
 pub use crate::client::call::{CountsNodes, ErrorsSoFar};
 use crate::errors::ManagerError;
 use crate::server::Router;
-pub use crate::server::peer::{Fence, FencedStream, TICKET, WeakStream};
+pub use crate::server::peer::{Fence, FencedStream, TICKET, ViewWaiters, WeakStream};
 use crate::{Configuration, Context, Manager, Node, NodeId, System};
 
 /// Puts the replicas that `router` has now behind `fence`, unless they are stateless.

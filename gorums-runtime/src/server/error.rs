@@ -6,6 +6,7 @@ use std::io;
 use crate::net::tls::CredentialsError;
 use crate::rpc::UnmatchedName;
 use crate::rpc::status::root_cause;
+use crate::server::peer::UnguardedReplica;
 use crate::util::debug_is_text;
 
 /// An error from binding or running a server.
@@ -30,15 +31,8 @@ pub enum ServerError {
     Guard(#[from] UnmatchedName),
     /// A member of `gorums-members` has a replica that is neither guarded nor
     /// [stateless](crate::server::ReplicaServer::stateless).
-    #[error(
-        "{service} is not guarded, so it would answer with empty state after the loss of a disk; pass it to \
-         Member::guard, or declare it with ReplicaServer::stateless if no quorum relies on its state"
-    )]
-    #[non_exhaustive]
-    Unguarded {
-        /// The name of the replica's service.
-        service: &'static str,
-    },
+    #[error(transparent)]
+    Unguarded(#[from] UnguardedReplica),
     /// The credentials cannot be used to serve.
     #[cfg(any(feature = "tls-ring", feature = "tls-aws-lc"))]
     #[error(transparent)]

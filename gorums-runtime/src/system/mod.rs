@@ -31,6 +31,7 @@ use crate::net::tls::Credentials;
 use crate::rpc::NodeId;
 use crate::server::Server;
 use crate::server::accept::Incoming;
+use crate::server::error::ServerError;
 use crate::server::peer::{Clients, Members};
 use crate::server::service::{ReplicaServer, Servable};
 use crate::status::{self, Problem, Problems, StatusService};
@@ -452,7 +453,8 @@ impl System {
         }
 
         let has_views = self.0.has_views.load(Ordering::Relaxed);
-        server.router.check_fence(has_views)?;
+        let guarded = server.router.check_fence(has_views);
+        guarded.map_err(ServerError::from)?;
         Ok(server.check_guards()?)
     }
 }

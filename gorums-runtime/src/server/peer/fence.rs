@@ -7,6 +7,8 @@ use std::sync::{Arc, Weak};
 use tokio::sync::Notify;
 use tonic::Status;
 
+use crate::util::debug_is_text;
+
 /// The metadata key whose value names the view of a call.
 pub const TICKET: &str = "gorums-view";
 
@@ -31,8 +33,19 @@ pub trait Fence: Debug + Send + Sync {
     /// Once a later view has replaced that one.
     fn check(&self, view: NonZeroU64) -> Result<(), Status>;
 
-    /// Returns the source of a notification after each change of the view.
-    fn changes(&self) -> &Notify;
+    /// Returns the handlers that wait for a change of the view.
+    fn waiters(&self) -> &ViewWaiters;
+}
+
+/// The handlers that wait for a change of the view.
+#[derive(Debug, Default)]
+pub struct ViewWaiters(pub(crate) Notify);
+
+impl ViewWaiters {
+    /// Makes each of these handlers [check](Fence::check) its view again.
+    pub fn wake(&self) {
+        self.0.notify_waiters();
+    }
 }
 
 /// A server's fence, and the services behind it.
@@ -41,6 +54,19 @@ pub(crate) struct FencedServices {
     pub(crate) fence: Arc<dyn Fence>,
     pub(crate) names: Vec<&'static str>,
 }
+
+/// The error of a member of `gorums-members` with a replica that is neither guarded nor
+/// [stateless](crate::server::ReplicaServer::stateless).
+#[derive(Clone, thiserror::Error)]
+#[error(
+    "{service} is not guarded, so it would answer with empty state after the loss of a disk; pass it to \
+     Member::guard, or declare it with ReplicaServer::stateless if no quorum relies on its state"
+)]
+pub struct UnguardedReplica {
+    pub(crate) service: &'static str,
+}
+
+debug_is_text!(UnguardedReplica);
 
 /// Returns the refusal of a call that relies on a guard which its `service` lacks.
 #[cold]

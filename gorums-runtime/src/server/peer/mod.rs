@@ -11,7 +11,7 @@ mod metadata;
 pub(crate) use auth::{Identity, Member, Members};
 pub use clients::Clients;
 pub(crate) use clients::ConnectedClient;
-pub use fence::{Fence, FencedStream, TICKET, WeakStream};
+pub use fence::{Fence, FencedStream, TICKET, UnguardedReplica, ViewWaiters, WeakStream};
 pub(crate) use fence::{FencedServices, refuse_unguarded};
 pub use gate::Gate;
 pub(crate) use hop::Hop;

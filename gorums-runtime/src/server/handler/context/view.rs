@@ -63,7 +63,7 @@ impl Context {
 
         loop {
             // Created before the check, so that a change between the two is not missed.
-            let changed = fence.changes().notified();
+            let changed = fence.waiters().0.notified();
             if fence.check(view).is_err() {
                 return;
             }
