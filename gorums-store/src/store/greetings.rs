@@ -97,7 +97,7 @@ impl Run {
             let members = self.system.manager().nodes();
             let others = members.filter(|node| node.id() != self.system.id());
             let connected = others.filter(|node| connectivity.is_connected(node.id()));
-            join_all(connected.map(|node| self.greet(node, Some(counter)))).await;
+            join_all(connected.map(|node| self.greet(node, Some(counter), Runs::All))).await;
         };
         let _ = timeout(MAX_FAREWELL_TIME, announce).await;
     }
@@ -141,12 +141,17 @@ impl Run {
         let mut announcements = self.announced.subscribe();
         let mut refusals = Refusals::default();
         let mut delay = MIN_RETRY_DELAY;
+        let mut runs = Runs::All;
 
         while let Ok(node) = self.system.manager().node(member) {
             let announced = *announcements.borrow_and_update();
-            let answer = self.greet(node, announced).await;
+            let answer = self.greet(node, announced, runs).await;
             refusals.record(self, member, answer.as_ref().err());
 
+            runs = match answer {
+                Ok(Answer::Recorded) => Runs::Current,
+                _ => Runs::All,
+            };
             let is_informed = match answer {
                 Ok(Answer::Accepted) => announced.is_none(),
                 Ok(_) => true,
@@ -157,7 +162,11 @@ impl Run {
 
             delay = tokio::select! {
                 biased;
-                () = reconnection.notified() => MIN_RETRY_DELAY,
+                () = reconnection.notified() => {
+                    // The member may have restarted on another file.
+                    runs = Runs::All;
+                    MIN_RETRY_DELAY
+                }
                 _ = announcements.changed(), if is_informed => MIN_RETRY_DELAY,
                 () = sleep(delay), if !is_informed => self.max_retry_delay(member).min(delay * 2),
             };
@@ -174,14 +183,13 @@ impl Run {
     }
 
     /// Greets `node` once, and checks this member's state against the reply.
-    async fn greet(&self, node: Node, announced: Option<u64>) -> Result<Answer, NodeError> {
+    async fn greet(
+        &self,
+        node: Node,
+        announced: Option<u64>,
+        runs: Runs,
+    ) -> Result<Answer, NodeError> {
         let member = node.id();
-        let runs = if self.witnesses.borrow().has_recorded(member) {
-            Runs::Current
-        } else {
-            Runs::All
-        };
-
         let greeting = self.greeting(&self.store.label(), announced, runs);
         let call = MembersNode::new(node).meet(greeting);
         let limit = announced.map_or(GREETING_TIMEOUT, |_| ANNOUNCEMENT_TIMEOUT);

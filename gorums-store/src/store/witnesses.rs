@@ -79,10 +79,6 @@ impl Witnesses {
         self.answers.get(&member) != Some(&Answer::Accepted) || self.errors.contains_key(&member)
     }
 
-    pub(super) fn has_recorded(&self, member: NodeId) -> bool {
-        self.answers.get(&member) == Some(&Answer::Recorded)
-    }
-
     pub(super) fn has_any_record(&self) -> bool {
         self.answers
             .values()

@@ -1,5 +1,7 @@
 //! Witnesses whose views have the same epoch, another one, or none.
 
+use gorums_runtime::NodeId;
+
 use super::Log;
 use super::cluster::{Cluster, Members};
 use crate::Store;
@@ -102,6 +104,29 @@ fn files_that_reject_each_other_remember_nothing() {
         assert!(members.is_rejected(1).await || members.is_rejected(2).await);
     });
     assert!(may_start(&cluster, 1) && may_start(&cluster, 2));
+}
+
+/// The witness's last greeting was short, because the member's previous process had recorded it.
+#[test]
+fn latest_file_remembers_no_rejection_by_a_running_outdated_witness() {
+    let cluster = Cluster::listed();
+    let old = [1, 2].map(|id| cluster.label(id));
+    assert_eq!(cluster.serving_with_views(&[1, 2]), [1, 2]);
+    let latest = cluster.label(1);
+
+    cluster.set_label(1, &old[0]);
+    cluster.set_label(2, &old[1]);
+    run_in(&cluster, &[(1, 7), (2, 7)], async |members| {
+        assert_eq!(members.serving().await, [1, 2]);
+        members.kill(1);
+        cluster.set_label(1, &latest);
+
+        // Only the witness greets.
+        members.start(open_in(&cluster, 1, 7)).await.unwrap();
+        members.system(1).remove_member(NodeId::new(2)).unwrap();
+        assert!(members.is_rejected(1).await);
+    });
+    assert!(may_start(&cluster, 1));
 }
 
 #[test]
