@@ -27,7 +27,7 @@ pub struct Greeting {
     /// Whether the sender has a disk id that no view has listed. Its greeting is then no acceptance.
     #[prost(bool, tag = "9")]
     pub awaits_view: bool,
-    /// The epoch of the sender's view, or 0. Files of two epochs neither reject nor accept each other.
+    /// The epoch of the sender's view, or 0. Files of two epochs never accept each other, and compare only incarnations.
     #[prost(fixed64, tag = "10")]
     pub epoch: u64,
 }
@@ -75,8 +75,8 @@ pub struct Label {
     /// The cluster name. Without one, version 0.1.2 left it empty or derived it from the founders.
     #[prost(string, tag = "7")]
     pub cluster: ::gorums_runtime::prost::alloc::string::String,
-    /// The time at which an operator declared the member new, in microseconds since 1970, or 0. It supersedes the runs of all
-    /// earlier incarnations.
+    /// The time at which an operator declared the member new, or restored its file with a view, in microseconds since 1970, or 0. It
+    /// supersedes the runs of all earlier incarnations.
     #[prost(uint64, tag = "8")]
     pub incarnation: u64,
     /// The member that rejected this file while it was new, before any commit had completed, or 0.

@@ -97,18 +97,23 @@ impl Run {
     /// Returns the witness if this or an earlier greeting has shown lost state.
     pub(super) fn receive(&self, member: NodeId, greeting: &Greeting) -> Result<(), Witness> {
         let shares_epoch = self.store.0.views.shares_epoch(greeting);
-        if shares_epoch == Some(false) {
-            return Ok(());
-        }
-
         let mut label = self.store.label();
-        if self.witness().is_none() && label.is_outdated_by(greeting) {
-            let is_final = shares_epoch.is_some() && !label.disputes(member.get(), greeting);
+        let is_outdated = match shares_epoch {
+            // The runs of two epochs say nothing about which one is current.
+            Some(false) => label.is_superseded_by(greeting),
+            _ => label.is_outdated_by(greeting),
+        };
+
+        if self.witness().is_none() && is_outdated {
+            let is_final = shares_epoch == Some(true) && !label.disputes(member.get(), greeting);
             self.reject(&mut label, Witness { member, is_final });
         }
         // A rejected file must not vouch for other members, or record their runs.
         if let Some(witness) = self.witness() {
             return Err(witness);
+        }
+        if shares_epoch == Some(false) {
+            return Ok(());
         }
 
         // A member that has lost its own state knows nothing of this one. Neither does a disk that

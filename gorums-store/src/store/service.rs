@@ -17,7 +17,7 @@ impl MembersReplica for Run {
         ctx.release();
         // This comes first, because the caller may count the refusal of a non-member as an acceptance.
         if self.store.0.views.shares_epoch(&greeting) == Some(false) {
-            return Err(refuse_other_epoch());
+            return self.meet_other_epoch(ctx, &greeting);
         }
 
         let member = self.authorize(ctx, greeting.disk_id)?;
@@ -45,6 +45,20 @@ impl MembersReplica for Run {
 }
 
 impl Run {
+    /// Refuses a caller of another epoch, unless the reply shows that a restore has replaced its file.
+    fn meet_other_epoch(&self, ctx: &Context, greeting: &Greeting) -> Result<Greeting, Status> {
+        if let Ok(member) = self.authorize(ctx, greeting.disk_id)
+            && self.receive(member, greeting).is_ok()
+            && self
+                .store
+                .label()
+                .supersedes_greeting(member.get(), greeting)
+        {
+            return Ok(self.reply_to(greeting));
+        }
+        Err(refuse_other_epoch())
+    }
+
     fn reply_to(&self, greeting: &Greeting) -> Greeting {
         let announced = *self.announced.borrow();
         let label = self.store.label();

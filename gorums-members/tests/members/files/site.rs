@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -172,11 +173,13 @@ impl Site {
         }
     }
 
-    /// Waits until a member has closed its file.
+    /// Waits until a member has closed its file and its socket.
     pub(super) async fn closed(&self, id: u32) {
         let deadline = Instant::now() + TIMEOUT;
-        while Store::open(self.path(id), owner(id)).is_err() {
-            assert!(Instant::now() < deadline, "member {id} keeps its file open");
+        let socket = self.path(id).with_extension("sock");
+        while Store::open(self.path(id), owner(id)).is_err() || UnixStream::connect(&socket).is_ok()
+        {
+            assert!(Instant::now() < deadline, "member {id} keeps running");
             tokio::task::yield_now().await;
         }
     }

@@ -44,6 +44,31 @@ async fn old_file_stops_no_restored_member() -> Result<(), Failure> {
     Ok(())
 }
 
+/// Otherwise that file and the old one of member 3 would be a majority of the earlier epoch.
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_member_rejects_a_file_that_the_restore_has_replaced() -> Result<(), Failure> {
+    let mut site = Site::founded(3).await?;
+    site.stop(1..=3).await;
+    let replaced = fs::read(site.path(2))?;
+
+    site.restore(&[1, 2], false)?;
+    site.start([1, 2]).await?;
+    site.listed().await;
+    abd::write(&site.client().await?, KEY, 2).await?;
+    site.stop([2]).await;
+    let latest = fs::read(site.path(2))?;
+
+    fs::write(site.path(2), replaced)?;
+    site.start([3]).await?;
+    assert_is_rejected(&mut site, 2).await?;
+
+    fs::write(site.path(2), latest)?;
+    site.start([2]).await?;
+    site.members[&2].running.ready().await?;
+    assert_eq!(site.read().await?, 2);
+    Ok(())
+}
+
 /// Returns a stopped cluster whose member 3 has been rejected on a snapshot, and that member's
 /// latest file. Member 2 has missed the snapshot's later run, and the value 2.
 async fn with_a_rejected_snapshot() -> Result<(Site, Vec<u8>), Failure> {

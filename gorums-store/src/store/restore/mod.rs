@@ -250,6 +250,7 @@ impl Backup {
 
         if let Some(bytes) = self.new_record {
             label.outdated_by = 0;
+            label.start_incarnation();
             label.set_view_record(ViewRecord {
                 bytes,
                 has_been_listed: true,
