@@ -35,7 +35,8 @@ const MAX_SEARCH_WAIT: Duration = Duration::from_secs(1);
 ///
 /// The client does not poll. It learns a view from a member's refusal. It asks for the view when a
 /// call gets replies from no majority, and when it loses the connection to a member. So an idle
-/// client follows too, unless it loses all its connections at once.
+/// client follows too, unless it loses all its connections at once. With plain gRPC, it notices a
+/// silent member only with [`keep_alive`](gorums_runtime::ManagerBuilder::keep_alive).
 ///
 /// # Epochs
 ///
@@ -169,7 +170,9 @@ impl<H: Send + Sync + 'static> Views<H> {
     /// run, `each`, one-way calls and uploads.
     ///
     /// Once the view changes, the handle's calls and reply streams fail with `FailedPrecondition`.
-    /// Then get a new handle.
+    /// Then get a new handle. A one-way call has no reply, so it still returns `Ok`, and its message
+    /// [counts as lost](gorums_runtime::Node::lost_messages). The refusal appears in
+    /// [`Manager::node_errors`], so a sender that keeps its handle must watch that stream.
     ///
     /// # Errors
     ///

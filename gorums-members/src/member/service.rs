@@ -80,7 +80,8 @@ impl Shared {
             return Ok(());
         }
         Err(Status::permission_denied(
-            "only an operator may change the view; use an operator's credentials",
+            "only an operator may change the view; use an operator's credentials, such as the \
+             certificate of a member of the current view",
         ))
     }
 
