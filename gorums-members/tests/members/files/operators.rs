@@ -80,14 +80,16 @@ async fn certificate_of_a_removed_member_changes_nothing() -> Result<(), Failure
 async fn command_that_would_lock_out_its_operator_changes_nothing() -> Result<(), Failure> {
     let mut site = Site::with_tls(3);
     site.start(1..=3).await?;
-    let client = site.client_named("gorums://node/2").await;
-    let second = Operator::new(client.clone(), abd::copy);
-    let view = second.init().await?;
+    let founder = site.client_named("gorums://node/2").await;
+    let view = Operator::new(founder, abd::copy).init().await?;
     site.listed().await;
 
     site.stop([2]).await;
     std::fs::remove_file(site.path(2))?;
     site.start([2]).await?;
+
+    let client = site.client_named("gorums://node/2").await;
+    let second = Operator::new(client.clone(), abd::copy);
     assert_fails(
         second.replace(2, None).await,
         "another member's certificate",
