@@ -27,9 +27,11 @@ pub struct Greeting {
     /// Whether the sender has a disk id that no view has listed. Its greeting is then no acceptance.
     #[prost(bool, tag = "9")]
     pub awaits_view: bool,
-    /// The epoch of the sender's view, or 0. Files of two epochs never accept each other, and compare only incarnations.
+    /// The epoch of the sender's view, or 0. Files of two epochs never accept each other, and compare only `restored_at`.
     #[prost(fixed64, tag = "10")]
     pub epoch: u64,
+    #[prost(uint64, tag = "11")]
+    pub restored_at: u64,
 }
 
 /// The latest known run of another member.
@@ -49,6 +51,8 @@ pub struct Met {
     /// It is 0 in `met`, and not 0 in `disk_met`.
     #[prost(fixed64, tag = "5")]
     pub disk_id: u64,
+    #[prost(uint64, tag = "6")]
+    pub restored_at: u64,
 }
 
 /// The metadata of a file.
@@ -75,8 +79,8 @@ pub struct Label {
     /// The cluster name. Without one, version 0.1.2 left it empty or derived it from the founders.
     #[prost(string, tag = "7")]
     pub cluster: ::gorums_runtime::prost::alloc::string::String,
-    /// The time at which an operator declared the member new, or restored its file with a view, in microseconds since 1970, or 0. It
-    /// supersedes the runs of all earlier incarnations.
+    /// The time at which an operator declared the member new, in microseconds since 1970, or 0. It supersedes the runs of all
+    /// earlier incarnations.
     #[prost(uint64, tag = "8")]
     pub incarnation: u64,
     /// The member that rejected this file while it was new, before any commit had completed, or 0.
@@ -104,6 +108,9 @@ pub struct Label {
     /// The member of the same epoch that has rejected this file as outdated, or 0. Version 0.2.0 erases it.
     #[prost(uint32, tag = "16")]
     pub outdated_by: u32,
+    /// The time of the file's latest restore with a view, in microseconds since 1970, or 0. Version 0.2.0 erases it.
+    #[prost(uint64, tag = "17")]
+    pub restored_at: u64,
 }
 
 #[allow(missing_docs)]

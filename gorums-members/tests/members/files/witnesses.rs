@@ -69,6 +69,23 @@ async fn restored_member_rejects_a_file_that_the_restore_has_replaced() -> Resul
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn second_restore_refuses_a_file_that_has_missed_the_first() -> Result<(), Failure> {
+    let mut site = Site::founded(3).await?;
+    let backup = site.back_up().await;
+    site.start(1..=3).await?;
+    site.listed().await;
+    abd::write(&site.client().await?, KEY, 2).await?;
+    site.stop(1..=3).await;
+
+    for id in [1, 2] {
+        fs::copy(backup.path(id), site.path(id))?;
+    }
+    site.restore(&[1, 2], false)?;
+    assert_fails(site.restore(&[1, 2, 3], false), "different times");
+    Ok(())
+}
+
 /// Returns a stopped cluster whose member 3 has been rejected on a snapshot, and that member's
 /// latest file. Member 2 has missed the snapshot's later run, and the value 2.
 async fn with_a_rejected_snapshot() -> Result<(Site, Vec<u8>), Failure> {

@@ -249,8 +249,7 @@ impl Backup {
         }
 
         if let Some(bytes) = self.new_record {
-            label.outdated_by = 0;
-            label.start_incarnation();
+            label.note_restore();
             label.set_view_record(ViewRecord {
                 bytes,
                 has_been_listed: true,
