@@ -170,7 +170,10 @@ impl<H: Send + Sync + 'static> Views<H> {
     /// run, `each`, one-way calls and uploads.
     ///
     /// Once the view changes, the handle's calls and reply streams fail with `FailedPrecondition`.
-    /// Then get a new handle. A one-way call has no reply, so it still returns `Ok`, and its message
+    /// Then get a new handle. A call that was running may still have taken effect, so repeat it only
+    /// if it is idempotent.
+    ///
+    /// A one-way call has no reply, so it still returns `Ok`, and its message
     /// [counts as lost](gorums_runtime::Node::lost_messages). The refusal appears in
     /// [`Manager::node_errors`], so a sender that keeps its handle must watch that stream.
     ///

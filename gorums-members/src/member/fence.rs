@@ -129,7 +129,7 @@ impl Locked {
     fn refuse_running(&self) -> Status {
         let own = self.acceptor.number();
         self.refuse(format!(
-            "view {own} has ended the call; call again in that view"
+            "view {own} has ended the call, which may have taken effect; if it is idempotent, repeat it in that view"
         ))
     }
 

@@ -141,6 +141,10 @@ fn handler_that_outlasts_its_view_runs_to_its_end_and_is_refused() {
             let error = outcome.unwrap_err();
             assert_eq!(error.errors()[0].code(), Code::FailedPrecondition);
             assert!(error.may_be_handled());
+            assert!(
+                error.to_string().contains("may have taken effect"),
+                "{error}"
+            );
             sleep(ms(100)).await;
             assert_eq!(shop.ends(), [false; 3]);
             Ok(())
