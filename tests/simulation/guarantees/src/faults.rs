@@ -131,10 +131,10 @@ pub(crate) async fn inject(world: Arc<World>) {
             let relocate = || {
                 let mut network = world.network();
                 let old = network.move_host(server);
-                // A delayed attempt can dial long after a fresh answer, and then rightly waits for
-                // its whole timeout.
+                // An attempt that dials a silent address from a fresh answer rightly waits for its
+                // whole timeout. That can happen in this instant, and later to a delayed attempt.
                 if !world.has(Feature::TaskDelays) {
-                    network.silent_addresses.insert(old);
+                    network.silent_addresses.insert(old, world.now());
                 }
             };
             if restart(world, &[server], rng.bool(), relocate).await {

@@ -1,7 +1,7 @@
 //! Names, addresses and links. The addresses exist only here: on real sockets, each connection is a
 //! loopback pair.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -40,8 +40,8 @@ pub(crate) struct Network {
     names: BTreeMap<Host, String>,
     addresses: BTreeMap<Host, SocketAddr>,
     assigned_addresses: u8,
-    /// The addresses at which a connection attempt gets no response.
-    pub(crate) silent_addresses: BTreeSet<SocketAddr>,
+    /// The addresses at which a connection attempt gets no response, each after the given time.
+    pub(crate) silent_addresses: BTreeMap<SocketAddr, Duration>,
     pub(crate) dns: Dns,
     listeners: BTreeMap<SocketAddr, (Host, UnboundedSender<io::Result<Socket>>)>,
     pub(crate) connections: Vec<Arc<Connection>>,

@@ -291,7 +291,8 @@ impl Setup<'_> {
                     if exit.is_some_and(|exit| exit.ended <= world.now()) {
                         return Err(io::ErrorKind::NetworkDown.into());
                     }
-                    if world.network().silent_addresses.contains(&address) {
+                    let silent_after = world.network().silent_addresses.get(&address).copied();
+                    if silent_after.is_some_and(|time| time < world.now()) {
                         return pending().await;
                     }
                     let (mode, gate) =
