@@ -209,8 +209,10 @@ async fn assert_loses(shop: &Workshop, count: u64, send: impl AsyncFnOnce()) {
 }
 
 /// The two kinds of one-way method.
-const POSTS: [fn(&JobsConfiguration, Job) -> Multicast; 2] =
-    [|it, job| it.post(job), |it, job| it.post_in_order(job)];
+const POSTS: [fn(&JobsConfiguration, Job) -> Multicast; 2] = [
+    |jobs, job| jobs.post(job),
+    |jobs, job| jobs.post_in_order(job),
+];
 
 #[test]
 fn message_in_an_older_view_counts_as_lost() {

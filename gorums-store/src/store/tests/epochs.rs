@@ -68,7 +68,9 @@ fn rejection_is_remembered_only_within_an_epoch() {
     for (own, witness) in [(7, 7), (7, NO_EPOCH), (NO_EPOCH, 7), (NO_EPOCH, NO_EPOCH)] {
         let (cluster, latest) = with_an_outdated_file();
         let up = [(1, own), (2, witness)];
-        assert!(run_in(&cluster, &up, async |it| it.is_rejected(1).await));
+        assert!(run_in(&cluster, &up, async |members| members
+            .is_rejected(1)
+            .await));
         assert_eq!(may_start(&cluster, 1), (own, witness) != (7, 7));
 
         cluster.set_label(1, &latest);
@@ -136,6 +138,8 @@ fn mark_from_before_the_disk_id_stays_void() {
     label.rejected_by = 2;
     cluster.set_label(1, &label);
 
-    let serving = run_in(&cluster, &[(1, 7), (2, 7)], async |it| it.serving().await);
+    let serving = run_in(&cluster, &[(1, 7), (2, 7)], async |members| {
+        members.serving().await
+    });
     assert_eq!(serving, [1, 2]);
 }
