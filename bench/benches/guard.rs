@@ -108,7 +108,7 @@ async fn main() -> Result<(), BoxError> {
     let views = Views::new(manager, |nodes, options| {
         JobsConfiguration::new(nodes).with_options(options)
     });
-    Operator::new(views.clone(), async |_| Ok::<_, !>(()))
+    Operator::with_copy(views.clone(), async |_| Ok::<_, !>(()))
         .init()
         .await?;
     let guarded = Client::Guarded(views);

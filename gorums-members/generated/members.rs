@@ -47,6 +47,11 @@ pub struct State {
     /// The list with which the member was started, without disk ids. It has the member's own address.
     #[prost(message, repeated, tag = "5")]
     pub seeds: ::gorums_runtime::prost::alloc::vec::Vec<Entry>,
+    /// A member of 0.2.0 sets neither of these.
+    #[prost(bool, tag = "6")]
+    pub has_tables: bool,
+    #[prost(bool, tag = "7")]
+    pub has_own_storage: bool,
 }
 
 #[allow(missing_docs)]
@@ -102,6 +107,108 @@ pub struct Record {
     #[prost(fixed64, tag = "3")]
     pub restored_epoch: u64,
 }
+
+#[allow(missing_docs)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct ListRequest {}
+
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct TableList {
+    #[prost(message, repeated, tag = "1")]
+    pub tables: ::gorums_runtime::prost::alloc::vec::Vec<TableSize>,
+}
+
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct TableSize {
+    #[prost(bytes = "vec", tag = "1")]
+    pub prefix: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+    #[prost(uint64, tag = "2")]
+    pub keys: u64,
+}
+
+/// Names a page: the keys from `start` on, as far as `end` and `max_bytes` allow.
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct PageRequest {
+    /// The table's prefix. The keys in all messages lack it.
+    #[prost(bytes = "vec", tag = "1")]
+    pub prefix: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub start: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+    /// Exclusive.
+    #[prost(bytes = "vec", optional, tag = "3")]
+    pub end: ::core::option::Option<::gorums_runtime::prost::alloc::vec::Vec<u8>>,
+    /// A page holds at least one pair, whatever its size.
+    #[prost(uint64, tag = "4")]
+    pub max_bytes: u64,
+    /// The seed of the hashes, which also assign each key to a bucket.
+    #[prost(fixed64, tag = "5")]
+    pub seed: u64,
+    /// Whether the operator wants each bucket. The length is the number of buckets.
+    #[prost(bool, repeated, tag = "6")]
+    pub buckets: ::gorums_runtime::prost::alloc::vec::Vec<bool>,
+}
+
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Digests {
+    #[prost(fixed64, repeated, tag = "1")]
+    pub hashes: ::gorums_runtime::prost::alloc::vec::Vec<u64>,
+    /// The start of the next page, if `max_bytes` has truncated this one.
+    #[prost(bytes = "vec", optional, tag = "2")]
+    pub next: ::core::option::Option<::gorums_runtime::prost::alloc::vec::Vec<u8>>,
+    /// The number of keys in the page.
+    #[prost(uint64, tag = "3")]
+    pub keys: u64,
+}
+
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Pairs {
+    /// Only for `Merge`.
+    #[prost(bytes = "vec", tag = "1")]
+    pub prefix: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+    #[prost(message, repeated, tag = "2")]
+    pub pairs: ::gorums_runtime::prost::alloc::vec::Vec<Pair>,
+    /// Only for `Scan`, as in `Digests`.
+    #[prost(bytes = "vec", optional, tag = "3")]
+    pub next: ::core::option::Option<::gorums_runtime::prost::alloc::vec::Vec<u8>>,
+}
+
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Pair {
+    #[prost(bytes = "vec", tag = "1")]
+    pub key: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub state: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+}
+
+/// A part of an encoded message, which may exceed the limit on a message's size.
+#[allow(missing_docs)]
+#[derive(Clone, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Chunk {
+    #[prost(bytes = "vec", tag = "1")]
+    pub data: ::gorums_runtime::prost::alloc::vec::Vec<u8>,
+    /// The end of a stream does not prove that the message is complete.
+    #[prost(bool, tag = "2")]
+    pub is_last: bool,
+}
+
+#[allow(missing_docs)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::gorums_runtime::prost::Message)]
+#[prost(prost_path = "::gorums_runtime::prost")]
+pub struct Merged {}
 
 /// Quorum calls and single-node calls for the `members.Views` service.
 ///
@@ -582,6 +689,487 @@ pub mod views_client {
             let mut req = request.into_request();
             req.extensions_mut().insert(GrpcMethod::new("members.Views", "Accept"));
             self.inner.unary(req, path, codec).await
+        }
+    }
+}
+
+/// Quorum calls and single-node calls for the `members.Tables` service.
+///
+/// Lets an operator copy a member's tables. The service is guarded, and only operators may call it.
+/// Each reply waits until the states that it concerns are durable.
+pub mod tables_gorums {
+    #![allow(dead_code)]
+    const _: () = gorums_runtime::codegen::NEEDS_GORUMS_RUNTIME_0_3_0_OR_LATER;
+
+    /// A client that calls the `members.Tables` service on a set of nodes.
+    #[derive(Clone, Debug)]
+    pub struct TablesConfiguration(gorums_runtime::codegen::Caller<()>);
+
+    impl TablesConfiguration {
+        /// Creates a client for `members`: a fixed configuration, or a node set that changes over time.
+        pub fn new(members: impl Into<gorums_runtime::Membership>) -> Self {
+            Self(gorums_runtime::codegen::Caller::new(members, ()))
+        }
+
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the current set of nodes.
+        pub fn configuration(&self) -> gorums_runtime::Configuration {
+            self.0.configuration()
+        }
+
+        /// Returns a client for the node with this id.
+        ///
+        /// # Errors
+        ///
+        /// Returns an error if the node is not in the configuration.
+        pub fn node(
+            &self,
+            id: gorums_runtime::NodeId,
+        ) -> Result<TablesNode, gorums_runtime::errors::UnknownNode> {
+            self.0.node(id).map(TablesNode)
+        }
+
+        /// Returns a client for each node in the configuration.
+        pub fn nodes(&self) -> impl Iterator<Item = TablesNode> + '_ {
+            self.0.nodes().map(TablesNode)
+        }
+
+        /// Runs the async closure `steps` for every node, and takes its result as that node's reply.
+        pub fn each<T, E, F>(
+            &self,
+            steps: impl FnOnce(TablesNode) -> F + Clone + Send + 'static,
+        ) -> gorums_runtime::calls::EachCall<T>
+        where
+            T: Send + Sync + 'static,
+            E: Into<gorums_runtime::tonic::Status> + 'static,
+            F: std::future::Future<Output = Result<T, E>> + Send + 'static,
+        {
+            let method = &const {
+                gorums_runtime::MethodDescriptor::new("/members.Tables/each")
+            };
+            gorums_runtime::calls::EachCall::new(
+                &self.0,
+                method,
+                move |node| steps(TablesNode(node)),
+            )
+        }
+
+        /// Returns the member's tables.
+        pub fn list(
+            &self,
+            request: super::ListRequest,
+        ) -> gorums_runtime::AggregateCall<methods::List> {
+            gorums_runtime::AggregateCall::new(&self.0, request)
+        }
+
+        /// Returns a hash for each bucket of a page.
+        pub fn digest(
+            &self,
+            request: super::PageRequest,
+        ) -> gorums_runtime::AggregateCall<methods::Digest> {
+            gorums_runtime::AggregateCall::new(&self.0, request)
+        }
+
+        /// Returns the pairs in the wanted buckets of a page, as an encoded `Pairs`.
+        pub fn scan(
+            &self,
+            request: super::PageRequest,
+        ) -> gorums_runtime::AggregateCall<
+            methods::Scan,
+            gorums_runtime::calls::ReplyStream,
+        > {
+            gorums_runtime::AggregateCall::new(&self.0, request)
+        }
+    }
+
+    /// A client that calls the `members.Tables` service on one node.
+    #[derive(Clone, Debug)]
+    pub struct TablesNode(gorums_runtime::codegen::NodeCaller);
+
+    impl TablesNode {
+        /// Creates a client for `node`.
+        pub fn new(node: gorums_runtime::Node) -> Self {
+            Self(gorums_runtime::codegen::NodeCaller::new(node))
+        }
+
+        /// Returns a client that uses `options` for every call.
+        ///
+        /// `CallOptions::inherit()` adds to the current options. `CallOptions::replace()` replaces them.
+        pub fn with_options(&self, options: gorums_runtime::CallOptions) -> Self {
+            Self(self.0.with_options(options))
+        }
+
+        /// Returns the underlying node.
+        pub fn as_node(&self) -> &gorums_runtime::Node {
+            self.0.as_node()
+        }
+
+        /// Returns the node's id.
+        pub fn id(&self) -> gorums_runtime::NodeId {
+            self.0.as_node().id()
+        }
+
+        /// Returns a tonic client for this node. Use it for streaming methods.
+        ///
+        /// It sends the group and metadata of this handle and the metadata of the manager, unless a
+        /// request has that key.
+        ///
+        /// It ignores all other options, such as timeouts, interceptors, message size and
+        /// compression. For replies over 4 MiB, set the client's `max_decoding_message_size`.
+        pub fn client(
+            &self,
+        ) -> super::tables_client::TablesClient<gorums_runtime::NodeChannel> {
+            super::tables_client::TablesClient::new(self.0.channel())
+        }
+
+        /// Calls `members.Tables/List` on the node.
+        pub fn list(
+            &self,
+            request: super::ListRequest,
+        ) -> gorums_runtime::NodeCall<methods::List> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Calls `members.Tables/Digest` on the node.
+        pub fn digest(
+            &self,
+            request: super::PageRequest,
+        ) -> gorums_runtime::NodeCall<methods::Digest> {
+            gorums_runtime::NodeCall::new(&self.0, request)
+        }
+
+        /// Merges an encoded `Pairs` into its table. Fails with `Unimplemented` if a state has fields that
+        /// the member does not know.
+        pub fn merge(
+            &self,
+            requests: impl gorums_runtime::codegen::Stream<
+                Item = super::Chunk,
+            > + Send + 'static,
+        ) -> gorums_runtime::NodeCall<methods::Merge> {
+            gorums_runtime::NodeCall::upload(&self.0, requests)
+        }
+    }
+
+    /// The request handlers of a `members.Tables` replica.
+    ///
+    /// A handler runs to completion even if the call is cancelled (see `ctx`). A panic fails only that call.
+    pub trait TablesReplica: Send + Sync + 'static {
+        /// Returns the member's tables.
+        fn list(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::ListRequest,
+        ) -> impl std::future::Future<
+            Output = Result<super::TableList, gorums_runtime::tonic::Status>,
+        > + Send;
+
+        /// Returns a hash for each bucket of a page.
+        fn digest(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::PageRequest,
+        ) -> impl std::future::Future<
+            Output = Result<super::Digests, gorums_runtime::tonic::Status>,
+        > + Send;
+
+        /// Returns the pairs in the wanted buckets of a page, as an encoded `Pairs`.
+        ///
+        /// The result ends the reply stream, unless the handler detaches `replies`.
+        fn scan(
+            &self,
+            ctx: &gorums_runtime::Context,
+            request: super::PageRequest,
+            replies: &gorums_runtime::ReplySink<super::Chunk>,
+        ) -> impl std::future::Future<
+            Output = Result<(), gorums_runtime::tonic::Status>,
+        > + Send;
+
+        /// Merges an encoded `Pairs` into its table. Fails with `Unimplemented` if a state has fields that
+        /// the member does not know.
+        fn merge(
+            &self,
+            ctx: &gorums_runtime::Context,
+            requests: gorums_runtime::tonic::Streaming<super::Chunk>,
+        ) -> impl std::future::Future<
+            Output = Result<super::Merged, gorums_runtime::tonic::Status>,
+        > + Send;
+    }
+
+    /// The marker type of the `members.Tables` service.
+    #[derive(Clone, Copy, Debug)]
+    pub struct TablesService;
+
+    impl gorums_runtime::server::ServiceName for TablesService {
+        const NAME: &'static str = "members.Tables";
+    }
+
+    impl<T: TablesReplica> gorums_runtime::codegen::Serve<T> for TablesService {
+        fn add_handlers(handlers: &mut gorums_runtime::codegen::Handlers<T>) {
+            handlers
+                .unary(methods::List, T::list)
+                .unary(methods::Digest, T::digest)
+                .server_streaming(methods::Scan, T::scan)
+                .client_streaming(methods::Merge, T::merge);
+        }
+    }
+
+    /// Wraps a [`TablesReplica`] so that it can be added to a server.
+    pub type TablesReplicaServer = gorums_runtime::server::ReplicaServer<TablesService>;
+
+    /// Marker types for the service's methods.
+    pub mod methods {
+        /// `members.Tables/List`
+        #[derive(Clone, Copy, Debug)]
+        pub struct List;
+
+        /// `members.Tables/Digest`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Digest;
+
+        /// `members.Tables/Scan`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Scan;
+
+        /// `members.Tables/Merge`
+        #[derive(Clone, Copy, Debug)]
+        pub struct Merge;
+    }
+
+    impl gorums_runtime::Method for methods::List {
+        type Request = super::ListRequest;
+        type Reply = super::TableList;
+        const PATH: &'static str = "/members.Tables/List";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_concurrency();
+    }
+
+    impl gorums_runtime::Method for methods::Digest {
+        type Request = super::PageRequest;
+        type Reply = super::Digests;
+        const PATH: &'static str = "/members.Tables/Digest";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_concurrency();
+    }
+
+    impl gorums_runtime::Method for methods::Scan {
+        type Request = super::PageRequest;
+        type Reply = super::Chunk;
+        const PATH: &'static str = "/members.Tables/Scan";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_reply_stream()
+            .with_concurrency();
+    }
+
+    impl gorums_runtime::Method for methods::Merge {
+        type Request = super::Chunk;
+        type Reply = super::Merged;
+        const PATH: &'static str = "/members.Tables/Merge";
+        const DESCRIPTOR: gorums_runtime::MethodDescriptor = gorums_runtime::MethodDescriptor::new(
+                Self::PATH,
+            )
+            .with_request_stream();
+    }
+}
+
+/// Generated client implementations.
+pub mod tables_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+        clippy::double_must_use,
+    )]
+    use gorums_runtime::tonic;
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+
+    /// Lets an operator copy a member's tables. The service is guarded, and only operators may call it.
+    /// Each reply waits until the states that it concerns are durable.
+    #[derive(Debug, Clone)]
+    pub struct TablesClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+
+    impl TablesClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+
+    impl<T> TablesClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> TablesClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            TablesClient::new(InterceptedService::new(inner, interceptor))
+        }
+
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+
+        /// Returns the member's tables.
+        pub async fn list(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListRequest>,
+        ) -> std::result::Result<tonic::Response<super::TableList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/members.Tables/List");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("members.Tables", "List"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Returns a hash for each bucket of a page.
+        pub async fn digest(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PageRequest>,
+        ) -> std::result::Result<tonic::Response<super::Digests>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/members.Tables/Digest");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("members.Tables", "Digest"));
+            self.inner.unary(req, path, codec).await
+        }
+
+        /// Returns the pairs in the wanted buckets of a page, as an encoded `Pairs`.
+        pub async fn scan(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PageRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::Chunk>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/members.Tables/Scan");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("members.Tables", "Scan"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+
+        /// Merges an encoded `Pairs` into its table. Fails with `Unimplemented` if a state has fields that
+        /// the member does not know.
+        pub async fn merge(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::Chunk>,
+        ) -> std::result::Result<tonic::Response<super::Merged>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = gorums_runtime::codegen::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/members.Tables/Merge");
+            let mut req = request.into_streaming_request();
+            req.extensions_mut().insert(GrpcMethod::new("members.Tables", "Merge"));
+            self.inner.client_streaming(req, path, codec).await
         }
     }
 }

@@ -9,7 +9,7 @@ use gorums_store::DiskError;
 use crate::proto::State;
 use crate::{BoxError, View};
 
-/// The error returned by [`Member::open`](crate::Member::open).
+/// The reason why a [`Member`](crate::Member) or its [`Tables`](crate::Tables) cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError {
@@ -22,6 +22,37 @@ pub enum OpenError {
     /// The system does not accept the members of the stored view.
     #[error("cannot use the members of the stored view: {0}")]
     Members(#[from] ManagerError),
+    /// One prefix starts with another, so a key could belong to both.
+    #[error(
+        "the prefixes \"{0}\" and \"{1}\" overlap; choose prefixes of which neither starts with the other"
+    )]
+    Overlap(String, String),
+    /// A stored state is not a message of its table's type.
+    #[error(
+        "cannot decode the state of the stored key \"{key}\": {reason}; check the type and the prefix of its table"
+    )]
+    #[non_exhaustive]
+    Undecodable {
+        /// The start of the key, with its prefix.
+        key: String,
+        /// The decoder's error.
+        reason: String,
+    },
+    /// Stored keys belong to no table and to no local prefix.
+    #[error(
+        "no table has the stored key \"{first}\" ({count} such keys in all), so a change of members \
+         would lose it; open its table, or declare its prefix with `Tables::local`"
+    )]
+    #[non_exhaustive]
+    StrayKeys {
+        /// The start of the first such key.
+        first: String,
+        /// The number of such keys.
+        count: usize,
+    },
+    /// The program has opened no table.
+    #[error("the member has no table; call `Tables::open` before `Member::with_tables`")]
+    NoTables,
 }
 
 /// The reason why a client has no view to call.
@@ -179,7 +210,7 @@ pub enum ChangeError {
     /// The next view would have no majority, so no later command could undo it.
     #[error("the change would stop the cluster: {0}")]
     NoNextMajority(ViewError),
-    /// The program's copy has failed.
+    /// The copy of the data has failed.
     #[error("the copy has failed: {0}")]
     Copy(BoxError),
     /// Other commands keep getting ahead of this one.

@@ -1,12 +1,14 @@
 #![doc = include_str!("../README.md")]
 
 mod address;
+mod chunks;
 mod client;
 mod error;
 mod member;
 mod operator;
 mod refusal;
 mod restore;
+mod table;
 mod ticket;
 mod view;
 
@@ -22,8 +24,9 @@ mod proto {
 pub use client::{Repeatable, Views};
 pub use error::{CallError, ChangeError, OpenError, ViewError};
 pub use member::{Member, Operators, check_view};
-pub use operator::Operator;
+pub use operator::{Operator, Progress};
 pub use restore::{RestoreError, RestoreOptions, Restored, restore};
+pub use table::{Merge, Page, PaxosSlot, Table, Tables, Versioned};
 pub use view::View;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;

@@ -1,6 +1,9 @@
 //! The metadata with which a call names its view: `EPOCH/NUMBER/ID:DISK,ID:DISK`, and then `/copy`
 //! for the calls of a copy. The epoch and the disk ids are hexadecimal.
 
+use gorums_runtime::tonic::metadata::MetadataMap;
+use gorums_runtime::{CallOptions, members};
+
 use crate::View;
 
 const COPY_SUFFIX: &str = "/copy";
@@ -36,6 +39,14 @@ impl<'a> Ticket<'a> {
         let epoch = view.epoch();
         let number = view.number();
         format!("{epoch:016x}/{number}/{}{suffix}", entries.join(","))
+    }
+
+    /// Returns the options with which a call names `view`.
+    pub(crate) fn options(view: &View, purpose: Purpose) -> CallOptions {
+        let ticket = Self::format(view, purpose).parse();
+        let mut metadata = MetadataMap::new();
+        metadata.insert(members::TICKET, ticket.expect("a ticket is ASCII"));
+        CallOptions::inherit().with_metadata(metadata)
     }
 
     pub(crate) fn parse(text: &'a str) -> Option<Self> {

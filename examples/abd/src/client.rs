@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use gorums_members::{CallError, Views};
+use gorums_members::{CallError, Versioned, Views};
 use gorums_runtime::{Manager, Replies};
 
 use crate::flaw::Flaw;
@@ -114,7 +114,7 @@ impl Client {
         }
 
         let newest = newest(&self.query(key).await?);
-        let (seen, _) = newest.order();
+        let (seen, _) = newest.version();
         self.write_after(seen, key, value).await
     }
 
@@ -180,14 +180,14 @@ impl Client {
 
 /// Returns the value with the greatest tag.
 fn newest(replies: &Replies<Stored>) -> Stored {
-    let newest = replies.messages().max_by_key(|stored| stored.order());
+    let newest = replies.messages().max_by_key(|stored| stored.version());
     newest.cloned().unwrap_or_default()
 }
 
 /// Returns whether a majority of the call's view has replied with the tag of `value`.
 fn majority_has(replies: &Replies<Stored>, value: &Stored) -> bool {
     replies.form_with(&replies.majority(), |stored| {
-        stored.order() == value.order()
+        stored.version() == value.version()
     })
 }
 

@@ -14,10 +14,6 @@ pub enum Flaw {
     SmallQuorum,
     /// Writers skip the query phase and number their writes locally.
     NoQuery,
-    /// Replicas replace a value by one with a smaller tag.
-    AnyTag,
     /// Replicas acknowledge a value before it is on disk.
     AckBeforeDisk,
-    /// Replicas show a value to readers before it is on disk.
-    ShowBeforeDisk,
 }

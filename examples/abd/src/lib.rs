@@ -27,13 +27,12 @@
 //! * Replicas may crash and recover: a value is durable before it is acknowledged or returned to a
 //!   reader.
 //! * There are many independent registers, addressed by key.
-//! * The members can change. [`gorums_members`] does that, and needs only a [`copy()`] from this
-//!   crate. A server must [guard](gorums_members::Member::guard) its replica.
+//! * The members can change. [`gorums_members`] does that, and copies the replicas' table. A
+//!   server must [guard](gorums_members::Member::guard) its replica.
 //!
 //! To read the code, begin with [`Client`], then see [`Replica`].
 
 mod client;
-mod copy;
 mod flaw;
 mod replica;
 mod scan;
@@ -46,7 +45,6 @@ pub mod proto {
 }
 
 pub use client::{Client, ClientError, Replicas, connect};
-pub use copy::{CopyError, copy};
 pub use flaw::Flaw;
-pub use replica::{Replica, ReplicaError};
+pub use replica::Replica;
 pub use scan::{ScanError, scan};

@@ -7,12 +7,12 @@ use std::process::ExitCode;
 use abd::proto::registers_gorums::{RegistersConfiguration, RegistersReplicaServer};
 use abd::{Replica, Replicas};
 use clap::Parser;
+use gorums_members::{OpenError, Tables};
 use gorums_runtime::Manager;
 use gorums_runtime::server::Router;
-use gorums_store::Disk;
 use harness::prompt::PromptError;
 use harness::serve::Protocol;
-use harness::views::{BoxError, Example, Program, Progress};
+use harness::views::{Example, Program};
 use tokio::runtime::Runtime;
 
 /// Replicated atomic registers: the multi-writer algorithm of Attiya, Bar-Noy and Dolev.
@@ -38,16 +38,12 @@ impl Example for Abd {
         replacement: "start it with an empty directory, and run `abd members replace` with its id",
     };
 
-    fn replica(disk: Disk) -> Result<Router, BoxError> {
-        Ok(RegistersReplicaServer::new(Replica::new(disk)?).into())
+    fn replica(tables: &mut Tables) -> Result<Router, OpenError> {
+        Ok(RegistersReplicaServer::new(Replica::open(tables)?).into())
     }
 
     fn connect(manager: Manager) -> Replicas {
         abd::connect(manager)
-    }
-
-    async fn copy(replicas: Replicas, progress: &Progress) -> Result<(), BoxError> {
-        Ok(abd::copy(replicas, |copied, total| progress.set(copied, total)).await?)
     }
 
     fn prompt(runtime: &Runtime, manager: &Manager) -> Result<ExitCode, PromptError> {

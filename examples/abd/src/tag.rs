@@ -1,17 +1,15 @@
 //! The order of writes.
 
-use crate::proto::{Stored, Tag};
+use gorums_members::Versioned;
 
-impl Tag {
-    /// Returns the key that orders writes to the register.
-    pub(crate) fn order(&self) -> (u64, u64) {
-        (self.number, self.writer)
-    }
-}
+use crate::proto::Stored;
 
-impl Stored {
-    /// Returns the key that orders writes, or (0, 0) if the register was never written.
-    pub(crate) fn order(&self) -> (u64, u64) {
-        self.tag.unwrap_or_default().order()
+impl Versioned for Stored {
+    type Version = (u64, u64);
+
+    /// Returns the tag's number and writer, or (0, 0) if the register was never written.
+    fn version(&self) -> Self::Version {
+        let tag = self.tag.unwrap_or_default();
+        (tag.number, tag.writer)
     }
 }

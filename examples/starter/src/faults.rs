@@ -5,12 +5,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use gorums_faults::{Clients, Disk, Failure, History, Rng, Simulation};
-use gorums_members::Operator;
+use gorums_members::{Operator, Versioned};
 use gorums_runtime::{Manager, NodeId, System};
 use tokio::time::sleep;
 
 use crate::client::{self, Client, TIMEOUT};
-use crate::{members, test_cluster};
+use crate::test_cluster;
 
 /// The operator's pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -21,7 +21,7 @@ pub enum Operation {
     Write(u64),
 }
 
-/// The `State::order` of the state that a client read or wrote.
+/// The `State::version` of the state that a client read or wrote.
 type Seen = (u64, u64);
 
 impl gorums_faults::Client for Client {
@@ -41,7 +41,7 @@ impl gorums_faults::Client for Client {
             Operation::Read => self.read().await,
             Operation::Write(value) => self.write(value.to_string()).await,
         };
-        Some(state.ok()?.order())
+        Some(state.ok()?.version())
     }
 
     fn last(&mut self) -> Vec<Operation> {
@@ -80,7 +80,7 @@ enum Disks {
 
 /// Founds the cluster, and replaces each lost disk. Repeats a command until it succeeds.
 async fn operate(manager: Manager, disks: Rc<Cell<Disks>>) -> Result<(), Failure> {
-    let operator = Operator::new(client::register(manager), members::copy);
+    let operator = Operator::new(client::register(manager));
     loop {
         let has_succeeded = match disks.get() {
             Disks::Unfounded => operator.init().await.is_ok(),

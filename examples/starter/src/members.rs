@@ -4,11 +4,10 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use gorums_members::{CallError, Operator, View};
+use gorums_members::{Operator, View};
 
-use crate::client::{self, Register};
-use crate::connect;
 use crate::options::{Change, Options};
+use crate::{client, connect};
 
 /// The timeout of each step of a command. A step waits for a restarted peer's check of its file.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,7 +23,7 @@ pub async fn change(change: Change, options: &Options) -> Result<View, Box<dyn E
     let signers = signers(&change, options).await?;
     let manager = connect::as_operator(options, &signers, STEP_TIMEOUT).await?;
     let register = client::register(manager);
-    let operator = Operator::new(register.clone(), copy);
+    let operator = Operator::new(register.clone());
 
     // A mistyped id must not pass for a removal. The command still settles an earlier attempt.
     if let Change::Remove { id } = change {
@@ -61,11 +60,4 @@ async fn signers(change: &Change, options: &Options) -> Result<Vec<u32>, Box<dyn
     let members = view.members().map(|(id, _)| id.get());
     let staying = members.filter(|id| Some(*id) != leaving);
     Ok(staying.chain(listed).collect())
-}
-
-/// Brings the newest state to a majority. A change of members loses the data that this leaves out,
-/// so a service with several keys must list those of a majority, and copy each.
-pub async fn copy(register: Register) -> Result<(), CallError> {
-    client::read(&register).await?;
-    Ok(())
 }

@@ -2,14 +2,14 @@
 
 use std::error::Error;
 
-use gorums_members::{Member, Operator, Operators};
+use gorums_members::{Operator, Operators};
 use gorums_runtime::errors::ManagerError;
 use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Systems, systems};
 use gorums_runtime::{Manager, NodeId, System};
 use gorums_store::Disk;
 
-use crate::{client, members, peer};
+use crate::{client, peer};
 
 /// The clients' host in the network of the test.
 const CLIENT_HOST: NodeId = NodeId::new(101);
@@ -24,7 +24,7 @@ impl TestCluster {
         let cluster = Self(systems(3, server).await?);
 
         let register = client::register(cluster.connect().await?);
-        Operator::new(register, members::copy).init().await?;
+        Operator::new(register).init().await?;
         Ok(cluster)
     }
 
@@ -41,7 +41,7 @@ impl TestCluster {
 
 /// Returns the services of a peer that takes every caller for an operator.
 pub fn services(system: &System, disk: Disk) -> Router {
-    let member = Member::open(system, disk.clone(), Operators::anyone());
-    let member = member.expect("the stored view is valid");
-    peer::services(system, &member, disk).expect("the stored state is valid")
+    let opened = peer::open_member(system, disk, Operators::anyone());
+    let (_, services) = opened.expect("the stored state is valid");
+    services
 }

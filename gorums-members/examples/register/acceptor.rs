@@ -1,99 +1,81 @@
 //! The acceptor of all keys. It knows nothing of views.
 
-use std::collections::BTreeMap;
-use std::error::Error;
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
-use gorums_runtime::prost::Message;
+use gorums_members::{OpenError, PaxosSlot, Table, Tables};
 use gorums_runtime::tonic::Status;
 use gorums_runtime::{Context, ReplySink};
-use gorums_store::{Batch, Disk, DiskFailed};
 
 use crate::proto::acceptors_gorums::AcceptorsReplica;
 use crate::proto::{Ballot, Key, KeysRequest, Slot};
 
+/// The size of the pages in which `keys` reads the table.
+const PAGE_BYTES: usize = 64 << 10;
+
 pub(crate) struct Acceptor {
-    slots: Mutex<BTreeMap<String, Slot>>,
-    disk: Disk,
+    slots: Table<Slot>,
 }
 
 /// Returns a sort key that is greater for higher ballots.
-pub(crate) fn order(ballot: Option<Ballot>) -> (u64, u64) {
+fn order(ballot: Option<Ballot>) -> (u64, u64) {
     let ballot = ballot.unwrap_or_default();
     (ballot.round, ballot.proposer)
 }
 
+impl PaxosSlot for Slot {
+    type Ballot = (u64, u64);
+
+    fn promised_ballot(&self) -> Self::Ballot {
+        order(self.promised)
+    }
+
+    fn accepted_ballot(&self) -> Self::Ballot {
+        order(self.accepted)
+    }
+
+    fn set_promised_ballot(&mut self, (round, proposer): Self::Ballot) {
+        self.promised = Some(Ballot { round, proposer });
+    }
+}
+
 impl Acceptor {
-    pub(crate) fn open(disk: Disk) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        let mut slots = BTreeMap::new();
-        for (_, encoded) in disk.load()? {
-            let slot = Slot::decode(encoded.as_slice())?;
-            slots.insert(slot.key.clone(), slot);
-        }
-
-        let slots = Mutex::new(slots);
-        Ok(Self { slots, disk })
-    }
-
-    /// Applies `change` to the slot of `key`, and returns the slot once it is durable.
-    async fn update(&self, key: &str, change: impl FnOnce(&mut Slot)) -> Result<Slot, Status> {
-        let (slot, durable) = {
-            let mut slots = self.slots();
-            let before = slots.get(key).cloned().unwrap_or_else(|| Slot {
-                key: key.to_owned(),
-                ..Slot::default()
-            });
-            let mut slot = before.clone();
-            change(&mut slot);
-
-            if slot == before {
-                (slot, self.disk.ready())
-            } else {
-                slots.insert(key.to_owned(), slot.clone());
-                let batch = Batch::new().put(key, slot.encode_to_vec());
-                (slot, self.disk.commit(batch))
-            }
-        };
-
-        durable.await.map_err(unavailable)?;
-        Ok(slot)
-    }
-
-    fn slots(&self) -> MutexGuard<'_, BTreeMap<String, Slot>> {
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn open(tables: &mut Tables) -> Result<Self, OpenError> {
+        let slots = tables.open("slots/")?;
+        Ok(Self { slots })
     }
 }
 
 impl AcceptorsReplica for Acceptor {
-    async fn prepare(&self, _: &Context, request: Slot) -> Result<Slot, Status> {
-        let promise = |slot: &mut Slot| {
-            if order(request.promised) > order(slot.promised) {
-                slot.promised = request.promised;
-            }
+    async fn prepare(&self, ctx: &Context, request: Slot) -> Result<Slot, Status> {
+        let prepare = |slot: &mut Slot| {
+            slot.prepare(request.promised_ballot());
+            slot.clone()
         };
-        self.update(&request.key, promise).await
+        self.slots.update(ctx, &request.key, prepare).await
     }
 
-    async fn accept(&self, _: &Context, request: Slot) -> Result<Slot, Status> {
+    async fn accept(&self, ctx: &Context, proposal: Slot) -> Result<Slot, Status> {
+        let key = proposal.key.clone();
         let accept = |slot: &mut Slot| {
-            if order(request.accepted) >= order(slot.promised) {
-                slot.promised = request.accepted;
-                slot.accepted = request.accepted;
-                slot.value = request.value;
-            }
+            slot.accept(proposal);
+            slot.clone()
         };
-        self.update(&request.key, accept).await
+        self.slots.update(ctx, key, accept).await
     }
 
-    async fn keys(&self, _: &Context, _: KeysRequest, keys: &ReplySink<Key>) -> Result<(), Status> {
-        let names: Vec<String> = self.slots().keys().cloned().collect();
-        for name in names {
-            keys.send(Key { name }).await?;
+    async fn keys(
+        &self,
+        ctx: &Context,
+        _: KeysRequest,
+        keys: &ReplySink<Key>,
+    ) -> Result<(), Status> {
+        let mut next = Some(Vec::new());
+        while let Some(start) = next {
+            let page = self.slots.range(ctx, &start, None, PAGE_BYTES).await?;
+            for (key, _) in page.pairs {
+                let name = String::from_utf8_lossy_owned(key);
+                keys.send(Key { name }).await?;
+            }
+            next = page.next;
         }
         Ok(())
     }
-}
-
-fn unavailable(error: DiskFailed) -> Status {
-    Status::unavailable(error.to_string())
 }

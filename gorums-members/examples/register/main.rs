@@ -2,7 +2,7 @@
 //!
 //! The protocol is CASPaxos: Denis Rystsov, "CASPaxos: Replicated State Machines without logs",
 //! 2018. This program runs four members on the ports 4101 to 4104, in a temporary directory.
-//! `tests/members/simulation.rs` checks that the registers are linearizable under faults.
+//! `tests/members/simulation/` checks that the registers are linearizable under faults.
 
 mod acceptor;
 mod proposer;
@@ -16,7 +16,7 @@ use std::error::Error;
 use std::path::Path;
 use std::time::Duration;
 
-use gorums_members::{Member, Operator, Operators};
+use gorums_members::{Member, Operator, Operators, Tables};
 use gorums_runtime::{Manager, System};
 use gorums_store::{Owner, RunningMember, Store};
 
@@ -45,7 +45,7 @@ async fn main() -> Result<(), BoxError> {
         .cluster(CLUSTER)
         .default_timeout(Duration::from_secs(5));
     let acceptors = proposer::connect(manager.connect_lazy().await?);
-    let operator = Operator::new(acceptors.clone(), proposer::copy);
+    let operator = Operator::new(acceptors.clone());
 
     println!("{}", operator.init().await?);
     let is_set = proposer::compare_and_set(&acceptors, "owner", 0, 7).await?;
@@ -80,8 +80,10 @@ async fn serve(id: u32, peers: &[(u32, String)], dir: &Path) -> Result<RunningMe
         .bind()
         .await?;
 
+    let mut tables = Tables::load(store.disk())?;
+    let acceptor = Acceptor::open(&mut tables)?;
+
     // Without TLS, the members cannot tell an operator from any other caller.
-    let member = Member::open(&system, store.disk(), Operators::anyone())?;
-    let acceptor = Acceptor::open(store.disk())?;
+    let member = Member::with_tables(&system, tables, Operators::anyone())?;
     Ok(store.serve(&system, member.guard(AcceptorsReplicaServer::new(acceptor)))?)
 }

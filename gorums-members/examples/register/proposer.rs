@@ -1,24 +1,19 @@
 //! The proposer: each operation is one round of Paxos on its key.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures::{StreamExt, TryStreamExt, stream};
-use gorums_members::{CallError, Views};
+use gorums_members::{CallError, PaxosSlot, Views};
 use gorums_runtime::Manager;
 use tokio::time::sleep;
 
-use crate::acceptor::order;
 use crate::proto::acceptors_gorums::AcceptorsConfiguration;
-use crate::proto::{Ballot, KeysRequest, Slot};
+use crate::proto::{Ballot, Slot};
 
 /// The number of ballots that a proposer tries for one step.
 const MAX_BALLOTS: u32 = 10;
 
 /// The longest pause after the first lost ballot. It doubles with each further one.
 const FIRST_BACKOFF: Duration = Duration::from_millis(1);
-
-const MAX_CONCURRENT_COPIES: usize = 64;
 
 pub(crate) type Acceptors = Views<AcceptorsConfiguration>;
 
@@ -63,31 +58,6 @@ pub(crate) async fn compare_and_set(
     Ok(is_expected)
 }
 
-/// Runs a full round for each key, which brings its value and its promise to a majority.
-///
-/// The list of keys must fit into the manager's `reply_limit`.
-pub(crate) async fn copy(acceptors: Acceptors) -> Result<(), RoundError> {
-    let lists = acceptors.call(|all| all.keys(KeysRequest {}).whole_streams().majority());
-    let lists = lists.await?;
-    let keys: BTreeSet<String> = lists.messages().map(|key| key.name.clone()).collect();
-
-    let copies = stream::iter(keys).map(|key| copy_key(&acceptors, key));
-    copies
-        .buffer_unordered(MAX_CONCURRENT_COPIES)
-        .try_collect()
-        .await
-}
-
-async fn copy_key(acceptors: &Acceptors, key: String) -> Result<(), RoundError> {
-    for attempt in 0..MAX_BALLOTS {
-        match read(acceptors, &key).await {
-            Err(RoundError::Outbid) => back_off(attempt).await,
-            outcome => return outcome.map(drop),
-        }
-    }
-    Err(RoundError::Outbid)
-}
-
 /// Gets a majority's promise for a ballot after `round`. Returns the proposal of their newest
 /// value.
 pub(crate) async fn prepare(
@@ -110,8 +80,9 @@ pub(crate) async fn prepare(
             .call(|all| all.prepare(request.clone()).majority())
             .await?;
 
-        if slots.messages().all(|slot| slot.promised == ballot) {
-            let newest = slots.messages().max_by_key(|slot| order(slot.accepted));
+        let own = request.promised_ballot();
+        if slots.messages().all(|slot| slot.has_promised(&own)) {
+            let newest = slots.messages().max_by_key(|slot| slot.accepted_ballot());
             return Ok(Slot {
                 accepted: ballot,
                 value: newest.map_or(0, |slot| slot.value),
@@ -121,7 +92,7 @@ pub(crate) async fn prepare(
 
         // Skipping more rounds each time gets ahead of a proposer that keeps writing.
         back_off(attempt).await;
-        let promised = slots.messages().map(|slot| order(slot.promised).0).max();
+        let promised = slots.messages().map(|slot| slot.promised_ballot().0).max();
         round = promised.unwrap_or(round) + (1 << attempt);
     }
     Err(RoundError::Outbid)
@@ -132,10 +103,9 @@ pub(crate) async fn accept(acceptors: &Acceptors, proposal: &Slot) -> Result<(),
     let slots = acceptors
         .call(|all| all.accept(proposal.clone()).majority())
         .await?;
-    if slots
-        .messages()
-        .all(|slot| slot.accepted == proposal.accepted)
-    {
+
+    let own = proposal.accepted_ballot();
+    if slots.messages().all(|slot| slot.has_accepted(&own)) {
         Ok(())
     } else {
         Err(RoundError::Outbid)

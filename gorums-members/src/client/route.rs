@@ -6,7 +6,6 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, WeakShared};
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::members::Signal;
-use gorums_runtime::tonic::metadata::MetadataMap;
 use gorums_runtime::{CallOptions, Configuration, Manager, members};
 
 use super::seeds::Cluster;
@@ -152,13 +151,10 @@ impl<H: Send + Sync + 'static> Known<H> {
         nodes: Configuration,
         purpose: Purpose,
     ) -> Arc<Route<H>> {
-        let mut metadata = MetadataMap::new();
-        if let Some(view) = &view {
-            let ticket = Ticket::format(view, purpose).parse();
-            metadata.insert(members::TICKET, ticket.expect("a ticket is ASCII"));
-        }
-
-        let options = CallOptions::inherit().with_metadata(metadata);
+        let options = match &view {
+            Some(view) => Ticket::options(view, purpose),
+            None => CallOptions::inherit(),
+        };
         let handle = (self.bind)(nodes.clone(), options);
         Arc::new(Route {
             view,

@@ -54,8 +54,8 @@ impl Acceptor {
             id: self.id,
             disk_id: self.disk_id,
             view: self.view.as_ref().map(View::to_proto),
-            heard: None,
             seeds: self.seeds.clone(),
+            ..State::default()
         }
     }
 

@@ -1,6 +1,7 @@
 //! A member: its stored view, and the guard of its services.
 
 mod acceptor;
+mod copy;
 mod fence;
 mod operators;
 mod polling;
@@ -22,11 +23,14 @@ use gorums_store::{Disk, DiskFailed};
 use tokio::sync::watch;
 
 use crate::proto::Entry;
+use crate::proto::tables_gorums::TablesReplicaServer;
 use crate::proto::views_gorums::ViewsReplicaServer;
+use crate::table::States;
 use crate::ticket::{Purpose, Ticket};
-use crate::{OpenError, View};
+use crate::{OpenError, Tables, View};
 use acceptor::Acceptor;
 pub(crate) use acceptor::DISK_WITHOUT_VIEWS;
+pub(crate) use copy::{HAS_OWN_STORAGE, MAX_BUCKETS};
 use fence::Streams;
 pub use operators::Operators;
 use standing::Standing;
@@ -42,6 +46,8 @@ pub struct Member(Arc<Shared>);
 struct Shared {
     system: System,
     disk: Disk,
+    /// `None` if the member has its own storage.
+    tables: Option<Vec<Arc<States>>>,
     operators: Operators,
     /// The list with which the system was started.
     seeds: Vec<(NodeId, String)>,
@@ -75,8 +81,10 @@ struct Locked {
 }
 
 impl Member {
-    /// Loads the member's view from `disk`, and gives its members to `system`. Call it once for
-    /// each start, before the system serves.
+    /// Opens a member that keeps its state in `tables`, so that [`Operator::new`] can copy it.
+    ///
+    /// This loads the member's view from the tables' disk, and gives its members to `system`. Call
+    /// it once for each start, before the system serves.
     ///
     /// A new disk counts for nothing until [`init`](crate::Operator::init),
     /// [`add`](crate::Operator::add) or [`replace`](crate::Operator::replace) has listed it.
@@ -88,7 +96,40 @@ impl Member {
     /// # Panics
     ///
     /// Outside of a tokio runtime.
+    ///
+    /// [`Operator::new`]: crate::Operator::new
+    pub fn with_tables(
+        system: &System,
+        tables: Tables,
+        operators: Operators,
+    ) -> Result<Self, OpenError> {
+        let (disk, tables) = tables.finish()?;
+        Self::start(system, disk, Some(tables), operators)
+    }
+
+    /// Opens a member with its own storage, and otherwise like [`with_tables`](Self::with_tables).
+    ///
+    /// The program must then copy its state itself, with
+    /// [`Operator::with_copy`](crate::Operator::with_copy). The member refuses an operator without
+    /// a copy.
+    ///
+    /// # Errors
+    ///
+    /// See [`OpenError`].
+    ///
+    /// # Panics
+    ///
+    /// Outside of a tokio runtime.
     pub fn open(system: &System, disk: Disk, operators: Operators) -> Result<Self, OpenError> {
+        Self::start(system, disk, None, operators)
+    }
+
+    fn start(
+        system: &System,
+        disk: Disk,
+        tables: Option<Vec<Arc<States>>>,
+        operators: Operators,
+    ) -> Result<Self, OpenError> {
         let mut seeds: Vec<(NodeId, String)> = system
             .manager()
             .nodes()
@@ -112,6 +153,7 @@ impl Member {
         let shared = Arc::new(Shared {
             system: system.clone(),
             disk,
+            tables,
             operators,
             seeds,
             number: AtomicU64::new(acceptor.number()),
@@ -127,8 +169,8 @@ impl Member {
         Ok(Self(shared))
     }
 
-    /// Guards the replicas in `services`, and adds the service through which clients and operators
-    /// reach the member's view.
+    /// Guards the replicas in `services`, and adds the services through which clients and operators
+    /// reach the member's view and its tables.
     ///
     /// A guarded handler starts only for a call through [`Views`](crate::Views) whose view lists
     /// this disk, and is not older than the member's.
@@ -140,15 +182,20 @@ impl Member {
     ///
     /// The system does not start if you add a replica to the result, unless that is
     /// [stateless](gorums_runtime::server::ReplicaServer::stateless), as the status service is. The
-    /// server's interceptors must let the other members call `members.Views/Get`.
+    /// server's interceptors must let the other members call `members.Views/Get`, and operators
+    /// the services `members.Views` and `members.Tables`.
     pub fn guard(&self, services: impl Servable<Router>) -> Router {
         let descriptors = include_bytes!("../../generated/descriptors.binpb");
         let views = ViewsReplicaServer::shared(Arc::clone(&self.0))
             .descriptor_set(&descriptors[..])
             .accept_any_encoding()
             .stateless();
+        let tables = TablesReplicaServer::shared(Arc::clone(&self.0))
+            .descriptor_set(&descriptors[..])
+            .accept_any_encoding();
 
-        members::guard(services.into_service(), Arc::clone(&self.0) as _).add_replica(views)
+        let guarded = services.into_service().add_replica(tables);
+        members::guard(guarded, Arc::clone(&self.0) as _).add_replica(views)
     }
 
     /// Returns the stored view, or `None` if no view has listed the disk yet.

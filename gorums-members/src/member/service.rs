@@ -13,7 +13,7 @@ use crate::proto::{self, GetRequest, Proposal, State, Vote};
 impl ViewsReplica for Shared {
     async fn get(&self, _: &Context, _: GetRequest) -> Result<State, Status> {
         // A view has been agreed on before any member learns it, so it need not be durable here.
-        Ok(self.lock().state())
+        Ok(self.state(&self.lock()))
     }
 
     async fn store(&self, ctx: &Context, view: proto::View) -> Result<State, Status> {
@@ -25,7 +25,7 @@ impl ViewsReplica for Shared {
         if !has_newer_view {
             until_cancelled(ctx, self.settle()).await?;
         }
-        Ok(self.lock().state())
+        Ok(self.state(&self.lock()))
     }
 
     async fn prepare(&self, ctx: &Context, proposal: Proposal) -> Result<Vote, Status> {
@@ -60,7 +60,7 @@ impl ViewsReplica for Shared {
 }
 
 impl Shared {
-    fn authorize(&self, context: &Context) -> Result<(), Status> {
+    pub(super) fn authorize(&self, context: &Context) -> Result<(), Status> {
         let locked = self.lock();
         let stored = locked.acceptor.view.clone();
         let heard = locked.heard.clone();
@@ -80,7 +80,7 @@ impl Shared {
             return Ok(());
         }
         Err(Status::permission_denied(
-            "only an operator may change the view; use an operator's credentials, such as the \
+            "only an operator may change the view or copy the data; use an operator's credentials, such as the \
              certificate of a member of the current view",
         ))
     }
@@ -117,7 +117,7 @@ impl Shared {
 
             let vote = Vote {
                 is_granted,
-                state: Some(locked.state()),
+                state: Some(self.state(&locked)),
                 ballots: Some(locked.acceptor.ballots.clone()),
             };
             (vote, locked.saved.clone())
@@ -131,14 +131,15 @@ impl Shared {
         }
         Ok(vote)
     }
-}
 
-impl Locked {
-    fn state(&self) -> State {
-        let heard = self.heard.as_ref().filter(|_| self.acceptor.view.is_none());
+    fn state(&self, locked: &Locked) -> State {
+        let has_view = locked.acceptor.view.is_some();
+        let heard = locked.heard.as_ref().filter(|_| !has_view);
         State {
             heard: heard.map(View::to_proto),
-            ..self.acceptor.state()
+            has_tables: self.tables.is_some(),
+            has_own_storage: self.tables.is_none(),
+            ..locked.acceptor.state()
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::address::check_new_address;
 use crate::client::Known;
 use crate::member::DISK_WITHOUT_VIEWS;
 use crate::proto::views_gorums::{ViewsConfiguration, ViewsNode};
-use crate::proto::{Entry, GetRequest, State};
+use crate::proto::{GetRequest, State};
 use crate::{ChangeError, View, ViewError};
 
 const WAITING_MEMBER: &str =
@@ -37,14 +37,14 @@ impl<H: Send + Sync + 'static> Known<H> {
         })
     }
 
-    /// Returns the entry for the member that runs at `address`, if it can join. `view` is the one
+    /// Returns the state of the member that runs at `address`, if it can join. `view` is the one
     /// in which the command has started.
     pub(super) async fn identify(
         &self,
         id: NodeId,
         address: &str,
         view: &View,
-    ) -> Result<Entry, ChangeError> {
+    ) -> Result<State, ChangeError> {
         let check_address = |address| {
             check_new_address(id.get(), address, Some(view)).map_err(ChangeError::Invalid)
         };
@@ -80,21 +80,15 @@ impl<H: Send + Sync + 'static> Known<H> {
             )));
         }
 
-        if state
-            .view
-            .is_some_and(|stored| stored.epoch != view.epoch())
-        {
+        let stored = state.view.as_ref();
+        if stored.is_some_and(|stored| stored.epoch != view.epoch()) {
             return Err(ChangeError::Invalid(format!(
                 "the file of member {id} is from another `init` or `restore`; start that member \
                  with an empty directory"
             )));
         }
 
-        Ok(Entry {
-            id: id.get(),
-            disk_id: state.disk_id,
-            address: address.to_owned(),
-        })
+        Ok(state)
     }
 
     /// Sends `view` to the members of `recipients`. Waits until a majority of them is ready for a

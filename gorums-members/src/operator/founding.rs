@@ -16,10 +16,14 @@ use crate::view::draw_epoch;
 use crate::{ChangeError, View};
 
 impl<H: Send + Sync + 'static> Known<H> {
-    /// Agrees on the first view, unless there is one, and stores it at a majority.
-    pub(super) async fn found(self: &Arc<Self>) -> Result<View, ChangeError> {
-        let states = try_join_all(self.manager.nodes().map(ask_founder)).await?;
+    /// Returns the state of each of the manager's nodes.
+    pub(super) async fn ask_founders(&self) -> Result<Vec<State>, ChangeError> {
+        try_join_all(self.manager.nodes().map(ask_founder)).await
+    }
 
+    /// Agrees on the first view of the founders with these `states`, unless there is one, and stores
+    /// it at a majority.
+    pub(super) async fn found(self: &Arc<Self>, states: &[State]) -> Result<View, ChangeError> {
         let entries = states.iter().map(|state| Entry {
             id: state.id,
             disk_id: state.disk_id,
@@ -31,7 +35,7 @@ impl<H: Send + Sync + 'static> Known<H> {
             ))
         })?;
 
-        let view = self.first_or_current_view(&voters, &states).await?;
+        let view = self.first_or_current_view(&voters, states).await?;
         // An earlier `init` may have died before it had stored its view at a majority.
         self.store(&view, &view, None).await?;
 

@@ -2,7 +2,7 @@
 
 use gorums_runtime::NodeId;
 
-use crate::client::Known;
+use crate::proto::Entry;
 use crate::{ChangeError, View};
 
 #[derive(Clone, Copy, Debug)]
@@ -12,32 +12,24 @@ pub(super) enum Goal<'a> {
     Replace(NodeId, &'a str),
 }
 
-impl<H: Send + Sync + 'static> Known<H> {
-    /// Returns the successor of `view` on the way to `goal`. It differs by at most one member, so
-    /// that the majorities of both intersect. The command has started in the view `first`.
-    pub(super) async fn next_view(
-        &self,
-        first: &View,
-        view: &View,
-        goal: Goal<'_>,
-    ) -> Result<View, ChangeError> {
-        let (Goal::Add(id, _) | Goal::Remove(id) | Goal::Replace(id, _)) = goal;
+impl Goal<'_> {
+    /// Returns the successor of `view` on the way to this goal, for which the member `new` joins. It
+    /// differs by at most one member, so that the majorities of both intersect.
+    pub(super) fn next_view(self, view: &View, new: Option<Entry>) -> Result<View, ChangeError> {
+        let (Goal::Add(id, _) | Goal::Remove(id) | Goal::Replace(id, _)) = self;
         let mut others = view.entries().to_vec();
         others.retain(|entry| entry.id != id.get());
 
-        let (Goal::Add(_, address) | Goal::Replace(_, address)) = goal else {
+        let Some(new) = new else {
             return view.successor(others).map_err(ChangeError::Invalid);
         };
-
-        // Each round asks again, because the disk can be lost during the command.
-        let new = self.identify(id, address, first).await?;
         let is_outdated = view.entry(new.id).is_some_and(|old| *old != new);
 
         // A wrong address fails here, before a replacement has removed the member.
         let with_new = others.iter().cloned().chain([new]).collect();
         let with_new = view.successor(with_new).map_err(ChangeError::Invalid)?;
 
-        match goal {
+        match self {
             _ if !is_outdated => Ok(with_new),
             Goal::Replace(..) => view.successor(others).map_err(ChangeError::Invalid),
             _ => Err(ChangeError::Invalid(format!(

@@ -2,15 +2,21 @@
 
 mod agreement;
 mod calls;
+mod copy;
 mod founding;
 mod goal;
 
 use std::fmt;
+use std::future::Ready;
 
 use gorums_runtime::NodeId;
 
+use crate::member::HAS_OWN_STORAGE;
+use crate::proto::{Entry, State};
 use crate::{BoxError, ChangeError, View, Views};
 use agreement::Agreement;
+pub use copy::Progress;
+use copy::{Settings, TableCopy};
 use goal::Goal;
 
 /// The number of views through which one command passes at most. A replacement takes two, unless
@@ -22,22 +28,57 @@ const MAX_ROUNDS: usize = 16;
 /// Several operators may run at once. Each command returns the resulting view. Its steps have the
 /// manager's [`default_timeout`](gorums_runtime::ManagerBuilder::default_timeout).
 ///
+/// The members must count the operator among their [`Operators`](crate::Operators).
+///
 /// # The copy
 ///
-/// Before each change, and at the end of each command, the operator runs the program's `copy` with
-/// a client of its own. Through that client, `copy` must list the keys of a majority, and bring the
-/// newest state of each key to a majority.
+/// Before each change, and at the end of each command, the operator copies the members'
+/// [tables](crate::Table) in pages. For each page, it compares the hashes of a majority, and sends
+/// each of those members the states that the member lacks. It tries a page four times.
 ///
-/// **For a consensus key, that is a full round**, also if the key has only a promise. A read that
-/// finds equal values copies no promises, so an old proposer could overwrite an acknowledged value.
+/// A member counts as absent from the copy if it has no tables, lacks the table at hand, or gets a
+/// state with fields that it does not know. Without a majority, the command fails, and names those
+/// members. So finish a rolling upgrade before you change the members.
 ///
 /// # Cancel safety
 ///
 /// A command that is dropped or killed leaves the cluster safe, and may take effect later. Any
 /// further command settles that.
-pub struct Operator<H, C> {
+pub struct Operator<H, C = fn(Views<H>) -> Ready<Result<(), !>>> {
     views: Views<H>,
-    copy: C,
+    /// The program's copy, which takes the place of that of the tables.
+    own_copy: Option<C>,
+    settings: Settings,
+}
+
+impl<H> Operator<H> {
+    /// Creates an operator that calls through `views`, for members
+    /// [with tables](crate::Member::with_tables).
+    pub fn new(views: Views<H>) -> Self {
+        Self {
+            views,
+            own_copy: None,
+            settings: Settings::default(),
+        }
+    }
+
+    /// Sets the size of a page of the copy. The default is 1 MiB, and members allow 16 MiB. A page
+    /// has at least one key.
+    ///
+    /// A page must cross the network within the manager's timeout, so choose a smaller size for a
+    /// slow link.
+    #[must_use]
+    pub fn page_size(mut self, bytes: usize) -> Self {
+        self.settings.page_bytes = bytes;
+        self
+    }
+
+    /// Calls `report` at the start of each copy, and after each of its pages.
+    #[must_use]
+    pub fn on_progress(mut self, report: impl Fn(Progress) + Send + Sync + 'static) -> Self {
+        self.settings.report = Box::new(report);
+        self
+    }
 }
 
 impl<H, C, F, E> Operator<H, C>
@@ -47,10 +88,22 @@ where
     F: Future<Output = Result<(), E>>,
     E: Into<BoxError>,
 {
-    /// Creates an operator that calls through `views`. The members must count it among their
-    /// [`Operators`](crate::Operators).
-    pub fn new(views: Views<H>, copy: C) -> Self {
-        Self { views, copy }
+    /// Creates an operator that runs the program's `copy`, for members with
+    /// [their own storage](crate::Member::open).
+    ///
+    /// `copy` gets a client of its own. Through that client, it must list the keys of a majority,
+    /// and bring the newest state of each key to a majority. **A change of members loses each key
+    /// that it leaves out**, and revives a deleted key whose marker it leaves out.
+    ///
+    /// **For a consensus key, the copy is a full round**, also if the key has only a promise. A read
+    /// that finds equal values copies no promises, so an old proposer could overwrite an
+    /// acknowledged value.
+    pub fn with_copy(views: Views<H>, copy: C) -> Self {
+        Self {
+            views,
+            own_copy: Some(copy),
+            settings: Settings::default(),
+        }
     }
 
     /// Makes the first view, from the nodes of the manager. All of them must run, and must have
@@ -64,7 +117,13 @@ where
     /// See [`ChangeError`]. If one founder has data from before views and another has a new disk,
     /// this makes the view and still fails, because that founder needs [`replace`](Self::replace).
     pub async fn init(&self) -> Result<View, ChangeError> {
-        self.views.known.found().await
+        let founders = self.views.known.ask_founders().await?;
+
+        // Otherwise the mistake would first show on the day that a disk is lost.
+        for founder in founders.iter().filter(|state| state.has_own_storage) {
+            self.check_storage(founder)?;
+        }
+        self.views.known.found(&founders).await
     }
 
     /// Adds the running member `id`, and copies the data to it.
@@ -138,7 +197,7 @@ where
         // operator could take effect later.
         let mut has_agreed = false;
         for _ in 0..MAX_ROUNDS {
-            let next = self.views.known.next_view(&first, &view, goal).await?;
+            let next = self.next_view(&first, &view, goal).await?;
             let outcome = if has_agreed && next.entries() == view.entries() {
                 match self.finish(&view, goal).await {
                     Ok(()) => return Ok(view),
@@ -174,6 +233,30 @@ where
         Err(ChangeError::Contended)
     }
 
+    /// Returns the successor of `view` on the way to `goal`. The command has started in the view
+    /// `first`.
+    async fn next_view(
+        &self,
+        first: &View,
+        view: &View,
+        goal: Goal<'_>,
+    ) -> Result<View, ChangeError> {
+        let (Goal::Add(id, address) | Goal::Replace(id, address)) = goal else {
+            return goal.next_view(view, None);
+        };
+
+        // Each round asks again, because the disk can be lost during the command.
+        let joining = self.views.known.identify(id, address, first).await?;
+        self.check_storage(&joining)?;
+
+        let entry = Entry {
+            id: id.get(),
+            disk_id: joining.disk_id,
+            address: address.to_owned(),
+        };
+        goal.next_view(view, Some(entry))
+    }
+
     /// Agrees on the successor of `view`, which need not be `next`.
     async fn take_round(&self, view: &View, next: &View) -> Result<Agreement, ChangeError> {
         // Majorities of the next view intersect those of this one, but not of the views before.
@@ -193,21 +276,47 @@ where
     /// Stores `view` at a majority, and runs the copy on all its members.
     async fn copy_in(&self, view: &View) -> Result<(), ChangeError> {
         let known = &self.views.known;
-        let nodes = known.nodes_of(view)?;
         known.store(view, view, None).await?;
 
-        let copied = (self.copy)(self.views.for_copy(view, nodes)).await;
+        let Some(own_copy) = &self.own_copy else {
+            return TableCopy::new(known, &self.settings, view, None)?
+                .run()
+                .await;
+        };
+        let copied = own_copy(self.views.for_copy(view, known.nodes_of(view)?)).await;
         copied.map_err(|error| ChangeError::Copy(error.into()))
     }
 
-    /// Stores `view` at a bare majority that includes the member `id`, and runs the copy on those
-    /// members. Each of its quorums then includes that member.
+    /// Stores `view` at a majority that includes the member `id`, and runs a copy whose quorums all
+    /// include that member.
     async fn copy_to(&self, view: &View, id: u32) -> Result<(), ChangeError> {
         let known = &self.views.known;
-        let nodes = known.store_at_bare_majority(view, id).await?;
+        let bare_majority = known.store_at_bare_majority(view, id).await?;
 
-        let copied = (self.copy)(self.views.for_copy(view, nodes)).await;
+        let Some(own_copy) = &self.own_copy else {
+            return TableCopy::new(known, &self.settings, view, Some(id))?
+                .run()
+                .await;
+        };
+        let copied = own_copy(self.views.for_copy(view, bare_majority)).await;
         copied.map_err(|error| ChangeError::Copy(error.into()))
+    }
+
+    /// Fails if this operator cannot copy the data of the member with this `state`.
+    fn check_storage(&self, state: &State) -> Result<(), ChangeError> {
+        if self.own_copy.is_some() || state.has_tables {
+            return Ok(());
+        }
+
+        let reason = if state.has_own_storage {
+            HAS_OWN_STORAGE
+        } else {
+            copy::NAMES_NO_TABLES
+        };
+        Err(ChangeError::Invalid(format!(
+            "member {}: {reason}",
+            state.id
+        )))
     }
 }
 

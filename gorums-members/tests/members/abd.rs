@@ -1,14 +1,10 @@
 //! ABD on the example's acceptors. A `Prepare` without a ballot reads a slot, and an `Accept`
 //! stores it unless the acceptor has a newer one.
 
-use std::collections::BTreeSet;
+use gorums_members::{CallError, PaxosSlot};
 
-use futures::future::try_join_all;
-use gorums_members::CallError;
-
-use crate::acceptor::order;
 use crate::proposer::Acceptors;
-use crate::proto::{Ballot, KeysRequest, Slot};
+use crate::proto::{Ballot, Slot};
 
 /// Returns the slot of a write with the number `round`.
 pub(crate) fn slot(key: &str, round: u64, value: u64) -> Slot {
@@ -34,17 +30,8 @@ pub(crate) async fn read(acceptors: &Acceptors, key: &str) -> Result<u64, CallEr
 /// Writes a `value` that no other write has.
 pub(crate) async fn write(acceptors: &Acceptors, key: &str, value: u64) -> Result<(), CallError> {
     let (newest, _) = query(acceptors, key).await?;
-    let (round, _) = order(newest.accepted);
+    let (round, _) = newest.accepted_ballot();
     store(acceptors, &slot(key, round + 1, value)).await
-}
-
-pub(crate) async fn copy(acceptors: Acceptors) -> Result<(), CallError> {
-    let lists = acceptors.call(|all| all.keys(KeysRequest {}).whole_streams().majority());
-    let lists = lists.await?;
-    let keys: BTreeSet<&str> = lists.messages().map(|key| key.name.as_str()).collect();
-
-    try_join_all(keys.into_iter().map(|key| read(&acceptors, key))).await?;
-    Ok(())
 }
 
 /// Returns the newest slot of a majority, and whether all of them have it.
@@ -57,7 +44,7 @@ async fn query(acceptors: &Acceptors, key: &str) -> Result<(Slot, bool), CallErr
         .call(|all| all.prepare(request.clone()).majority())
         .await?;
 
-    let newest = slots.messages().max_by_key(|slot| order(slot.accepted));
+    let newest = slots.messages().max_by_key(|slot| slot.accepted_ballot());
     let newest = newest.expect("a majority has replied").clone();
     let is_agreed = slots
         .messages()

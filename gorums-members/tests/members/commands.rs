@@ -5,9 +5,9 @@ use gorums_members::Operator;
 use gorums_runtime::NodeId;
 use tokio::time::sleep;
 
-use crate::abd;
-use crate::lab::Protocol::Abd;
+use crate::lab::Protocol::{Abd, OwnAbd};
 use crate::lab::{ACCEPT, ACCEPT_VIEW, KEYS, assert_fails, founded, ids, ms};
+use crate::own_storage;
 
 #[test]
 fn wiped_member_counts_for_nothing_until_it_is_replaced() {
@@ -32,13 +32,13 @@ fn wiped_member_counts_for_nothing_until_it_is_replaced() {
 /// {1, 2, 3} and {1, 2 on another disk, 3} have disjoint majorities.
 #[test]
 fn replacement_keeps_a_write_that_the_old_disk_takes_after_the_first_copy() {
-    founded(Abd, 3, async |lab| {
+    founded(OwnAbd, 3, async |lab| {
         let writer = lab.client(1).await;
         writer.view().await?;
         let new_directory = lab.wipe(2).await;
 
         let copy = async |client| {
-            abd::copy(client).await?;
+            own_storage::copy(client).await?;
             if lab.history.history().entries().is_empty() {
                 lab.restart_in(2, 0).await;
                 lab.block(&[(3, ACCEPT)]);
@@ -50,7 +50,7 @@ fn replacement_keeps_a_write_that_the_old_disk_takes_after_the_first_copy() {
             }
             Ok::<_, Failure>(())
         };
-        let operator = Operator::new(lab.client(1).await, copy);
+        let operator = Operator::with_copy(lab.client(1).await, copy);
         assert!(operator.replace(2, Some(lab.address(2))).await.is_err());
 
         lab.isolate(&[1]);
@@ -90,7 +90,7 @@ fn repair_brings_a_member_up_to_date() {
         sleep(ms(100)).await;
 
         lab.isolate(&[]);
-        let operator = Operator::new(client.clone(), abd::copy);
+        let operator = Operator::new(client.clone());
         assert_eq!(operator.repair(3).await?, view);
         assert_eq!(lab.value_at(&client, 3).await?, 1);
         assert_fails(operator.repair(5).await, "there is no member 5");
@@ -102,7 +102,7 @@ fn repair_brings_a_member_up_to_date() {
 fn wrong_arguments_change_nothing() {
     founded(Abd, 1, async |lab| {
         let client = lab.client(1).await;
-        let operator = Operator::new(client.clone(), abd::copy);
+        let operator = Operator::new(client.clone());
         lab.cluster.kill(NodeId::new(3));
 
         assert_fails(operator.remove(1).await, "at least one member");
@@ -192,9 +192,9 @@ fn wiped_seed_passes_on_the_view_that_it_has_heard() {
 
 #[test]
 fn failed_copy_to_a_bare_majority_gives_no_advice_for_programmers() {
-    founded(Abd, 5, async |lab| {
+    founded(OwnAbd, 5, async |lab| {
         lab.block(&[(3, KEYS)]);
-        let operator = Operator::new(lab.client(1).await, abd::copy);
+        let operator = Operator::with_copy(lab.client(1).await, own_storage::copy);
         let error = operator.repair(3).await.unwrap_err().to_string();
         assert!(error.contains("the copy has failed"), "{error}");
         assert!(!error.contains("configuration_of"), "{error}");

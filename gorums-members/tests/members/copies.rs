@@ -6,20 +6,27 @@ use gorums_faults::models::registers::{Operation, Outcome};
 use gorums_runtime::{Backoff, Retry};
 use tokio::time::sleep;
 
-use crate::lab::Protocol::{Abd, CasPaxos};
-use crate::lab::{ACCEPT, KEY, KEYS, Lab, PREPARE, VIEWS, assert_fails, founded, ids, ms};
+use crate::lab::Protocol::{Abd, CasPaxos, OwnAbd};
+use crate::lab::{ACCEPT, KEY, Lab, PREPARE, VIEWS, assert_fails, founded, ids, ms};
 use crate::{abd, proposer};
+
+/// Runs `script` on three members with tables, and on three with their own storage.
+fn with_both_copies(script: impl AsyncFn(&Lab) -> Result<(), Failure>) {
+    for protocol in [Abd, OwnAbd] {
+        founded(protocol, 3, &script);
+    }
+}
 
 #[test]
 fn write_survives_a_growth_to_five() {
-    founded(Abd, 3, async |lab| {
+    with_both_copies(async |lab| {
         let client = lab.client(1).await;
         lab.block(&[(3, ACCEPT)]);
         lab.write(&client, 1).await?;
 
         // Each command dies before its last copy.
         for id in [4, 5] {
-            lab.block(&[(id, KEYS)]);
+            lab.block(&[lab.copy_at(id)]);
             assert_fails(lab.add(&client, id).await, "the copy has failed");
         }
 
@@ -54,7 +61,7 @@ async fn grow_during_a_write(
     };
     let grow = async {
         sleep(ms(100)).await;
-        lab.block(&[&blocked[..], &[(1, KEYS)]].concat());
+        lab.block(&[&blocked[..], &[lab.copy_at(1)]].concat());
         // A copy can arrive just before a member is ready for it, so the operator tries again.
         for id in [4, 5, 5] {
             let _ = lab.add(&operator, id).await;
@@ -80,14 +87,14 @@ async fn grow_during_a_write(
 
 #[test]
 fn member_that_has_not_heard_of_the_view_answers_no_copy() {
-    founded(Abd, 3, async |lab| {
+    with_both_copies(async |lab| {
         grow_during_a_write(lab, &[(2, ACCEPT), (2, VIEWS)], async || {}).await
     });
 }
 
 #[test]
 fn handler_that_outlasts_its_view_acknowledges_no_write() {
-    founded(Abd, 3, async |lab| {
+    with_both_copies(async |lab| {
         lab.rules().slow.insert((2, ACCEPT), ms(10_000));
         grow_during_a_write(lab, &[], async || {}).await
     });
@@ -96,7 +103,7 @@ fn handler_that_outlasts_its_view_acknowledges_no_write() {
 #[test]
 #[should_panic(expected = "the write is lost")]
 fn write_is_lost_without_the_check_at_the_end_of_a_handler() {
-    founded(Abd, 3, async |lab| {
+    founded(OwnAbd, 3, async |lab| {
         lab.rules().skips_exit_check = true;
         lab.rules().slow.insert((2, ACCEPT), ms(10_000));
         grow_during_a_write(lab, &[], async || {}).await
@@ -105,7 +112,7 @@ fn write_is_lost_without_the_check_at_the_end_of_a_handler() {
 
 #[test]
 fn member_whose_view_is_not_durable_answers_no_copy() {
-    founded(Abd, 3, async |lab| {
+    with_both_copies(async |lab| {
         lab.rules().stalled = Some(2);
         grow_during_a_write(lab, &[(2, ACCEPT)], async || lab.restart(2).await).await
     });
@@ -133,7 +140,7 @@ async fn create(lab: &Lab, client: &proposer::Acceptors, new: u64) -> Result<(),
     Ok(())
 }
 
-fn creation(new: u64) -> Operation<(), u64> {
+pub(crate) fn creation(new: u64) -> Operation<(), u64> {
     Operation::CompareAndSwap {
         key: (),
         expected: 0,

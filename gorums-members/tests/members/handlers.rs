@@ -9,9 +9,9 @@ use gorums_runtime::{NodeId, System};
 use gorums_store::Disk;
 use tokio::time::Instant;
 
-use crate::acceptor::Acceptor;
 use crate::lab::Protocol::Abd;
 use crate::lab::{KEY, KEYS, Lab, TIMEOUT, assert_fails, founded, ms};
+use crate::own_storage::Acceptor;
 use crate::proto::KeysRequest;
 use crate::proto::acceptors_gorums::AcceptorsReplicaServer;
 

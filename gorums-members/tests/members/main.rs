@@ -21,4 +21,6 @@ mod founding;
 mod handlers;
 mod jobs;
 mod lab;
+mod own_storage;
 mod simulation;
+mod tables;

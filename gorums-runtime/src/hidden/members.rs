@@ -22,6 +22,11 @@ pub fn require_guards(system: &System) {
     system.require_guards();
 }
 
+/// Returns whether the handler of `context` is guarded.
+pub fn is_guarded(context: &Context) -> bool {
+    context.is_guarded()
+}
+
 /// Checks the view of a guarded handler again.
 ///
 /// # Errors

@@ -1,6 +1,7 @@
 //! The interface between a replica and its storage.
 
 mod memory;
+mod prefixed;
 mod views;
 
 use std::collections::BTreeMap;
@@ -65,6 +66,14 @@ impl Disk {
         let (completion, durable) = Completion::new();
         self.backend.commit(batch, completion);
         durable
+    }
+
+    /// Returns the part of the table whose keys start with `prefix`, without that prefix. Only
+    /// `gorums-members` may use this.
+    #[doc(hidden)]
+    pub fn under_prefix(&self, prefix: Vec<u8>) -> Self {
+        let whole = Arc::clone(&self.backend);
+        Self::new(Arc::new(prefixed::Prefixed { prefix, whole }))
     }
 
     /// Calls [`Backend::open_views`]. Only `gorums-members` may use this.

@@ -3,7 +3,6 @@
 #[cfg(unix)]
 mod backup;
 mod command_line;
-mod copy;
 #[cfg(unix)]
 mod durability;
 #[cfg(unix)]
@@ -14,6 +13,7 @@ mod members;
 mod processes;
 mod ready;
 mod registers;
+mod scan;
 mod simulation;
 #[cfg(unix)]
 mod site;

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use abd::proto::registers_gorums::RegistersReplicaServer;
-use abd::{CopyError, Flaw, Replica, Replicas};
+use abd::{Flaw, Replica};
 use gorums_faults::{Client, Failure, Simulation};
-use gorums_members::{Member, Operator, Operators};
+use gorums_members::{Member, Operator, Operators, Tables};
+use gorums_runtime::server::Router;
 use gorums_runtime::{Manager, System};
 use gorums_store::Disk;
 use harness::flaws;
@@ -18,33 +19,24 @@ use crate::upgraded_disk::upgraded;
 /// The simulated time before an operator repeats a failed command.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
-/// Returns a simulation of guarded replicas, which an operator founds.
+/// Returns a simulation of the members that `start` opens, which an operator founds with `init`.
 pub(crate) fn guarded(
     replicas: u32,
     flaw: Option<Flaw>,
-    open: fn(gorums_faults::Disk) -> Disk,
-    replica: impl Fn(Disk) -> RegistersReplicaServer + Send + Sync + 'static,
+    start: impl Fn(&System, gorums_faults::Disk) -> Router + Send + Sync + 'static,
 ) -> Simulation<impl Client> {
-    let member = move |system: &System, disk: gorums_faults::Disk| {
-        let disk = open(disk);
-        let member = Member::open(system, disk.clone(), Operators::anyone());
-        member.expect("a valid disk").guard(replica(disk))
-    };
     let clients = Workload::default().clients(move |manager| Registers::new(&manager, flaw));
 
-    Simulation::new(replicas, member, clients)
+    Simulation::new(replicas, start, clients)
         .client_managers(|manager| manager.default_timeout(TIMEOUT))
         .operator(init)
         .disk_errors()
 }
 
-async fn copy(replicas: Replicas) -> Result<(), CopyError> {
-    abd::copy(replicas, |_, _| {}).await
-}
-
 async fn init(manager: Manager) -> Result<(), Failure> {
     let replicas = abd::connect(manager);
-    let operator = Operator::new(replicas.clone(), copy);
+    // The members of `ready` have their own storage, and `init` copies nothing.
+    let operator = Operator::with_copy(replicas.clone(), async |_| Err("no copy"));
 
     // Once the members have changed, `init` fails for good.
     while operator.init().await.is_err() && replicas.view().await.is_err() {
@@ -56,7 +48,7 @@ async fn init(manager: Manager) -> Result<(), Failure> {
 /// Keeps removing and adding random members. A failed command may take effect, too.
 async fn change_members(manager: Manager) -> Result<(), Failure> {
     let nodes: Vec<_> = manager.nodes().collect();
-    let operator = Operator::new(abd::connect(manager), copy);
+    let operator = Operator::new(abd::connect(manager));
 
     loop {
         let node = &nodes[fastrand::usize(..nodes.len())];
@@ -69,17 +61,22 @@ async fn change_members(manager: Manager) -> Result<(), Failure> {
     }
 }
 
-fn replica(disk: Disk, flaw: Option<Flaw>) -> RegistersReplicaServer {
-    let replica = Replica::new(disk).expect("a valid disk");
-    RegistersReplicaServer::new(replica.with_flaw(flaw))
+/// Returns the guarded replica of a member.
+pub(crate) fn member(system: &System, disk: Disk, flaw: Option<Flaw>) -> Router {
+    let mut tables = Tables::load(disk).expect("a readable disk");
+    let replica = Replica::open(&mut tables).expect("valid states");
+    let member = Member::with_tables(system, tables, Operators::anyone()).expect("a valid view");
+    member.guard(RegistersReplicaServer::new(replica.with_flaw(flaw)))
 }
 
 /// Returns a simulation with three or five replicas.
 fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     let replicas = if seed % 4 == 3 { 5 } else { 3 };
-    guarded(replicas, flaw, upgraded, move |disk| replica(disk, flaw))
-        .tolerates(replicas / 2)
-        .clock_drift(0.1)
+    guarded(replicas, flaw, move |system, disk| {
+        member(system, upgraded(disk), flaw)
+    })
+    .tolerates(replicas / 2)
+    .clock_drift(0.1)
 }
 
 #[test]
@@ -90,17 +87,15 @@ fn the_registers_are_atomic_under_faults() {
 #[test]
 fn the_registers_are_atomic_while_the_members_change() {
     Simulation::seeds(0..10, |_| {
-        guarded(3, None, Disk::from, |disk| replica(disk, None)).operator(change_members)
+        guarded(3, None, |system, disk| member(system, disk.into(), None)).operator(change_members)
     });
 }
 
-const FLAWS: [Flaw; 6] = [
+const FLAWS: [Flaw; 4] = [
     Flaw::NoWriteBack,
     Flaw::SmallQuorum,
     Flaw::NoQuery,
-    Flaw::AnyTag,
     Flaw::AckBeforeDisk,
-    Flaw::ShowBeforeDisk,
 ];
 
 #[test]

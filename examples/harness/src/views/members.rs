@@ -9,6 +9,7 @@ use gorums_members::{ChangeError, Operator, View};
 use gorums_runtime::Manager;
 
 use super::{Example, progress};
+use crate::output;
 use crate::peer::{Peer, PeerList};
 
 /// The arguments of `members`.
@@ -78,7 +79,7 @@ impl Members {
     /// Runs the command, and returns the resulting view.
     pub(super) async fn run<E: Example>(&self, manager: &Manager) -> Result<View, ChangeError> {
         let replicas = E::connect(manager.clone());
-        let operator = Operator::new(replicas.clone(), progress::copy::<E>);
+        let operator = Operator::new(replicas.clone()).on_progress(progress::show(output::warn));
 
         match &self.command {
             None => Ok(replicas.view().await?),

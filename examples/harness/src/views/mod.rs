@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Subcommand;
-use gorums_members::{Member, Operator, Operators, RestoreOptions, Views};
+use gorums_members::{Member, OpenError, Operator, Operators, RestoreOptions, Tables, Views};
 use gorums_runtime::server::Router;
 use gorums_runtime::{Manager, System};
 use gorums_store::Disk;
@@ -21,10 +21,8 @@ use crate::program::{Backup, ProgramError, Settings, print_outcome, stop_signal}
 use crate::prompt::PromptError;
 use crate::serve::{FirstStart, Loaded, Protocol, Serve};
 use members::Members;
-pub use progress::Progress;
 
-/// The error of a replica's start, or of a copy.
-pub type BoxError = Box<dyn Error + Send + Sync>;
+type BoxError = Box<dyn Error + Send + Sync>;
 
 /// The parts of an example that its [`Program`] runs.
 pub trait Example {
@@ -38,17 +36,11 @@ pub trait Example {
     ///
     /// # Errors
     ///
-    /// Fails if the state on `disk` cannot be used.
-    fn replica(disk: Disk) -> Result<Router, BoxError>;
+    /// Fails if one of its `tables` cannot be opened.
+    fn replica(tables: &mut Tables) -> Result<Router, OpenError>;
 
     /// Returns a client whose seeds are the nodes of `manager`.
     fn connect(manager: Manager) -> Views<Self::Handle>;
-
-    /// Brings the newest state of each key to a majority. See [`Operator`].
-    fn copy(
-        replicas: Views<Self::Handle>,
-        progress: &Progress,
-    ) -> impl Future<Output = Result<(), BoxError>>;
 
     /// Runs the commands on standard input. The nodes of `manager` are the client's seeds.
     ///
@@ -182,10 +174,13 @@ impl Program {
 }
 
 fn guarded_replica<E: Example>(system: &System, disk: Disk) -> Result<Loaded, BoxError> {
+    let mut tables = Tables::load(disk)?;
+    let replica = E::replica(&mut tables)?;
+
     // Without TLS, a member cannot tell an operator from any other caller.
-    let member = Member::open(system, disk.clone(), Operators::anyone())?;
+    let member = Member::with_tables(system, tables, Operators::anyone())?;
     Ok(Loaded {
-        router: member.guard(E::replica(disk)?),
+        router: member.guard(replica),
         is_only_voter: false,
         member: Some(member),
     })
@@ -197,7 +192,7 @@ async fn found<E: Example>(cluster: &Cluster) -> Result<(), ProgramError> {
     let manager = peer::manager(cluster.peers(), Cluster::NAME);
     let founders = E::connect(manager.connect_lazy().await?);
 
-    Operator::new(founders, progress::copy::<E>).init().await?;
+    Operator::new(founders).init().await?;
     Ok(())
 }
 

@@ -1,66 +1,37 @@
-//! Shows the progress of a long copy.
+//! Shows the progress of a long command.
 
-use std::cell::Cell;
-use std::fmt;
-use std::pin::pin;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use gorums_members::Views;
-use tokio::time::timeout;
-
-use super::{BoxError, Example};
-use crate::output;
+use gorums_members::Progress;
+use tokio::time::Instant;
 
 /// The time before the first line, and between two lines.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The state of one copy.
-#[derive(Debug, Default)]
-pub struct Progress {
-    /// The numbers of copied keys and of all keys, once the copy has listed them.
-    keys: Cell<Option<(usize, usize)>>,
+struct Pace {
+    next_line: Instant,
+    /// Whether the latest line shows a copy that has not ended.
+    owes_end: bool,
 }
 
-impl Progress {
-    /// Records that `copied` of `total` keys are done.
-    pub fn set(&self, copied: usize, total: usize) {
-        self.keys.set(Some((copied, total)));
-    }
+/// Returns a function that passes the progress to `print` after each interval. A copy that has
+/// shown any line also shows its end.
+pub(super) fn show(print: impl Fn(String) + Send + Sync) -> impl Fn(Progress) + Send + Sync {
+    let pace = Mutex::new(Pace {
+        next_line: Instant::now() + INTERVAL,
+        owes_end: false,
+    });
 
-    /// Awaits `copy`, and passes a line to `show` after each interval. A copy that has shown any
-    /// line also shows its last state.
-    async fn follow<T>(&self, copy: impl Future<Output = T>, mut show: impl FnMut(String)) -> T {
-        let mut copy = pin!(copy);
-        if let Ok(outcome) = timeout(INTERVAL, &mut copy).await {
-            return outcome;
-        }
-
-        loop {
-            show(self.to_string());
-            if let Ok(outcome) = timeout(INTERVAL, &mut copy).await {
-                show(self.to_string());
-                return outcome;
-            }
+    move |progress| {
+        let mut pace = pace.lock().unwrap_or_else(PoisonError::into_inner);
+        let has_ended = progress.copied_keys == progress.total_keys;
+        if Instant::now() >= pace.next_line || (has_ended && pace.owes_end) {
+            pace.next_line = Instant::now() + INTERVAL;
+            pace.owes_end = !has_ended;
+            print(progress.to_string());
         }
     }
-}
-
-impl fmt::Display for Progress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.keys.get() {
-            Some((copied, total)) => write!(f, "copied {copied} of {total} keys"),
-            None => write!(f, "listing the keys"),
-        }
-    }
-}
-
-/// Runs the example's copy. Its progress goes to standard error in whole lines, which also suit a
-/// log.
-pub(super) async fn copy<E: Example>(replicas: Views<E::Handle>) -> Result<(), BoxError> {
-    let progress = Progress::default();
-    progress
-        .follow(E::copy(replicas, &progress), output::warn)
-        .await
 }
 
 #[cfg(test)]
@@ -69,34 +40,31 @@ mod tests {
 
     use super::*;
 
-    /// Returns the lines of a copy of two keys, whose scan and keys each take `step`.
+    /// Returns the lines of a copy of four keys, each of which takes `step`.
     async fn lines_of_copy(step: Duration) -> Vec<String> {
-        let progress = Progress::default();
-        let copy = async {
-            for copied in 0..=2 {
-                sleep(step).await;
-                progress.set(copied, 2);
-            }
-        };
+        let lines = Mutex::new(Vec::new());
+        let report = show(|line| lines.lock().unwrap().push(line));
 
-        let mut lines = Vec::new();
-        progress.follow(copy, |line| lines.push(line)).await;
-        lines
+        let mut progress = Progress::default();
+        progress.total_keys = 4;
+        for copied_keys in 1..=4 {
+            sleep(step).await;
+            progress.copied_keys = copied_keys;
+            report(progress);
+        }
+
+        drop(report);
+        lines.into_inner().unwrap()
     }
 
     #[tokio::test(start_paused = true)]
     async fn short_copy_shows_nothing() {
-        assert_eq!(lines_of_copy(INTERVAL / 4).await, [""; 0]);
+        assert_eq!(lines_of_copy(INTERVAL / 5).await, [""; 0]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn long_copy_shows_each_interval_and_its_end() {
-        let expected = [
-            "listing the keys",
-            "copied 0 of 2 keys",
-            "copied 1 of 2 keys",
-            "copied 2 of 2 keys",
-        ];
-        assert_eq!(lines_of_copy(INTERVAL.mul_f64(1.1)).await, expected);
+        let lines = lines_of_copy(INTERVAL.mul_f64(0.4)).await;
+        assert_eq!(lines, ["copied 3 of 4 keys", "copied 4 of 4 keys"]);
     }
 }

@@ -163,7 +163,7 @@ fn threshold_in_a_copy_is_raised_to_a_majority_of_the_view() {
             assert_eq!(slots.await?.len(), 3);
             Ok::<_, CallError>(())
         };
-        Operator::new(client, copy).repair(1).await?;
+        Operator::with_copy(client, copy).repair(1).await?;
         Ok(())
     });
 }

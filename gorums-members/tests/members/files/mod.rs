@@ -15,7 +15,7 @@ use gorums_store::StoreError;
 use tokio::time::timeout;
 
 use crate::lab::{assert_fails, ids};
-use crate::{abd, proposer};
+use crate::proposer;
 use site::{CLUSTER, SYSTEM, Site, TIMEOUT, addresses};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -243,7 +243,7 @@ async fn view_never_gets_the_address_of_an_operators_tunnel() -> Result<(), Fail
     let operator = async || {
         let manager = Manager::builder().nodes(tunnels.clone()).cluster(CLUSTER);
         let manager = manager.default_timeout(TIMEOUT).connect_lazy().await;
-        Operator::new(proposer::connect(manager.unwrap()), abd::copy)
+        Operator::new(proposer::connect(manager.unwrap()))
     };
 
     assert_eq!(addresses(&operator().await.init().await?), site.peers);
@@ -264,7 +264,7 @@ async fn view_never_gets_the_address_of_an_operators_tunnel() -> Result<(), Fail
 async fn moved_member_counts_after_replace_and_keeps_its_new_address() -> Result<(), Failure> {
     let mut site = Site::founded(3).await?;
     let old_list = site.manager().connect_lazy().await?;
-    let operator = Operator::new(proposer::connect(old_list), abd::copy);
+    let operator = Operator::new(proposer::connect(old_list));
     site.stop([2]).await;
     site.peers[1].1 += ".moved";
     site.start([2]).await?;
@@ -338,14 +338,14 @@ async fn restore_clears_a_proposal_that_has_lost_its_majority() -> Result<(), Fa
     site.start([3]).await?;
     site.listed().await;
 
-    let operator = Operator::new(site.client().await?, abd::copy);
+    let operator = Operator::new(site.client().await?);
     assert_fails(operator.remove(2).await, "run `restore`");
 
     site.stop([1, 3]).await;
     site.restore(&[1, 3], false)?;
     site.start([1, 3]).await?;
     site.listed().await;
-    let operator = Operator::new(site.client().await?, abd::copy);
+    let operator = Operator::new(site.client().await?);
     assert_eq!(ids(&operator.remove(2).await?), [1, 3]);
     assert_eq!(site.read().await?, 1);
     Ok(())
@@ -391,7 +391,7 @@ async fn commands_refuse_an_address_that_names_no_host() -> Result<(), Failure> 
     site.start([1]).await?;
     site.init().await?;
 
-    let operator = Operator::new(site.client().await?, abd::copy);
+    let operator = Operator::new(site.client().await?);
     for address in [reachable, format!("0.0.0.0:{port}")] {
         assert_fails(operator.add(2, Some(&address)).await, "--listen");
         assert_fails(operator.replace(2, Some(&address)).await, "--listen");

@@ -1,7 +1,7 @@
 //! The callers that may change the view.
 
 use gorums_faults::Failure;
-use gorums_members::{Member, Operator, Operators};
+use gorums_members::{Member, Operator, Operators, Tables};
 use gorums_runtime::System;
 use gorums_runtime::server::Router;
 use gorums_runtime::tonic::metadata::MetadataMap;
@@ -9,7 +9,7 @@ use gorums_store::Disk;
 use tokio::time::timeout;
 
 use super::site::{CLUSTER, Site, TIMEOUT};
-use crate::lab::{KEY, assert_fails, ids};
+use crate::lab::{KEY, Note, assert_fails, ids};
 use crate::{abd, proposer};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -18,14 +18,16 @@ async fn programs_own_rule_decides_who_is_an_operator() -> Result<(), Failure> {
     let system = System::builder(1, site.peers.clone()).cluster(CLUSTER);
     let system = system.bind().await?;
     let operators = Operators::matching(|context| context.metadata().contains_key("operator"));
-    let member = Member::open(&system, Disk::in_memory(), operators)?;
+    let mut tables = Tables::load(Disk::in_memory())?;
+    tables.open::<Note, _>("")?;
+    let member = Member::with_tables(&system, tables, operators)?;
     let _running = system.serve(member.guard(Router::new()))?;
     assert_fails(site.init().await, "only an operator");
 
     let mut metadata = MetadataMap::new();
     metadata.insert("operator", "yes".parse()?);
     let manager = site.manager().metadata(metadata).connect_lazy().await?;
-    let operator = Operator::new(proposer::connect(manager), abd::copy);
+    let operator = Operator::new(proposer::connect(manager));
     assert_eq!(operator.init().await?.number(), 1);
     Ok(())
 }
@@ -36,13 +38,11 @@ async fn only_a_members_certificate_without_an_id_makes_an_operator() -> Result<
     site.start(1..=3).await?;
 
     for name in ["gorums://client", "gorums://node/9"] {
-        let init = Operator::new(site.client_named(name).await, abd::copy)
-            .init()
-            .await;
+        let init = Operator::new(site.client_named(name).await).init().await;
         assert_fails(init, "only an operator");
     }
 
-    let operator = Operator::new(site.client_named("gorums://node/1").await, abd::copy);
+    let operator = Operator::new(site.client_named("gorums://node/1").await);
     operator.init().await?;
     abd::write(&site.client_named("gorums://client").await, KEY, 1).await?;
 
@@ -54,7 +54,7 @@ async fn only_a_members_certificate_without_an_id_makes_an_operator() -> Result<
         .tls(site.credentials("gorums://node/2").unwrap())
         .bind()
         .await?;
-    let as_member = Operator::new(proposer::connect(system.manager().clone()), abd::copy);
+    let as_member = Operator::new(proposer::connect(system.manager().clone()));
     assert_fails(as_member.repair(1).await, "only an operator");
     operator.repair(1).await?;
     Ok(())
@@ -64,13 +64,13 @@ async fn only_a_members_certificate_without_an_id_makes_an_operator() -> Result<
 async fn certificate_of_a_removed_member_changes_nothing() -> Result<(), Failure> {
     let mut site = Site::with_tls(3);
     site.start(1..=3).await?;
-    let first = Operator::new(site.client_named("gorums://node/1").await, abd::copy);
+    let first = Operator::new(site.client_named("gorums://node/1").await);
     first.init().await?;
     first.remove(3).await?;
     timeout(TIMEOUT, site.members[&3].member.unlisted()).await?;
 
     // The members' lists still have its id.
-    let removed = Operator::new(site.client_named("gorums://node/3").await, abd::copy);
+    let removed = Operator::new(site.client_named("gorums://node/3").await);
     assert_fails(removed.remove(2).await, "only an operator");
     assert_eq!(ids(&first.add(3, None).await?), [1, 2, 3]);
     Ok(())
@@ -81,7 +81,7 @@ async fn command_that_would_lock_out_its_operator_changes_nothing() -> Result<()
     let mut site = Site::with_tls(3);
     site.start(1..=3).await?;
     let founder = site.client_named("gorums://node/2").await;
-    let view = Operator::new(founder, abd::copy).init().await?;
+    let view = Operator::new(founder).init().await?;
     site.listed().await;
 
     site.stop([2]).await;
@@ -89,14 +89,14 @@ async fn command_that_would_lock_out_its_operator_changes_nothing() -> Result<()
     site.start([2]).await?;
 
     let client = site.client_named("gorums://node/2").await;
-    let second = Operator::new(client.clone(), abd::copy);
+    let second = Operator::new(client.clone());
     assert_fails(
         second.replace(2, None).await,
         "another member's certificate",
     );
     assert_eq!(client.view().await?, view);
 
-    let first = Operator::new(site.client_named("gorums://node/1").await, abd::copy);
+    let first = Operator::new(site.client_named("gorums://node/1").await);
     assert_eq!(ids(&first.replace(2, None).await?), [1, 2, 3]);
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use gorums_faults::Failure;
 use gorums_members::{
-    ChangeError, Member, Operator, Operators, RestoreError, RestoreOptions, Restored, View,
+    ChangeError, Member, Operator, Operators, RestoreError, RestoreOptions, Restored, Tables, View,
 };
 use gorums_runtime::{Credentials, Manager, ManagerBuilder, System};
 use gorums_store::{Owner, Peer, RunningMember, Store};
@@ -146,8 +146,10 @@ impl Site {
             };
             let system = builder.bind().await?;
 
-            let member = Member::open(&system, store.disk(), operators)?;
-            let services = member.guard(AcceptorsReplicaServer::new(Acceptor::open(store.disk())?));
+            let mut tables = Tables::load(store.disk())?;
+            let acceptor = Acceptor::open(&mut tables)?;
+            let member = Member::with_tables(&system, tables, operators)?;
+            let services = member.guard(AcceptorsReplicaServer::new(acceptor));
             let running = store.serve(&system, services.add_replica(system.status_service()))?;
             self.members.insert(id, Running { member, running });
         }
@@ -202,13 +204,11 @@ impl Site {
     }
 
     pub(super) async fn init(&self) -> Result<View, Failure> {
-        Ok(Operator::new(self.client().await?, abd::copy)
-            .init()
-            .await?)
+        Ok(Operator::new(self.client().await?).init().await?)
     }
 
     pub(super) async fn replace(&self, id: u32) -> Result<View, ChangeError> {
-        let operator = Operator::new(self.client().await.unwrap(), abd::copy);
+        let operator = Operator::new(self.client().await.unwrap());
         operator.replace(id, None).await
     }
 

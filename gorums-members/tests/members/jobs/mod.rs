@@ -80,7 +80,7 @@ impl Workshop {
             member.guard(JobsReplicaServer::new(shared.clone()))
         });
         let cluster = cluster.await?;
-        let operator = Operator::new(connect(cluster.client(0).await?), copy_nothing);
+        let operator = Operator::with_copy(connect(cluster.client(0).await?), copy_nothing);
         operator.init().await?;
 
         let builder = cluster.systems().client(Cluster::client_id(1));
@@ -102,7 +102,7 @@ impl Workshop {
     async fn change(&self) {
         sleep(ms(100)).await;
         let manager = self.cluster.client(0).await.unwrap();
-        let operator = Operator::new(connect(manager), copy_nothing);
+        let operator = Operator::with_copy(connect(manager), copy_nothing);
 
         let start = Instant::now();
         operator.remove(9).await.unwrap();

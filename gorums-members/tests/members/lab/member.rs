@@ -5,24 +5,53 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use gorums_faults::SimulatedDisk;
-use gorums_members::{Member, Operators};
+use gorums_members::{Member, Operators, Table, Tables};
 use gorums_runtime::interceptors::{AnyMessage, Next, ServerCall, ServerInterceptor};
-use gorums_runtime::server::Router;
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{Context, DetachedSink, ReplySink, System};
+use gorums_runtime::{Context, DetachedSink, ReplySink, Server, System};
 use gorums_store::{Backend, Batch, Completion, Disk, DiskError, Pair, StoredViews, ViewRecord};
 use tokio::time::sleep;
 
-use super::{ACCEPT, EARLIER_DATA, GET, KEYS};
+use super::notes::{EarlierNote, Note};
+use super::{ACCEPT, COPY, EARLIER_DATA, GET, KEYS};
 use crate::acceptor::Acceptor;
+use crate::own_storage;
 use crate::proto::acceptors_gorums::{AcceptorsReplica, AcceptorsReplicaServer};
 use crate::proto::{Key, KeysRequest, Slot};
 
 /// A member's id, and the start of a method's full name.
 pub(crate) type Target = (u32, &'static str);
 
+/// The storage with which a member starts.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) enum Program {
+    /// Tables of slots and of notes.
+    #[default]
+    Current,
+    EarlierNotes,
+    WithoutNotes,
+    OwnStorage,
+}
+
+/// The key for which a `Prepare` only lends its context to the test.
+pub(super) const LEND_CONTEXT: &str = "lend the context";
+
 #[derive(Debug, Default)]
 pub(crate) struct Rules {
+    pub(crate) first_program: Program,
+    /// The program with which each member starts, if it has left the first.
+    pub(crate) programs: BTreeMap<u32, Program>,
+    pub(crate) max_message_size: Option<usize>,
+    /// The members that answer a copy as those of 0.2.0 do.
+    pub(crate) without_copy_service: Vec<u32>,
+    /// The method whose callers are no operators.
+    pub(crate) has_no_operator: Option<&'static str>,
+    /// The calls that have reached a member.
+    pub(crate) calls: Vec<Target>,
+    /// The member whose batches never reach its disk.
+    pub(crate) frozen: Option<u32>,
+    pub(super) notes: BTreeMap<u32, Table<Note>>,
+    pub(super) lent_context: Option<Context>,
     /// The members 1 to this are started with a list of only those.
     pub(crate) founders: u32,
     /// The calls that fail before they reach the member, as if the network had lost them.
@@ -46,7 +75,8 @@ pub(crate) struct Rules {
     /// The directory in which each member starts, if it has left the first.
     pub(crate) directories: BTreeMap<u32, u64>,
     pub(crate) first_directory: u64,
-    held: Vec<Completion>,
+    /// The writes of the stalled and of the frozen member.
+    pub(crate) held: Vec<Completion>,
     disks: BTreeMap<(u32, u64), SimulatedDisk>,
 }
 
@@ -59,7 +89,7 @@ impl SharedRules {
     }
 }
 
-pub(super) fn start(system: &System, rules: &SharedRules) -> Router {
+pub(super) fn start(system: &System, rules: &SharedRules) -> Server {
     let id = system.id().get();
     let founders = rules.lock().founders;
     if id <= founders {
@@ -69,21 +99,52 @@ pub(super) fn start(system: &System, rules: &SharedRules) -> Router {
     }
 
     let disk = Disk::new(Arc::new(RuledDisk::open(id, rules)));
-    let member = Member::open(system, disk.clone(), Operators::anyone()).unwrap();
-    let acceptor = RuledAcceptor {
-        id,
-        rules: rules.clone(),
-        acceptor: Acceptor::open(disk).unwrap(),
+    let program = rules.lock().program_of(id);
+    let operator_rules = rules.clone();
+    let operators = Operators::matching(move |context| {
+        operator_rules.lock().has_no_operator != Some(context.method().full_name())
+    });
+
+    let services = if program == Program::OwnStorage {
+        let acceptor = own_storage::Acceptor::open(disk.clone()).unwrap();
+        let member = Member::open(system, disk, operators).unwrap();
+        member.guard(RuledAcceptor::serve(id, rules, acceptor))
+    } else {
+        let mut tables = Tables::load(disk).unwrap();
+        let acceptor = Acceptor::open(&mut tables).unwrap();
+        open_notes(id, rules, &mut tables);
+        let member = Member::with_tables(system, tables, operators).unwrap();
+        member.guard(RuledAcceptor::serve(id, rules, acceptor))
     };
 
     let network = Network {
         id,
         rules: rules.clone(),
     };
-    let services = member.guard(AcceptorsReplicaServer::new(acceptor));
-    services
-        .add_replica(system.status_service())
-        .intercept(network)
+    let services = services.add_replica(system.status_service());
+    let server = Server::new(services.intercept(network));
+    match rules.lock().max_message_size {
+        Some(bytes) => server.max_message_size(bytes),
+        None => server,
+    }
+}
+
+fn open_notes(id: u32, rules: &SharedRules, tables: &mut Tables) {
+    let program = rules.lock().program_of(id);
+    match program {
+        Program::Current => {
+            let notes = tables.open("notes/").unwrap();
+            rules.lock().notes.insert(id, notes);
+        }
+        Program::EarlierNotes => drop(tables.open::<EarlierNote, _>("notes/").unwrap()),
+        Program::WithoutNotes | Program::OwnStorage => {}
+    }
+}
+
+impl Rules {
+    fn program_of(&self, id: u32) -> Program {
+        *self.programs.get(&id).unwrap_or(&self.first_program)
+    }
 }
 
 struct Network {
@@ -123,6 +184,12 @@ impl ServerInterceptor for Network {
             sleep(delay).await;
         }
 
+        let method = call.context().method().full_name();
+        if method.starts_with(COPY) && self.rules.lock().without_copy_service.contains(&self.id) {
+            return Err(Status::unimplemented("no such service"));
+        }
+        self.rules.lock().calls.push((self.id, method));
+
         let skips_exit_check = self.rules.lock().skips_exit_check && call.name() == ACCEPT;
         match next.run(call).await {
             Err(status) if skips_exit_check && status.message().contains("has ended the call") => {
@@ -133,13 +200,21 @@ impl ServerInterceptor for Network {
     }
 }
 
-struct RuledAcceptor {
+struct RuledAcceptor<A> {
     id: u32,
     rules: SharedRules,
-    acceptor: Acceptor,
+    acceptor: A,
 }
 
-impl RuledAcceptor {
+impl<A: AcceptorsReplica> RuledAcceptor<A> {
+    fn serve(id: u32, rules: &SharedRules, acceptor: A) -> AcceptorsReplicaServer {
+        AcceptorsReplicaServer::new(Self {
+            id,
+            rules: rules.clone(),
+            acceptor,
+        })
+    }
+
     async fn wait(&self, method: &'static str) {
         self.rules.lock().handled += 1;
         let delay = self.rules.lock().slow.get(&(self.id, method)).copied();
@@ -149,8 +224,13 @@ impl RuledAcceptor {
     }
 }
 
-impl AcceptorsReplica for RuledAcceptor {
+impl<A: AcceptorsReplica> AcceptorsReplica for RuledAcceptor<A> {
     async fn prepare(&self, ctx: &Context, slot: Slot) -> Result<Slot, Status> {
+        if slot.key == LEND_CONTEXT {
+            self.rules.lock().lent_context = Some(ctx.clone());
+            return Ok(slot);
+        }
+
         self.wait(ctx.method().full_name()).await;
         self.acceptor.prepare(ctx, slot).await
     }
@@ -205,7 +285,12 @@ impl Backend for RuledDisk {
     }
 
     fn commit(&self, batch: Batch, completion: Completion) {
-        Backend::commit(&self.disk, batch, completion);
+        let mut rules = self.rules.lock();
+        if rules.frozen == Some(self.id) {
+            rules.held.push(completion);
+        } else {
+            Backend::commit(&self.disk, batch, completion);
+        }
     }
 
     fn open_views(&self) -> Result<StoredViews, DiskError> {

@@ -3,6 +3,7 @@
 //! The members do not poll unless a test says so, because safety must not depend on that.
 
 mod member;
+mod notes;
 
 use std::cell::Cell;
 use std::sync::MutexGuard;
@@ -14,9 +15,12 @@ use gorums_members::{ChangeError, Operator, View};
 use gorums_runtime::{Backoff, Manager, NodeId};
 use tokio::time::sleep;
 
-use crate::abd;
 use crate::proposer::{self, Acceptors};
-use member::{Rules, SharedRules, Target};
+use crate::proto::acceptors_gorums::AcceptorsConfiguration;
+use crate::{abd, own_storage};
+pub(crate) use member::Program;
+use member::{LEND_CONTEXT, Rules, SharedRules, Target};
+pub(crate) use notes::{Note, Notes, note};
 
 pub(crate) const ANY_CALL: &str = "";
 /// CASPaxos's first phase, and ABD's query.
@@ -24,6 +28,11 @@ pub(crate) const PREPARE: &str = "register.Acceptors/Prepare";
 /// CASPaxos's second phase, and ABD's store.
 pub(crate) const ACCEPT: &str = "register.Acceptors/Accept";
 pub(crate) const KEYS: &str = "register.Acceptors/Keys";
+pub(crate) const COPY: &str = "members.Tables";
+pub(crate) const LIST: &str = "members.Tables/List";
+pub(crate) const DIGEST: &str = "members.Tables/Digest";
+pub(crate) const SCAN: &str = "members.Tables/Scan";
+pub(crate) const MERGE: &str = "members.Tables/Merge";
 pub(crate) const VIEWS: &str = "members.Views";
 pub(crate) const GET: &str = "members.Views/Get";
 pub(crate) const STORE_VIEW: &str = "members.Views/Store";
@@ -32,6 +41,9 @@ pub(crate) const ACCEPT_VIEW: &str = "members.Views/Accept";
 pub(crate) const KEY: &str = "key";
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Room for two slots.
+const PAGE_BYTES: usize = 150;
+
 /// The directory whose file has served without views.
 pub(crate) const EARLIER_DATA: u64 = 100;
 
@@ -39,19 +51,64 @@ pub(crate) const EARLIER_DATA: u64 = 100;
 pub(crate) enum Protocol {
     Abd,
     CasPaxos,
+    /// ABD on members with their own storage, whose operator has a copy.
+    OwnAbd,
+}
+
+/// An operator's command.
+#[derive(Clone, Copy)]
+pub(crate) enum Command<'a> {
+    Init,
+    Add(NodeId, &'a str),
+    Remove(NodeId),
+    Replace(NodeId, &'a str),
+    Repair(NodeId),
+}
+
+impl Command<'_> {
+    async fn run<C, F, E>(
+        self,
+        operator: Operator<AcceptorsConfiguration, C>,
+    ) -> Result<View, ChangeError>
+    where
+        C: Fn(Acceptors) -> F,
+        F: Future<Output = Result<(), E>>,
+        E: std::error::Error + Send + Sync + 'static,
+    {
+        match self {
+            Self::Init => operator.init().await,
+            Self::Add(id, address) => operator.add(id, Some(address)).await,
+            Self::Remove(id) => operator.remove(id).await,
+            Self::Replace(id, address) => operator.replace(id, Some(address)).await,
+            Self::Repair(id) => operator.repair(id).await,
+        }
+    }
 }
 
 impl Protocol {
-    pub(crate) async fn copy(self, acceptors: Acceptors) -> Result<(), Failure> {
+    /// Runs `command` in a new operator, whose pages have a few keys.
+    pub(crate) async fn operate(
+        self,
+        client: Acceptors,
+        command: Command<'_>,
+    ) -> Result<View, ChangeError> {
         match self {
-            Self::Abd => Ok(abd::copy(acceptors).await?),
-            Self::CasPaxos => Ok(proposer::copy(acceptors).await?),
+            Self::OwnAbd => {
+                command
+                    .run(Operator::with_copy(client, own_storage::copy))
+                    .await
+            }
+            _ => {
+                command
+                    .run(Operator::new(client).page_size(PAGE_BYTES))
+                    .await
+            }
         }
     }
 
     pub(crate) async fn read(self, acceptors: &Acceptors, key: &str) -> Result<u64, Failure> {
         match self {
-            Self::Abd => Ok(abd::read(acceptors, key).await?),
+            Self::Abd | Self::OwnAbd => Ok(abd::read(acceptors, key).await?),
             Self::CasPaxos => Ok(proposer::read(acceptors, key).await?),
         }
     }
@@ -99,6 +156,9 @@ pub(crate) fn run(
         let rules = SharedRules::default();
         rules.lock().founders = founders;
         rules.lock().first_directory = directory;
+        if protocol == Protocol::OwnAbd {
+            rules.lock().first_program = Program::OwnStorage;
+        }
 
         let member_rules = rules.clone();
         let cluster =
@@ -167,22 +227,50 @@ impl Lab {
         founders: impl IntoIterator<Item = u32>,
     ) -> Result<View, ChangeError> {
         let client = proposer::connect(self.manager(founders).await);
-        Operator::new(client, abd::copy).init().await
+        self.protocol.operate(client, Command::Init).await
     }
 
     pub(crate) async fn add(&self, client: &Acceptors, id: u32) -> Result<View, ChangeError> {
-        let operator = Operator::new(client.clone(), |client| self.protocol.copy(client));
-        operator.add(id, Some(self.address(id))).await
+        let command = Command::Add(id.into(), self.address(id));
+        self.protocol.operate(client.clone(), command).await
     }
 
     pub(crate) async fn remove(&self, client: &Acceptors, id: u32) -> Result<View, ChangeError> {
-        let operator = Operator::new(client.clone(), |client| self.protocol.copy(client));
-        operator.remove(id).await
+        let command = Command::Remove(id.into());
+        self.protocol.operate(client.clone(), command).await
     }
 
     pub(crate) async fn replace(&self, client: &Acceptors, id: u32) -> Result<View, ChangeError> {
-        let operator = Operator::new(client.clone(), |client| self.protocol.copy(client));
-        operator.replace(id, Some(self.address(id))).await
+        let command = Command::Replace(id.into(), self.address(id));
+        self.protocol.operate(client.clone(), command).await
+    }
+
+    /// Returns the calls without which the member `id` takes no part in a copy.
+    pub(crate) fn copy_at(&self, id: u32) -> Target {
+        match self.protocol {
+            Protocol::OwnAbd => (id, KEYS),
+            _ => (id, COPY),
+        }
+    }
+
+    /// Returns the notes of the member `id`, for a handler in the current view.
+    pub(crate) async fn notes_at(&self, id: u32) -> Result<Notes, Failure> {
+        let blocked = std::mem::take(&mut self.rules().blocked);
+        let current = self.client(id).await.current().await?;
+        let request = abd::slot(LEND_CONTEXT, 0, 0);
+        current.node(id.into())?.prepare(request).await?;
+
+        let mut rules = self.rules();
+        rules.blocked = blocked;
+        Ok(Notes {
+            table: rules.notes[&id].clone(),
+            context: rules.lent_context.take().expect("the handler has run"),
+        })
+    }
+
+    pub(crate) async fn restart_as(&self, id: u32, program: Program) {
+        self.rules().programs.insert(id, program);
+        self.restart(id).await;
     }
 
     pub(crate) async fn restart(&self, id: u32) {

@@ -10,20 +10,20 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use gorums_faults::models::registers::{Operation, Outcome, Registers};
 use gorums_faults::{Clients, Disk, Failure, Rng, Simulation};
-use gorums_members::{ChangeError, Member, Operator, Operators, View};
+use gorums_members::{ChangeError, Member, Operators, Tables, View};
 use gorums_runtime::server::Router;
 use gorums_runtime::{Manager, NodeId, System};
 use tokio::time::{sleep, timeout};
 
-use crate::abd;
 use crate::acceptor::Acceptor;
-use crate::lab::{Protocol, ms};
+use crate::lab::{Command, Protocol, ms};
 use crate::proposer::{self, Acceptors};
 use crate::proto::acceptors_gorums::AcceptorsReplicaServer;
+use crate::{abd, own_storage};
 use founded::FirstDisks;
 
 const REPLICAS: u32 = 5;
-const KEYS: [&str; 2] = ["a", "b"];
+const KEYS: [&str; 5] = ["", "a", "ab", "b", "c"];
 
 /// The size from which a view survives a lost disk.
 const MIN_REDUNDANT_SIZE: usize = 3;
@@ -44,7 +44,7 @@ impl gorums_faults::Client for Client {
         let key = rng.usize(..KEYS.len());
         match self.protocol {
             _ if rng.bool() => Operation::Read(key),
-            Protocol::Abd => Operation::Write(key, number + 1),
+            Protocol::Abd | Protocol::OwnAbd => Operation::Write(key, number + 1),
             Protocol::CasPaxos => Operation::CompareAndSwap {
                 key,
                 expected: self.seen[key],
@@ -104,15 +104,6 @@ struct Site {
     newest_view: Cell<u64>,
 }
 
-#[derive(Clone, Copy)]
-enum Command {
-    Init,
-    Add(NodeId),
-    Remove(NodeId),
-    Replace(NodeId),
-    Repair(NodeId),
-}
-
 impl Site {
     fn may_lose(&self, id: NodeId) -> bool {
         let may_lose = self.is_redundant.get() && self.lost.get().is_none();
@@ -124,20 +115,9 @@ impl Site {
     }
 
     /// Runs `command` in a new operator, which dies at a random time in one of four runs.
-    async fn run(&self, manager: &Manager, command: Command) -> Option<View> {
+    async fn run(&self, manager: &Manager, command: Command<'_>) -> Option<View> {
         let acceptors = proposer::connect(manager.clone());
-        let operator = Operator::new(acceptors, |client| self.protocol.copy(client));
-        let address = |id| manager.node(id).expect("a replica").address();
-
-        let run = async {
-            match command {
-                Command::Init => operator.init().await,
-                Command::Add(id) => operator.add(id, Some(&address(id))).await,
-                Command::Remove(id) => operator.remove(id).await,
-                Command::Replace(id) => operator.replace(id, Some(&address(id))).await,
-                Command::Repair(id) => operator.repair(id).await,
-            }
-        };
+        let run = self.protocol.operate(acceptors, command);
         let life = match fastrand::u8(..4) {
             0 => ms(fastrand::u64(..200)),
             _ => ms(60_000),
@@ -169,10 +149,12 @@ impl Site {
             sleep(ms(fastrand::u64(1..100))).await;
 
             let lost = self.lost.get();
+            let id = lost.unwrap_or_else(random_replica);
+            let address = manager.node(id)?.address();
             let command = match lost {
-                Some(id) => Command::Replace(id),
-                None if fastrand::bool() => Command::Add(random_replica()),
-                None => Command::Remove(random_replica()),
+                Some(_) => Command::Replace(id, &address),
+                None if fastrand::bool() => Command::Add(id, &address),
+                None => Command::Remove(id),
             };
             if let Command::Remove(_) = command {
                 size = size.saturating_sub(1);
@@ -194,8 +176,9 @@ impl Site {
         loop {
             sleep(ms(fastrand::u64(1..1000))).await;
             let id = random_replica();
+            let address = manager.node(id)?.address();
             let command = if fastrand::bool() {
-                Command::Add(id)
+                Command::Add(id, &address)
             } else {
                 Command::Repair(id)
             };
@@ -208,9 +191,16 @@ fn random_replica() -> NodeId {
     NodeId::new(fastrand::u32(1..=REPLICAS))
 }
 
-fn start_member(system: &System, disk: gorums_store::Disk) -> Router {
-    let member = Member::open(system, disk.clone(), Operators::anyone()).expect("a valid view");
-    let acceptor = Acceptor::open(disk).expect("valid slots");
+fn start_member(protocol: Protocol, system: &System, disk: gorums_store::Disk) -> Router {
+    if protocol == Protocol::OwnAbd {
+        let acceptor = own_storage::Acceptor::open(disk.clone()).expect("valid slots");
+        let member = Member::open(system, disk, Operators::anyone()).expect("a valid view");
+        return member.guard(AcceptorsReplicaServer::new(acceptor));
+    }
+
+    let mut tables = Tables::load(disk).expect("a readable disk");
+    let acceptor = Acceptor::open(&mut tables).expect("valid slots");
+    let member = Member::with_tables(system, tables, Operators::anyone()).expect("a valid view");
     member.guard(AcceptorsReplicaServer::new(acceptor))
 }
 
@@ -218,8 +208,8 @@ fn simulation(seed: u64, protocol: Protocol, totals: &Arc<Totals>) -> Simulation
     let first_disks = FirstDisks::default();
     let member = move |system: &System, disk: Disk| match seed % 5 {
         // One run in five tests `init` too.
-        0 => start_member(system, disk.into()),
-        _ => start_member(system, first_disks.open(system, disk)),
+        0 => start_member(protocol, system, disk.into()),
+        _ => start_member(protocol, system, first_disks.open(system, disk)),
     };
 
     let client_totals = Arc::clone(totals);
@@ -254,9 +244,9 @@ fn simulation(seed: u64, protocol: Protocol, totals: &Arc<Totals>) -> Simulation
         })
 }
 
-fn check(protocol: Protocol) {
+fn check(protocol: Protocol, seeds: u64) {
     let totals = Arc::new(Totals::default());
-    Simulation::seeds(0..30, |seed| {
+    Simulation::seeds(0..seeds, |seed| {
         totals.seeds.fetch_add(1, Relaxed);
         simulation(seed, protocol, &totals)
     });
@@ -278,10 +268,15 @@ fn check(protocol: Protocol) {
 
 #[test]
 fn abd_is_linearizable() {
-    check(Protocol::Abd);
+    check(Protocol::Abd, 30);
 }
 
 #[test]
 fn caspaxos_is_linearizable() {
-    check(Protocol::CasPaxos);
+    check(Protocol::CasPaxos, 30);
+}
+
+#[test]
+fn abd_with_its_own_copy_is_linearizable() {
+    check(Protocol::OwnAbd, 10);
 }

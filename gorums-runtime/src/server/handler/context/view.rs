@@ -49,6 +49,11 @@ impl Context {
         Ok(())
     }
 
+    /// Returns whether a fence has admitted the handler.
+    pub(crate) fn is_guarded(&self) -> bool {
+        self.view().is_some()
+    }
+
     /// Fails with the fence's refusal if a later view has replaced that of the call.
     pub(crate) fn check_view(&self) -> Result<(), Status> {
         self.view()

@@ -1,18 +1,19 @@
-//! The scan and the copy, beside other calls and commands.
+//! The scan, beside other calls and commands.
 
 use std::cell::Cell;
 use std::time::Duration;
 
 use abd::proto::ScanRequest;
-use abd::proto::registers_gorums::RegistersReplicaServer;
-use abd::{Client, CopyError, Replica, Replicas};
+use abd::{Client, Replicas};
 use gorums_faults::Failure;
-use gorums_members::{Member, Operator, Operators};
+use gorums_members::Operator;
 use gorums_runtime::System;
 use gorums_runtime::tonic::{Code, Status};
 use gorums_store::Disk;
 use harness::cluster::Cluster;
 use harness::peer;
+
+use crate::simulation::member;
 
 /// The keys of [`write_large_keys`] exceed this, and also the buffers of a download.
 const REPLY_LIMIT_BYTES: usize = 1 << 20;
@@ -21,19 +22,11 @@ const LARGE_KEYS: usize = 256;
 
 const LARGE_KEY_BYTES: usize = 128 << 10;
 
-async fn copy(replicas: Replicas) -> Result<(), CopyError> {
-    abd::copy(replicas, |_, _| {}).await
-}
-
 async fn found(size: u32) -> Result<Cluster, Failure> {
-    let replica = |system: &System, disk: Disk| {
-        let member = Member::open(system, disk.clone(), Operators::anyone()).expect("it is empty");
-        let replica = Replica::new(disk).expect("it is empty");
-        Ok::<_, !>(member.guard(RegistersReplicaServer::new(replica)))
-    };
+    let replica = |system: &System, disk: Disk| Ok::<_, !>(member(system, disk, None));
     let cluster = Cluster::start(size, replica).await?;
 
-    Operator::new(connect(&cluster).await?, copy).init().await?;
+    Operator::new(connect(&cluster).await?).init().await?;
     Ok(cluster)
 }
 
@@ -79,8 +72,8 @@ async fn unread_scan_holds_up_neither_a_write_nor_a_change() -> Result<(), Failu
     keys.message().await?;
 
     client.write("k", "v").await?;
-    // Even the removal of a stranger makes a new view, and waits for the older handlers.
-    Operator::new(replicas, copy).remove(2).await?;
+    // Even the removal of a stranger makes a new view.
+    Operator::new(replicas).remove(2).await?;
 
     let rest = async {
         while keys.message().await?.is_some() {}
@@ -94,16 +87,16 @@ async fn unread_scan_holds_up_neither_a_write_nor_a_change() -> Result<(), Failu
 #[tokio::test]
 async fn command_goes_on_after_another_has_overtaken_its_scan() -> Result<(), Failure> {
     let cluster = found(3).await?;
-    let rival = Operator::new(connect(&cluster).await?, copy);
+    let rival = Operator::new(connect(&cluster).await?);
     let is_first_copy = Cell::new(true);
     let overtaken_copy = async |replicas| {
         if is_first_copy.replace(false) {
             rival.remove(3).await.expect("all members run");
         }
-        copy(replicas).await
+        abd::scan(&replicas).await.map(drop)
     };
 
-    let operator = Operator::new(connect(&cluster).await?, &overtaken_copy);
+    let operator = Operator::with_copy(connect(&cluster).await?, &overtaken_copy);
     let view = operator.remove(2).await?;
     assert_eq!(view.members().len(), 1, "{view}");
     Ok(())
