@@ -63,7 +63,12 @@ fn wiped_members_serve_nothing() {
         "counts only after `replace`",
     );
 
+    // The running members may have heard of the view from member 3.
+    site.kill(1);
+    site.kill(2);
     site.wipe(3);
+    site.restart(1);
+    site.restart(2);
     assert_fails(
         site.client("read k\nwrite k w\nkeys\n"),
         "no seed knows a view",
