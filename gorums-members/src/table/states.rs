@@ -1,6 +1,6 @@
 //! The encoded states of one table, and the commits that make them durable.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::ops::Bound;
 use std::sync::atomic::AtomicU64;
@@ -25,7 +25,7 @@ const LOAD: u64 = 1;
 pub(super) type MergeEncoded = fn(Option<&[u8]>, &[u8]) -> Result<Option<Vec<u8>>, Status>;
 
 /// A key without its prefix, and its encoded state.
-type EncodedPair = (Box<[u8]>, Arc<[u8]>);
+type EncodedPair = (Arc<[u8]>, Arc<[u8]>);
 
 /// A table, without the type of its states.
 pub(crate) struct States {
@@ -38,7 +38,10 @@ pub(crate) struct States {
 }
 
 struct Contents {
-    entries: BTreeMap<Box<[u8]>, Entry>,
+    /// With many keys, the cache misses of a lookup in a tree would take a fifth of a read's time.
+    entries: HashMap<Arc<[u8]>, Entry>,
+    /// The keys of `entries`, for pages.
+    sorted_keys: BTreeSet<Arc<[u8]>>,
     latest_commit: u64,
     /// Completes once the latest commit is durable.
     written: Shared<Durable>,
@@ -82,9 +85,11 @@ impl States {
             state,
             commit: LOAD,
         };
+        let sorted_keys = loaded.iter().map(|(key, _)| Arc::clone(key)).collect();
         let entries = loaded.into_iter().map(|(key, state)| (key, entry(state)));
         let contents = Contents {
             entries: entries.collect(),
+            sorted_keys,
             latest_commit: LOAD,
             // The file may still turn out to be outdated.
             written: disk.ready().shared(),
@@ -143,7 +148,11 @@ impl Access<'_> {
         };
         match self.contents.entries.get_mut(key) {
             Some(existing) => *existing = entry,
-            None => drop(self.contents.entries.insert(key.into(), entry)),
+            None => {
+                let key: Arc<[u8]> = key.into();
+                self.contents.sorted_keys.insert(Arc::clone(&key));
+                self.contents.entries.insert(key, entry);
+            }
         }
 
         let earlier = self.changes.take().unwrap_or_default();
@@ -160,12 +169,13 @@ impl Access<'_> {
         mut visit: impl FnMut(&[u8], &Arc<[u8]>),
     ) -> Option<Cut<'_>> {
         let from_start = (Bound::Included(start), Bound::Unbounded);
-        let entries = self.contents.entries.range::<[u8], _>(from_start);
-        let entries = entries.take_while(|(key, _)| end.is_none_or(|end| ***key < *end));
+        let keys = self.contents.sorted_keys.range::<[u8], _>(from_start);
+        let keys = keys.take_while(|key| end.is_none_or(|end| ***key < *end));
 
         let mut bytes = 0;
         let mut last = None;
-        for (key, entry) in entries {
+        for key in keys {
+            let entry = &self.contents.entries[key];
             self.needed_commit = self.needed_commit.max(entry.commit);
             bytes += key.len() + entry.state.len() + PAIR_OVERHEAD_BYTES;
             if let Some(last) = last
