@@ -38,7 +38,8 @@ const MAX_ROUNDS: usize = 16;
 ///
 /// A member counts as absent from the copy if it has no tables, lacks the table at hand, or gets a
 /// state with fields that it does not know. Without a majority, the command fails, and names those
-/// members. So finish a rolling upgrade before you change the members.
+/// members. That also holds for the last copy, when the view has changed already. So finish a rolling
+/// upgrade before you change the members.
 ///
 /// # Cancel safety
 ///

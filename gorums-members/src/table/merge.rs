@@ -35,6 +35,9 @@ use gorums_runtime::prost::Message;
 /// }
 /// ```
 ///
+/// A handler then adds names with `table.update(ctx, key, |tags| tags.merge_with(&added))`, which
+/// keeps them sorted.
+///
 /// # A merged state is no vote
 ///
 /// A copy gives a member states that the member has never agreed to. So a protocol must not count a
@@ -47,6 +50,13 @@ use gorums_runtime::prost::Message;
 pub trait Merge<Rule = ()>: Message + Clone + Default + PartialEq + 'static {
     /// Changes this state to the least one that includes both this state and `other`.
     fn merge_with(&mut self, other: &Self);
+
+    /// Merges a state from a copy. The library's rules break a tie only here, so that an update
+    /// cannot pass for a newer state by its bytes.
+    #[doc(hidden)]
+    fn merge_copy(&mut self, other: &Self) {
+        self.merge_with(other);
+    }
 }
 
 /// A state of which the greatest version wins, as in ABD.
@@ -79,8 +89,10 @@ pub trait Merge<Rule = ()>: Message + Clone + Default + PartialEq + 'static {
 /// assert_eq!(stored.value, "new");
 /// ```
 ///
-/// No two writes may share a version. If they do, all members choose the state with the longer
-/// encoding, and then that with the greater bytes.
+/// A handler stores a state with `table.update(ctx, key, |stored| stored.merge_with(&written))`.
+///
+/// No two writes may share a version, and an update must raise it. If two members still differ at
+/// one version, a copy chooses the longer encoding, and then the greater bytes.
 pub trait Versioned: Message + Clone + Default + PartialEq + 'static {
     /// A sort key that is greater for newer states, and least for the default message.
     type Version: Ord;
@@ -125,7 +137,7 @@ pub trait PaxosSlot: Message + Clone + Default + PartialEq + 'static {
             if proposal.promised_ballot() != ballot {
                 proposal.set_promised_ballot(ballot);
             }
-            merge_slots(self, &proposal);
+            <Self as Merge<ByBallots>>::merge_with(self, &proposal);
         }
     }
 
@@ -152,6 +164,12 @@ pub struct ByBallots;
 #[diagnostic::do_not_recommend]
 impl<T: Versioned> Merge<ByVersion> for T {
     fn merge_with(&mut self, other: &Self) {
+        if other.version() > self.version() {
+            self.clone_from(other);
+        }
+    }
+
+    fn merge_copy(&mut self, other: &Self) {
         let by_version = other.version().cmp(&self.version());
         if by_version.then_with(|| break_tie(other, self)).is_gt() {
             self.clone_from(other);
@@ -162,24 +180,29 @@ impl<T: Versioned> Merge<ByVersion> for T {
 #[diagnostic::do_not_recommend]
 impl<T: PaxosSlot> Merge<ByBallots> for T {
     fn merge_with(&mut self, other: &Self) {
-        merge_slots(self, other);
+        self.prepare(other.promised_ballot());
+        if other.accepted_ballot() > self.accepted_ballot() {
+            *self = with_promise_of(other, self);
+        }
+    }
+
+    fn merge_copy(&mut self, other: &Self) {
+        <Self as Merge<ByBallots>>::merge_with(self, other);
+
+        if other.accepted_ballot() == self.accepted_ballot() {
+            let rival = with_promise_of(other, self);
+            if break_tie(&rival, self).is_gt() {
+                *self = rival;
+            }
+        }
     }
 }
 
-fn merge_slots<T: PaxosSlot>(slot: &mut T, other: &T) {
-    slot.prepare(other.promised_ballot());
-
-    let by_ballot = other.accepted_ballot().cmp(&slot.accepted_ballot());
-    if by_ballot.is_lt() {
-        return;
-    }
-
-    // With equal promises, only the proposals can break a tie.
-    let mut rival = other.clone();
-    rival.prepare(slot.promised_ballot());
-    if by_ballot.then_with(|| break_tie(&rival, slot)).is_gt() {
-        *slot = rival;
-    }
+/// Returns the proposal of `slot` with the promise of `merged`, which is not lower than its own.
+fn with_promise_of<T: PaxosSlot>(slot: &T, merged: &T) -> T {
+    let mut slot = slot.clone();
+    slot.prepare(merged.promised_ballot());
+    slot
 }
 
 /// Orders two states by their encodings. The length comes first, so that a state wins against its

@@ -19,6 +19,9 @@ pub use tables::Tables;
 /// The limit on a key and its encoded state. A copy has room for the merge of several such states.
 const MAX_PAIR_BYTES: usize = 256 << 20;
 
+const UNKNOWN_FIELDS_REMEDY: &str = "upgrade its program. If the fields were removed on purpose, \
+    call `Tables::drop_unknown_fields` at all members";
+
 /// A member's durable map from keys to states of the type `V`. Clones share the map.
 ///
 /// [`Tables::open`] returns a table. It keeps all states in memory, and returns each only once it
@@ -32,7 +35,7 @@ const MAX_PAIR_BYTES: usize = 256 << 20;
 /// # Errors
 ///
 /// Each future fails with `FailedPrecondition` if the member had left the view of the handler's
-/// call, with `Unavailable` if the disk has failed, and with `Internal` if the handler is not
+/// call, with `Unavailable` if the disk has failed to write one of its states, and with `Internal` if the handler is not
 /// guarded.
 pub struct Table<V> {
     states: Arc<States>,
@@ -78,7 +81,8 @@ impl<V: Message + Clone + Default + PartialEq> Table<V> {
     /// * `Internal`, unless [merging](Merge) the old and the new state, in either order, gives the
     ///   new one, and the new one merged with itself is unchanged. A copy would undo or repeat any
     ///   other change.
-    /// * `OutOfRange`, if the key and its encoded state exceed 256 MiB.
+    /// * `OutOfRange`, if the key and its encoded state exceed 256 MiB, or the state is nested too
+    ///   deeply to be decoded.
     ///
     /// # Cancel safety
     ///
@@ -132,13 +136,13 @@ impl<V: Message + Clone + Default + PartialEq> Table<V> {
         let result = change(&mut new);
 
         if !merge::are_equal(&old, &new) {
-            self.check_change(key, old, &new)?;
-            access.put(key, new.encode_to_vec());
+            access.put(key, self.encode_change(key, old, &new)?);
         }
         Ok((result, access.finish()))
     }
 
-    fn check_change(&self, key: &[u8], old: V, new: &V) -> Result<(), Status> {
+    /// Returns the encoding of `new`, if that state may take the place of `old`.
+    fn encode_change(&self, key: &[u8], old: V, new: &V) -> Result<Vec<u8>, Status> {
         let table = &self.states;
         let bytes = key.len() + new.encoded_len();
         if bytes > MAX_PAIR_BYTES {
@@ -152,10 +156,17 @@ impl<V: Message + Clone + Default + PartialEq> Table<V> {
             return Err(Status::internal(format!(
                 "a copy would undo or repeat this update of {table}: merging the old and the new \
                  state must give the new one, in either order and repeatedly; raise the state's \
-                 version with each change, or correct its `Merge`"
+                 version with each change, or make the change with `merge_with`"
             )));
         }
-        Ok(())
+
+        let encoded = new.encode_to_vec();
+        match V::decode(encoded.as_slice()) {
+            Ok(_) => Ok(encoded),
+            Err(error) => Err(Status::out_of_range(format!(
+                "the state could not be read from {table} again: {error}"
+            ))),
+        }
     }
 
     fn read_page(
@@ -198,21 +209,30 @@ fn merge_encoded<V: Merge<Rule>, Rule>(
     stored: Option<&[u8]>,
     received: &[u8],
 ) -> Result<Option<Vec<u8>>, Status> {
-    // prost drops unknown fields, so the member would count as having data that it lacks.
-    let other = V::decode(received).ok();
-    let Some(other) = other.filter(|other| other.encoded_len() >= received.len()) else {
-        return Err(Status::unimplemented(
-            "a copied state has fields that this member does not know; upgrade its program",
-        ));
+    let other: V = decode_whole(received)?;
+    let Some(stored) = stored else {
+        return Ok(Some(received.to_vec()));
     };
-    if stored.is_none() {
-        return Ok(Some(other.encode_to_vec()));
-    }
 
-    let old: V = decode(stored)?;
+    let old: V = decode_whole(stored)?;
     let mut new = old.clone();
-    new.merge_with(&other);
+    new.merge_copy(&other);
     Ok((!merge::are_equal(&old, &new)).then(|| new.encode_to_vec()))
+}
+
+/// Decodes a state for a merge, which must not lose the fields that prost drops.
+fn decode_whole<V: Message + Default>(encoded: &[u8]) -> Result<V, Status> {
+    match V::decode(encoded) {
+        Ok(state) if !has_dropped_fields(&state, encoded) => Ok(state),
+        _ => Err(Status::unimplemented(format!(
+            "a state has fields that this member does not know; {UNKNOWN_FIELDS_REMEDY}"
+        ))),
+    }
+}
+
+/// Returns whether `state` lacks fields of the bytes from which it was decoded.
+fn has_dropped_fields(state: &impl Message, encoded: &[u8]) -> bool {
+    state.encoded_len() < encoded.len()
 }
 
 impl<V> Clone for Table<V> {

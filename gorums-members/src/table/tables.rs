@@ -1,12 +1,13 @@
 //! The division of a disk's keys among tables.
 
 use std::fmt;
+use std::panic::catch_unwind;
 use std::sync::Arc;
 
 use gorums_store::{Disk, Pair};
 
 use super::merge::survives_merges;
-use super::{Merge, States, Table, merge_encoded};
+use super::{Merge, States, Table, UNKNOWN_FIELDS_REMEDY, has_dropped_fields, merge_encoded};
 use crate::OpenError;
 
 /// The number of a key's bytes that an error shows.
@@ -16,7 +17,8 @@ const MAX_SHOWN_KEY_BYTES: usize = 64;
 ///
 /// Each table has a prefix of the disk's keys. Open all tables, and then pass this to
 /// [`Member::with_tables`](crate::Member::with_tables). That fails if a stored key belongs to no
-/// table, because no copy would include that key.
+/// table, because no copy would include that key. So a program cannot roll back to a release that
+/// lacks one of its tables. Open a new table one release before you write to it.
 pub struct Tables {
     disk: Disk,
     /// The stored pairs that no prefix has claimed yet, sorted by key.
@@ -24,6 +26,7 @@ pub struct Tables {
     /// The prefixes of the tables, and the local ones.
     prefixes: Vec<Vec<u8>>,
     opened: Vec<Arc<States>>,
+    drops_unknown_fields: bool,
 }
 
 impl Tables {
@@ -38,11 +41,28 @@ impl Tables {
             disk,
             prefixes: Vec::new(),
             opened: Vec::new(),
+            drops_unknown_fields: false,
         })
+    }
+
+    /// Makes the tables forget the stored fields that their messages do not have. Call it after you
+    /// have removed a field from a proto.
+    ///
+    /// By default, a member takes such a field for that of a newer program. It passes the field on
+    /// in a copy, and other members that do not know it either count as absent.
+    ///
+    /// **After a rollback of the program, this lets a copy lose the newer program's fields.**
+    #[must_use]
+    pub fn drop_unknown_fields(mut self) -> Self {
+        self.drops_unknown_fields = true;
+        self
     }
 
     /// Opens the table whose keys start with `prefix` on the disk. The table's own keys lack the
     /// prefix, and may be empty. An empty prefix takes the whole disk.
+    ///
+    /// This logs the warning `unknown_fields` if a stored state has fields that `V` lacks; see
+    /// [`drop_unknown_fields`](Self::drop_unknown_fields).
     ///
     /// The prefix also names the table in a copy, so all members must use the same one. In a copy,
     /// equal states with a `HashMap` field can look different, and then cost a transfer.
@@ -56,16 +76,26 @@ impl Tables {
     ) -> Result<Table<V>, OpenError> {
         let prefix = prefix.into();
 
+        let drops_unknown_fields = self.drops_unknown_fields;
+        let mut with_unknown_fields = 0;
         let mut loaded = Vec::new();
-        for (key, encoded) in self.claim(&prefix)? {
+        for (key, mut encoded) in self.claim(&prefix)? {
             let state = V::decode(encoded.as_slice()).map_err(|error| OpenError::Undecodable {
                 key: show(&key),
                 reason: error.to_string(),
             })?;
 
-            // A field that the proto no longer has would make all members refuse the state.
-            let known_fields = state.encode_to_vec();
-            loaded.push((key[prefix.len()..].into(), known_fields.into()));
+            if drops_unknown_fields {
+                encoded = state.encode_to_vec();
+            } else if has_dropped_fields(&state, &encoded) {
+                with_unknown_fields += 1;
+            }
+            loaded.push((key[prefix.len()..].into(), encoded.into()));
+        }
+
+        // Otherwise this would first show on the day that a disk is lost.
+        if with_unknown_fields > 0 {
+            warn_of_unknown_fields(&prefix, with_unknown_fields);
         }
 
         let disk = self.disk.under_prefix(prefix.clone());
@@ -117,6 +147,19 @@ impl Tables {
         let count = self.unclaimed[start..].partition_point(|(key, _)| key.starts_with(prefix));
         Ok(self.unclaimed.drain(start..start + count))
     }
+}
+
+fn warn_of_unknown_fields(prefix: &[u8], states: usize) {
+    let prefix = show(prefix);
+
+    // `tracing_subscriber::fmt` panics if stderr is a closed pipe or on a full disk.
+    let _ = catch_unwind(|| {
+        tracing::warn!(
+            name: "unknown_fields",
+            "{states} states of the table \"{prefix}\" have fields that this member does not know, \
+             which can stop a change of members; {UNKNOWN_FIELDS_REMEDY}"
+        );
+    });
 }
 
 fn show(key: &[u8]) -> String {

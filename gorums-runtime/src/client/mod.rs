@@ -13,3 +13,4 @@ pub(crate) mod node_state;
 pub(crate) mod node_stream;
 pub(crate) mod options;
 pub(crate) mod thrifty;
+pub(crate) use fan_out::DEFAULT_WAIT;

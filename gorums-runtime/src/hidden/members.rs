@@ -1,11 +1,13 @@
 //! The hooks with which `gorums-members` guards services and calls the members of a view.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDrop;
 use tonic::Status;
 
+use crate::client::DEFAULT_WAIT;
 pub use crate::client::call::{CountsNodes, ErrorsSoFar};
 use crate::errors::ManagerError;
 use crate::server::Router;
@@ -48,6 +50,11 @@ pub fn configuration<'a>(
     reusable: Option<&Configuration>,
 ) -> Result<Configuration, ManagerError> {
     manager.configuration_with_guests(nodes, reusable)
+}
+
+/// Returns the default timeout of `manager`, or else the limit of a call without a timeout.
+pub fn timeout(manager: &Manager) -> Duration {
+    manager.default_timeout().unwrap_or(DEFAULT_WAIT)
 }
 
 /// Returns whether `node` has been removed from its manager, or the manager is closed.

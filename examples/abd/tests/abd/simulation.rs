@@ -19,7 +19,7 @@ use crate::upgraded_disk::upgraded;
 /// The simulated time before an operator repeats a failed command.
 const RETRY_PAUSE: Duration = Duration::from_millis(10);
 
-/// Returns a simulation of the members that `start` opens, which an operator founds with `init`.
+/// Returns a simulation of the members that `start` opens.
 pub(crate) fn guarded(
     replicas: u32,
     flaw: Option<Flaw>,
@@ -29,14 +29,12 @@ pub(crate) fn guarded(
 
     Simulation::new(replicas, start, clients)
         .client_managers(|manager| manager.default_timeout(TIMEOUT))
-        .operator(init)
         .disk_errors()
 }
 
 async fn init(manager: Manager) -> Result<(), Failure> {
     let replicas = abd::connect(manager);
-    // The members of `ready` have their own storage, and `init` copies nothing.
-    let operator = Operator::with_copy(replicas.clone(), async |_| Err("no copy"));
+    let operator = Operator::new(replicas.clone());
 
     // Once the members have changed, `init` fails for good.
     while operator.init().await.is_err() && replicas.view().await.is_err() {
@@ -75,6 +73,7 @@ fn simulation(seed: u64, flaw: Option<Flaw>) -> Simulation<impl Client> {
     guarded(replicas, flaw, move |system, disk| {
         member(system, upgraded(disk), flaw)
     })
+    .operator(init)
     .tolerates(replicas / 2)
     .clock_drift(0.1)
 }
@@ -87,7 +86,9 @@ fn the_registers_are_atomic_under_faults() {
 #[test]
 fn the_registers_are_atomic_while_the_members_change() {
     Simulation::seeds(0..10, |_| {
-        guarded(3, None, |system, disk| member(system, disk.into(), None)).operator(change_members)
+        guarded(3, None, |system, disk| member(system, disk.into(), None))
+            .operator(init)
+            .operator(change_members)
     });
 }
 

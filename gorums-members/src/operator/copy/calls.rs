@@ -1,6 +1,7 @@
 //! The members that take part in a copy, and the calls to them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures::future::try_join_all;
 use futures::{StreamExt, stream};
@@ -28,10 +29,9 @@ pub(super) struct Members {
     options: CallOptions,
     /// The member that each majority must include.
     needed: Option<NodeId>,
-    /// The members that cannot merge the states, and count as absent from then on.
-    outdated: ByMember<Status>,
-    /// The member that has failed the previous attempt after it had joined the majority.
-    suspect: Option<(NodeId, Status)>,
+    /// The members that have failed after they had joined a page's majority. They may well be the
+    /// first to answer again, and cost a timeout for each page.
+    left_out: ByMember<Status>,
 }
 
 /// The reason why an attempt has failed.
@@ -43,14 +43,19 @@ pub(super) enum Failure {
 }
 
 impl Members {
-    pub(super) fn new(view: View, nodes: Configuration, needed: Option<NodeId>) -> Self {
+    pub(super) fn new(
+        view: View,
+        nodes: Configuration,
+        needed: Option<NodeId>,
+        timeout: Duration,
+    ) -> Self {
+        let options = Ticket::options(&view, Purpose::Copy);
         Self {
-            options: Ticket::options(&view, Purpose::Copy).never_shed(),
+            options: options.with_timeout(timeout).never_shed(),
             view,
             nodes,
             needed,
-            outdated: BTreeMap::new(),
-            suspect: None,
+            left_out: BTreeMap::new(),
         }
     }
 
@@ -64,7 +69,7 @@ impl Members {
 
     /// Returns the members from which an attempt takes its majority.
     pub(super) fn candidates(&self) -> Result<TablesConfiguration, Failure> {
-        self.only(|id| self.left_out().all(|(left_out, _)| *left_out != id))
+        self.only(|id| !self.left_out.contains_key(&id))
     }
 
     /// Returns the first replies to `call` that make a majority with the needed member.
@@ -150,24 +155,20 @@ impl Members {
         Ok(())
     }
 
-    /// Keeps the next attempt away from the member that has caused `failure`, if the others suffice.
-    pub(super) fn avoid(&mut self, failure: Failure) {
-        self.forgive();
-        let Failure::Member(id, status) = failure else {
-            return;
-        };
-
-        let others = self.nodes.size() - self.outdated.len() - 1;
-        if status.code() == Code::Unimplemented {
-            self.outdated.insert(id, status);
-        } else if Some(id) != self.needed && others >= self.view.majority() {
-            self.suspect = Some((id, status));
+    /// Leaves the member that has caused `failure` out of later attempts.
+    pub(super) fn leave_out(&mut self, failure: Failure) {
+        if let Failure::Member(id, status) = failure {
+            self.left_out.insert(id, status);
         }
     }
 
-    /// Lets the suspect take part again.
-    pub(super) fn forgive(&mut self) {
-        self.suspect = None;
+    /// Lets the members that were left out take part again, apart from those that cannot merge the
+    /// states. Returns whether there were any.
+    pub(super) fn readmit(&mut self) -> bool {
+        let before = self.left_out.len();
+        self.left_out
+            .retain(|_, status| status.code() == Code::Unimplemented);
+        self.left_out.len() < before
     }
 
     /// Names each member that was absent from the attempt that has ended with `failure`.
@@ -175,18 +176,13 @@ impl Members {
         let describe = |(id, status): (&NodeId, &Status)| {
             format!("member {id}: {}", status.message().escape_debug())
         };
-        let mut reasons: Vec<String> = self.left_out().map(describe).collect();
+        let mut reasons: Vec<String> = self.left_out.iter().map(describe).collect();
 
         match failure {
             Failure::Member(id, status) => reasons.push(describe((id, status))),
             Failure::NoMajority(errors) => reasons.extend(errors.iter().map(describe_absence)),
         }
         reasons.join("; ")
-    }
-
-    fn left_out(&self) -> impl Iterator<Item = (&NodeId, &Status)> {
-        let suspect = self.suspect.iter().map(|(id, status)| (id, status));
-        self.outdated.iter().chain(suspect)
     }
 
     fn only(&self, includes: impl Fn(NodeId) -> bool) -> Result<TablesConfiguration, Failure> {

@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gorums_runtime::NodeId;
+use gorums_runtime::{NodeId, members};
 use tokio::time::sleep;
 
 use crate::client::Known;
@@ -66,10 +66,12 @@ impl<'a, H: Send + Sync + 'static> TableCopy<'a, H> {
         needed: Option<u32>,
     ) -> Result<Self, ChangeError> {
         let nodes = known.nodes_of(view)?;
+        // Reply streams and uploads have no limit of their own.
+        let timeout = members::timeout(&known.manager);
         Ok(Self {
             known,
             settings,
-            members: Members::new(view.clone(), nodes, needed.map(NodeId::new)),
+            members: Members::new(view.clone(), nodes, needed.map(NodeId::new), timeout),
             progress: Progress::default(),
             failures: 0,
         })
@@ -130,7 +132,6 @@ impl<'a, H: Send + Sync + 'static> TableCopy<'a, H> {
                 }
             };
             self.failures = 0;
-            self.members.forgive();
 
             self.progress.add(&copied, is_last && copied.next.is_none());
             (self.settings.report)(self.progress);
@@ -144,6 +145,10 @@ impl<'a, H: Send + Sync + 'static> TableCopy<'a, H> {
 
     /// Prepares another attempt at the `step` that has failed, or returns the copy's error.
     async fn recover(&mut self, step: &str, failure: Failure) -> Result<(), ChangeError> {
+        if matches!(failure, Failure::NoMajority(_)) && self.members.readmit() {
+            return Ok(());
+        }
+
         self.failures += 1;
         let view = self.members.view().clone();
         for newer in failure.views() {
@@ -159,7 +164,7 @@ impl<'a, H: Send + Sync + 'static> TableCopy<'a, H> {
             ));
         }
 
-        self.members.avoid(failure);
+        self.members.leave_out(failure);
         sleep(FIRST_BACKOFF * (1 << (self.failures - 1))).await;
 
         // A member that was down has missed the view. The next attempt reports any other problem.

@@ -29,6 +29,8 @@ pub(crate) enum Program {
     #[default]
     Current,
     EarlierNotes,
+    /// Like `EarlierNotes`, but the author has been removed on purpose.
+    NotesWithoutAuthor,
     WithoutNotes,
     OwnStorage,
 }
@@ -111,6 +113,9 @@ pub(super) fn start(system: &System, rules: &SharedRules) -> Server {
         member.guard(RuledAcceptor::serve(id, rules, acceptor))
     } else {
         let mut tables = Tables::load(disk).unwrap();
+        if program == Program::NotesWithoutAuthor {
+            tables = tables.drop_unknown_fields();
+        }
         let acceptor = Acceptor::open(&mut tables).unwrap();
         open_notes(id, rules, &mut tables);
         let member = Member::with_tables(system, tables, operators).unwrap();
@@ -136,7 +141,9 @@ fn open_notes(id: u32, rules: &SharedRules, tables: &mut Tables) {
             let notes = tables.open("notes/").unwrap();
             rules.lock().notes.insert(id, notes);
         }
-        Program::EarlierNotes => drop(tables.open::<EarlierNote, _>("notes/").unwrap()),
+        Program::EarlierNotes | Program::NotesWithoutAuthor => {
+            tables.open::<EarlierNote, _>("notes/").unwrap();
+        }
         Program::WithoutNotes | Program::OwnStorage => {}
     }
 }

@@ -130,10 +130,53 @@ fn command_that_needs_such_a_member_names_it() {
         lab.isolate(&[3]);
 
         let operator = Operator::new(lab.client(1).await);
-        assert_fails(
-            operator.repair(2).await,
-            "member 2: a copied state has fields",
-        );
+        assert_fails(operator.repair(2).await, "member 2: a state has fields");
+        Ok(())
+    });
+}
+
+#[test]
+fn member_that_has_rolled_back_passes_on_the_fields_that_it_does_not_know() {
+    founded(Abd, 3, async |lab| {
+        let signed = sign_beside_an_earlier_program(lab).await?;
+        lab.restart_as(1, Program::EarlierNotes).await;
+
+        lab.isolate(&[2]);
+        Operator::new(lab.client(1).await).repair(3).await?;
+        assert_eq!(lab.notes_at(3).await?.get("key").await?, signed);
+        Ok(())
+    });
+}
+
+#[test]
+fn member_that_has_rolled_back_merges_nothing_into_a_state_with_unknown_fields() {
+    founded(Abd, 3, async |lab| {
+        sign_beside_an_earlier_program(lab).await?;
+        lab.restart_as(1, Program::EarlierNotes).await;
+        lab.notes_at(3).await?.put("key", note(2, "newer")).await?;
+
+        lab.isolate(&[2]);
+        let operator = Operator::new(lab.client(1).await);
+        assert_fails(operator.repair(3).await, "member 1: a state has fields");
+        Ok(())
+    });
+}
+
+#[test]
+fn removed_field_stops_a_copy_until_the_program_drops_it() {
+    founded(Abd, 3, async |lab| {
+        sign_beside_an_earlier_program(lab).await?;
+        lab.restart_as(1, Program::EarlierNotes).await;
+        lab.isolate(&[3]);
+        let operator = Operator::new(lab.client(1).await);
+        assert_fails(operator.repair(2).await, "`Tables::drop_unknown_fields`");
+
+        for id in [1, 2] {
+            lab.restart_as(id, Program::NotesWithoutAuthor).await;
+        }
+        operator.repair(2).await?;
+        lab.restart_as(2, Program::Current).await;
+        assert_eq!(lab.notes_at(2).await?.get("key").await?, note(1, "text"));
         Ok(())
     });
 }

@@ -1,12 +1,17 @@
 //! No reply shows a state that a crash can undo.
 
+use std::time::Duration;
+
 use futures::future::try_join_all;
 use futures::join;
+use gorums_faults::Failure;
 use gorums_members::Operator;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::lab::Protocol::Abd;
-use crate::lab::{DIGEST, MERGE, Note, SCAN, TIMEOUT, assert_fails, founded, ms, note};
+use crate::lab::{DIGEST, Lab, MERGE, Note, SCAN, TIMEOUT, assert_fails, founded, ms, note};
+use crate::proposer;
+use crate::proto::acceptors_gorums::AcceptorsConfiguration;
 
 #[test]
 fn read_waits_only_for_the_state_that_it_shows() {
@@ -90,24 +95,33 @@ fn dropped_update_is_still_written() {
 
 /// Repairs member 2 beside member 1, which has a note. While the first call of `method` is on its
 /// way, member 2's disk freezes. If `has_client`, that member then gets the note from a client too.
+async fn repair_with_a_frozen_disk(
+    lab: &Lab,
+    operator: &Operator<AcceptorsConfiguration>,
+    method: &'static str,
+    has_client: bool,
+) -> Result<(), Failure> {
+    let second = lab.notes_at(2).await?;
+    lab.notes_at(1).await?.put("key", note(1, "text")).await?;
+    lab.isolate(&[3]);
+    lab.rules().delayed.insert((2, method), ms(500));
+
+    let freeze = async {
+        sleep(ms(400)).await;
+        lab.rules().frozen = Some(2);
+        if has_client {
+            drop(second.put("key", note(1, "text")));
+        }
+    };
+    let ((), repaired) = join!(freeze, operator.repair(2));
+    assert_fails(repaired, "cannot copy the table \"notes/\"");
+    Ok(())
+}
+
 fn repair_fails(method: &'static str, has_client: bool) {
     founded(Abd, 3, async |lab| {
         let operator = Operator::new(lab.client(1).await);
-        let second = lab.notes_at(2).await?;
-        lab.notes_at(1).await?.put("key", note(1, "text")).await?;
-        lab.isolate(&[3]);
-        lab.rules().delayed.insert((2, method), ms(500));
-
-        let freeze = async {
-            sleep(ms(400)).await;
-            lab.rules().frozen = Some(2);
-            if has_client {
-                drop(second.put("key", note(1, "text")));
-            }
-        };
-        let ((), repaired) = join!(freeze, operator.repair(2));
-        assert_fails(repaired, "cannot copy the table \"notes/\"");
-        Ok(())
+        repair_with_a_frozen_disk(lab, &operator, method, has_client).await
     });
 }
 
@@ -125,4 +139,21 @@ fn scan_waits_for_the_disk() {
 fn merge_waits_for_the_disk_also_if_it_changes_nothing() {
     repair_fails(MERGE, false);
     repair_fails(MERGE, true);
+}
+
+#[test]
+fn command_without_a_timeout_does_not_wait_for_a_frozen_disk_for_ever() {
+    for method in [DIGEST, SCAN, MERGE] {
+        founded(Abd, 3, async |lab| {
+            let seed = lab
+                .cluster
+                .systems()
+                .client(99.into())
+                .connect_lazy()
+                .await?;
+            let operator = Operator::new(proposer::connect(seed));
+            let repair = repair_with_a_frozen_disk(lab, &operator, method, true);
+            timeout(Duration::from_mins(5), repair).await?
+        });
+    }
 }

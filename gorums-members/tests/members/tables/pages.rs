@@ -7,10 +7,10 @@ use futures::future::try_join_all;
 use futures::join;
 use gorums_faults::Failure;
 use gorums_members::{Merge, Operator, Progress};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::lab::Protocol::Abd;
-use crate::lab::{DIGEST, Lab, MERGE, Note, Program, SCAN, assert_fails, founded, ms, note};
+use crate::lab::{DIGEST, Lab, MERGE, Note, SCAN, TIMEOUT, assert_fails, founded, ms, note};
 
 /// Repairs the member `id`, and returns each report of the progress.
 async fn repair(lab: &Lab, id: u32, page_bytes: usize) -> Result<Vec<Progress>, Failure> {
@@ -37,8 +37,8 @@ fn majority_gets_the_merge_of_its_random_states() {
                     let key: String = (0..rng.usize(..4)).map(|_| rng.char('a'..='c')).collect();
                     let written = note(rng.u64(1..4), &"t".repeat(rng.usize(..60)));
                     let expected = merged.entry(key.clone().into()).or_default();
-                    expected.merge_with(&written);
                     notes.put(&key, written).await?;
+                    expected.merge_copy(&notes.get(&key).await?);
                 }
             }
 
@@ -223,21 +223,32 @@ fn stored_tie_is_settled_in_the_same_way_everywhere() {
 }
 
 #[test]
-fn field_that_all_programs_have_dropped_stops_no_copy() {
+fn member_with_slow_merges_costs_one_timeout() {
     founded(Abd, 3, async |lab| {
-        let signed = Note {
-            author: "a".to_owned(),
-            ..note(1, "text")
-        };
-        lab.notes_at(1).await?.put("key", signed).await?;
-        for id in 1..=3 {
-            lab.restart_as(id, Program::EarlierNotes).await;
+        for id in [1, 2] {
+            let notes = lab.notes_at(id).await?;
+            let put = |key: u32| notes.put(&key.to_string(), note(1, "text"));
+            try_join_all((0..100).map(put)).await?;
         }
+        let delays = [((2, DIGEST), ms(5)), ((3, MERGE), ms(60_000))];
+        lab.rules().delayed.extend(delays);
 
-        lab.isolate(&[3]);
-        repair(lab, 2, 1000).await?;
-        lab.restart_as(2, Program::Current).await;
-        assert_eq!(lab.notes_at(2).await?.get("key").await?, note(1, "text"));
+        let start = Instant::now();
+        lab.remove(&lab.client(1).await, 3).await?;
+        assert!(start.elapsed() < 3 * TIMEOUT, "{:?}", start.elapsed());
+        Ok(())
+    });
+}
+
+#[test]
+fn page_gets_four_attempts_with_the_only_majority() {
+    founded(Abd, 3, async |lab| {
+        lab.notes_at(1).await?.put("key", note(1, "text")).await?;
+        lab.block(&[(1, SCAN), (3, DIGEST)]);
+
+        assert_fails(repair(lab, 2, 1000).await, "member 1: blocked");
+        let calls = lab.rules().calls.clone();
+        assert_eq!(calls.iter().filter(|call| **call == (2, SCAN)).count(), 4);
         Ok(())
     });
 }

@@ -15,7 +15,7 @@ use crate::proto::{Ballot, Slot};
 fn check_laws<T: Merge<Rule> + Debug, Rule>(draw: fn(&mut Rng) -> T) {
     let merged = |left: &T, right: &T| {
         let mut left = left.clone();
-        left.merge_with(right);
+        left.merge_copy(right);
         left
     };
 
@@ -72,7 +72,7 @@ fn state_wins_against_its_copy_without_a_field() {
     };
     let mut unsigned = note(1, "text");
 
-    unsigned.merge_with(&signed);
+    unsigned.merge_copy(&signed);
     assert_eq!(unsigned, signed);
 }
 

@@ -1,13 +1,14 @@
 //! The reads and updates of one table.
 
 use gorums_faults::{Failure, simulate};
-use gorums_members::{Merge, Table, Tables, Versioned};
+use gorums_members::{Merge, PaxosSlot, Table, Tables, Versioned};
 use gorums_runtime::tonic::Code;
 use gorums_runtime::{prost, testing};
 use gorums_store::Disk;
 use tokio::sync::mpsc;
 
 use super::{Lender, with_table};
+use crate::abd;
 use crate::lab::Protocol::Abd;
 use crate::lab::{Note, assert_fails, founded, note};
 use crate::proto::Slot;
@@ -82,14 +83,36 @@ fn change_without_a_new_version_is_refused_whichever_side_wins_a_tie() {
 }
 
 #[test]
-fn cleared_or_older_state_is_refused() {
+fn versioned_state_changes_only_with_a_greater_version() {
     with_table(open::<Note, _>, async |notes, ctx| {
         notes.update(ctx, "", |own| *own = note(2, "held")).await?;
 
-        for refused in [note(2, ""), note(1, "older"), Note::default()] {
+        let ties = [note(2, ""), note(2, "hold"), note(2, "held for longer")];
+        for refused in ties.into_iter().chain([note(1, "older"), Note::default()]) {
             assert_fails(notes.update(ctx, "", |own| *own = refused).await, NO_MERGE);
         }
+
+        // A client may write back a tie.
+        let tie = note(2, "held for longer");
+        notes.update(ctx, "", |own| own.merge_with(&tie)).await?;
         assert_eq!(notes.get(ctx, "").await?, note(2, "held"));
+        Ok(())
+    });
+}
+
+#[test]
+fn slot_changes_its_proposal_only_with_a_greater_ballot() {
+    with_table(open::<Slot, _>, async |slots, ctx| {
+        slots
+            .update(ctx, "", |own| own.accept(abd::slot("", 1, 5)))
+            .await?;
+
+        for value in [0, 4, 6] {
+            assert_fails(
+                slots.update(ctx, "", |own| own.value = value).await,
+                NO_MERGE,
+            );
+        }
         Ok(())
     });
 }
@@ -140,6 +163,41 @@ fn state_that_no_copy_could_carry_is_refused() {
         let measure = |reading: &mut Reading| (reading.time, reading.raw) = (1, vec![0; 256 << 20]);
         let error = readings.update(ctx, "key", measure).await.unwrap_err();
         assert_eq!(error.code(), Code::OutOfRange, "{error}");
+        Ok(())
+    });
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+#[prost(prost_path = "gorums_runtime::prost")]
+struct Chain {
+    #[prost(uint64, tag = "1")]
+    length: u64,
+    #[prost(message, optional, boxed, tag = "2")]
+    rest: Option<Box<Chain>>,
+}
+
+impl Versioned for Chain {
+    type Version = u64;
+
+    fn version(&self) -> u64 {
+        self.length
+    }
+}
+
+/// The member could not start with such a state on its disk.
+#[test]
+fn state_that_is_too_deep_to_decode_is_refused() {
+    with_table(open::<Chain, _>, async |chains, ctx| {
+        let extend = |chain: &mut Chain| {
+            chain.rest = Some(Box::new(chain.clone()));
+            chain.length += 1;
+        };
+        for _ in 0..100 {
+            chains.update(ctx, "key", extend).await?;
+        }
+
+        assert_fails(chains.update(ctx, "key", extend).await, "could not be read");
+        assert_eq!(chains.get(ctx, "key").await?.length, 100);
         Ok(())
     });
 }

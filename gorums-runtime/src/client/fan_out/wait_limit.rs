@@ -14,7 +14,7 @@ use crate::rpc::{Deadline, MethodDescriptor, StreamCounting};
 use crate::util::Flag;
 
 /// The limit of a call that has no timeout.
-const DEFAULT_WAIT: Duration = Duration::from_secs(30);
+pub(crate) const DEFAULT_WAIT: Duration = Duration::from_secs(30);
 
 const TOTAL_EXCEEDED: &str = "the call has no timeout, so it waited for the default of 30 s; \
                               change that with `with_timeout` or `default_timeout`";
