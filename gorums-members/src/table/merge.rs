@@ -94,7 +94,7 @@ pub trait Merge<Rule = ()>: Message + Clone + Default + PartialEq + 'static {
 /// No two writes may share a version, and an update must raise it. If two members still differ at
 /// one version, a copy chooses the longer encoding, and then the greater bytes.
 pub trait Versioned: Message + Clone + Default + PartialEq + 'static {
-    /// A sort key that is greater for newer states, and least for the default message.
+    /// A sort key that is greater for newer states. Each write's must exceed the default message's.
     type Version: Ord;
 
     /// Returns the version of this state.
@@ -110,7 +110,8 @@ pub trait Versioned: Message + Clone + Default + PartialEq + 'static {
 /// reply with [`has_promised`](Self::has_promised) or [`has_accepted`](Self::has_accepted), and make
 /// a read a full round. The crate's `examples/register/` has both sides of CASPaxos.
 pub trait PaxosSlot: Message + Clone + Default + PartialEq + 'static {
-    /// A sort key that is greater for higher ballots, and least for those of the default message.
+    /// A sort key that is greater for higher ballots. Each proposer's must exceed the default
+    /// message's.
     type Ballot: Ord + Clone;
 
     /// Returns the promised ballot.
@@ -131,13 +132,15 @@ pub trait PaxosSlot: Message + Clone + Default + PartialEq + 'static {
 
     /// Accepts `proposal` at its [accepted ballot](Self::accepted_ballot), unless the slot has
     /// promised a higher one. The promise in `proposal` is ignored.
+    ///
+    /// An [update](crate::Table::update) fails if this changes the proposal of a ballot.
     fn accept(&mut self, mut proposal: Self) {
         let ballot = proposal.accepted_ballot();
         if ballot >= self.promised_ballot() {
             if proposal.promised_ballot() != ballot {
                 proposal.set_promised_ballot(ballot);
             }
-            <Self as Merge<ByBallots>>::merge_with(self, &proposal);
+            *self = proposal;
         }
     }
 

@@ -35,8 +35,8 @@ const UNKNOWN_FIELDS_REMEDY: &str = "upgrade its program. If the fields were rem
 /// # Errors
 ///
 /// Each future fails with `FailedPrecondition` if the member had left the view of the handler's
-/// call, with `Unavailable` if the disk has failed to write one of its states, and with `Internal` if the handler is not
-/// guarded.
+/// call, with `Unavailable` if the disk has failed to write one of its states, and with `Internal`
+/// if the handler is not guarded.
 pub struct Table<V> {
     states: Arc<States>,
     survives_merges: fn(V, &V) -> bool,
@@ -156,7 +156,8 @@ impl<V: Message + Clone + Default + PartialEq> Table<V> {
             return Err(Status::internal(format!(
                 "a copy would undo or repeat this update of {table}: merging the old and the new \
                  state must give the new one, in either order and repeatedly; raise the state's \
-                 version with each change, or make the change with `merge_with`"
+                 version or ballot with each change. With your own `Merge`, make the change with \
+                 `merge_with`, or correct that function"
             )));
         }
 
@@ -214,10 +215,15 @@ fn merge_encoded<V: Merge<Rule>, Rule>(
         return Ok(Some(received.to_vec()));
     };
 
-    let old: V = decode_whole(stored)?;
+    let old: V = decode(Some(stored))?;
     let mut new = old.clone();
     new.merge_copy(&other);
-    Ok((!merge::are_equal(&old, &new)).then(|| new.encode_to_vec()))
+    if merge::are_equal(&old, &new) {
+        return Ok(None);
+    }
+
+    decode_whole::<V>(stored)?;
+    Ok(Some(new.encode_to_vec()))
 }
 
 /// Decodes a state for a merge, which must not lose the fields that prost drops.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::panic::catch_unwind;
 use std::sync::Arc;
 
-use gorums_store::{Disk, Pair};
+use gorums_store::{Batch, Disk, Pair};
 
 use super::merge::survives_merges;
 use super::{Merge, States, Table, UNKNOWN_FIELDS_REMEDY, has_dropped_fields, merge_encoded};
@@ -45,13 +45,14 @@ impl Tables {
         })
     }
 
-    /// Makes the tables forget the stored fields that their messages do not have. Call it after you
-    /// have removed a field from a proto.
+    /// Makes [`open`](Self::open) erase the stored fields that a table's message does not have. Call
+    /// it in the release that removes a field from a proto, and in no later one.
     ///
     /// By default, a member takes such a field for that of a newer program. It passes the field on
-    /// in a copy, and other members that do not know it either count as absent.
+    /// in a copy, until an update rewrites that state. Other members that do not know the field
+    /// count as absent.
     ///
-    /// **After a rollback of the program, this lets a copy lose the newer program's fields.**
+    /// **After a rollback of the program, this erases the newer program's fields.**
     #[must_use]
     pub fn drop_unknown_fields(mut self) -> Self {
         self.drops_unknown_fields = true;
@@ -78,6 +79,7 @@ impl Tables {
 
         let drops_unknown_fields = self.drops_unknown_fields;
         let mut with_unknown_fields = 0;
+        let mut shortened = Batch::new();
         let mut loaded = Vec::new();
         for (key, mut encoded) in self.claim(&prefix)? {
             let state = V::decode(encoded.as_slice()).map_err(|error| OpenError::Undecodable {
@@ -85,17 +87,22 @@ impl Tables {
                 reason: error.to_string(),
             })?;
 
-            if drops_unknown_fields {
-                encoded = state.encode_to_vec();
-            } else if has_dropped_fields(&state, &encoded) {
+            if has_dropped_fields(&state, &encoded) {
                 with_unknown_fields += 1;
+                if drops_unknown_fields {
+                    encoded = state.encode_to_vec();
+                    shortened = shortened.put(key.as_slice(), encoded.as_slice());
+                }
             }
             loaded.push((key[prefix.len()..].into(), encoded.into()));
         }
 
-        // Otherwise this would first show on the day that a disk is lost.
-        if with_unknown_fields > 0 {
-            warn_of_unknown_fields(&prefix, with_unknown_fields);
+        match with_unknown_fields {
+            0 => {}
+            // The table's first reply waits for all earlier commits.
+            _ if drops_unknown_fields => drop(self.disk.commit(shortened)),
+            // Otherwise this would first show on the day that a disk is lost.
+            states => warn_of_unknown_fields(&prefix, states),
         }
 
         let disk = self.disk.under_prefix(prefix.clone());

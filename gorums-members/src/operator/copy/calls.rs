@@ -155,9 +155,11 @@ impl Members {
         Ok(())
     }
 
-    /// Leaves the member that has caused `failure` out of later attempts.
+    /// Leaves the member that has caused `failure` out of later attempts, unless they need it.
     pub(super) fn leave_out(&mut self, failure: Failure) {
-        if let Failure::Member(id, status) = failure {
+        if let Failure::Member(id, status) = failure
+            && Some(id) != self.needed
+        {
             self.left_out.insert(id, status);
         }
     }

@@ -104,7 +104,7 @@ fn table_is_copied_if_any_member_of_the_first_majority_names_it() {
 async fn sign_beside_an_earlier_program(lab: &Lab) -> Result<Note, Failure> {
     let signed = Note {
         author: "a".to_owned(),
-        ..note(1, "text")
+        ..note(2, "text")
     };
     lab.notes_at(1).await?.put("key", signed.clone()).await?;
     lab.restart_as(2, Program::EarlierNotes).await;
@@ -140,6 +140,7 @@ fn member_that_has_rolled_back_passes_on_the_fields_that_it_does_not_know() {
     founded(Abd, 3, async |lab| {
         let signed = sign_beside_an_earlier_program(lab).await?;
         lab.restart_as(1, Program::EarlierNotes).await;
+        lab.notes_at(3).await?.put("key", note(1, "older")).await?;
 
         lab.isolate(&[2]);
         Operator::new(lab.client(1).await).repair(3).await?;
@@ -153,7 +154,7 @@ fn member_that_has_rolled_back_merges_nothing_into_a_state_with_unknown_fields()
     founded(Abd, 3, async |lab| {
         sign_beside_an_earlier_program(lab).await?;
         lab.restart_as(1, Program::EarlierNotes).await;
-        lab.notes_at(3).await?.put("key", note(2, "newer")).await?;
+        lab.notes_at(3).await?.put("key", note(3, "newer")).await?;
 
         lab.isolate(&[2]);
         let operator = Operator::new(lab.client(1).await);
@@ -175,8 +176,10 @@ fn removed_field_stops_a_copy_until_the_program_drops_it() {
             lab.restart_as(id, Program::NotesWithoutAuthor).await;
         }
         operator.repair(2).await?;
-        lab.restart_as(2, Program::Current).await;
-        assert_eq!(lab.notes_at(2).await?.get("key").await?, note(1, "text"));
+        for id in [1, 2] {
+            lab.restart_as(id, Program::Current).await;
+            assert_eq!(lab.notes_at(id).await?.get("key").await?, note(2, "text"));
+        }
         Ok(())
     });
 }

@@ -252,3 +252,17 @@ fn page_gets_four_attempts_with_the_only_majority() {
         Ok(())
     });
 }
+
+#[test]
+fn member_that_gets_the_data_is_never_left_out() {
+    founded(Abd, 3, async |lab| {
+        lab.notes_at(1).await?.put("key", note(1, "text")).await?;
+        lab.rules().delayed.insert((3, DIGEST), ms(60_000));
+        lab.block(&[(2, MERGE)]);
+
+        let start = Instant::now();
+        assert_fails(repair(lab, 2, 1000).await, "member 2: blocked");
+        assert!(start.elapsed() < TIMEOUT, "{:?}", start.elapsed());
+        Ok(())
+    });
+}

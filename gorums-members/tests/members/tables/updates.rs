@@ -103,11 +103,30 @@ fn versioned_state_changes_only_with_a_greater_version() {
 #[test]
 fn slot_changes_its_proposal_only_with_a_greater_ballot() {
     with_table(open::<Slot, _>, async |slots, ctx| {
+        let without_ballot = Slot {
+            value: 1,
+            ..Slot::default()
+        };
+        assert_fails(
+            slots
+                .update(ctx, "", |own| own.accept(without_ballot))
+                .await,
+            NO_MERGE,
+        );
+
         slots
             .update(ctx, "", |own| own.accept(abd::slot("", 1, 5)))
             .await?;
 
         for value in [0, 4, 6] {
+            let rival = Slot {
+                value,
+                ..abd::slot("", 1, 5)
+            };
+            assert_fails(
+                slots.update(ctx, "", |own| own.accept(rival)).await,
+                NO_MERGE,
+            );
             assert_fails(
                 slots.update(ctx, "", |own| own.value = value).await,
                 NO_MERGE,
