@@ -64,11 +64,7 @@ fn wiped_members_serve_nothing() {
     );
 
     // The running members may have heard of the view from member 3.
-    site.kill(1);
-    site.kill(2);
-    site.wipe(3);
-    site.restart(1);
-    site.restart(2);
+    site.wipe_all();
     assert_fails(
         site.client("read k\nwrite k w\nkeys\n"),
         "no seed knows a view",

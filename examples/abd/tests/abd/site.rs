@@ -51,6 +51,15 @@ impl Site {
         self.restart(id);
     }
 
+    /// Stops all replicas, and restarts them without their files.
+    pub(crate) fn wipe_all(&mut self) {
+        for id in 1..=3 {
+            self.kill(id);
+            fs::remove_file(self.dir.path().join(format!("{id}.redb"))).expect("it has a file");
+        }
+        self.replicas.restart_all().expect("they serve");
+    }
+
     /// Runs a client that lists all replicas.
     pub(crate) fn client(&self, script: &str) -> Output {
         self.replicas.run(&["client"], script).expect("it runs")
