@@ -1,29 +1,12 @@
 //! The clocks of simulated machines.
 
-use std::cell::Cell;
 use std::time::{Duration, SystemTime};
 
+use gorums_runtime::SimulatedClock;
 use tokio::time::Instant;
 
 /// The Unix time at which every run starts.
 const START: Duration = Duration::from_secs(1_700_000_000);
-
-thread_local! {
-    static CURRENT: Cell<Option<Reading>> = const { Cell::new(None) };
-}
-
-/// Returns the time of day on the current simulated machine, or [`SystemTime::now`] outside a
-/// simulation.
-///
-/// Use it for timestamps that are sent or stored. It is subject to
-/// [offset](crate::Simulation::clock_offset) and [drift](crate::Simulation::clock_drift), and keeps
-/// running while the replica is down.
-pub fn wall_clock() -> SystemTime {
-    match CURRENT.get() {
-        Some(reading) => SystemTime::UNIX_EPOCH + START + reading.local_now(),
-        None => SystemTime::now(),
-    }
-}
 
 /// A machine's local time as a function of true time.
 #[derive(Clone, Copy, Debug, Default)]
@@ -77,16 +60,8 @@ impl Reading {
         self.local + self.instant.elapsed()
     }
 
-    /// Bases [`wall_clock`] on this reading until the guard is dropped.
-    pub(super) fn enter(self) -> Entered {
-        Entered(CURRENT.replace(Some(self)))
-    }
-}
-
-pub(super) struct Entered(Option<Reading>);
-
-impl Drop for Entered {
-    fn drop(&mut self) {
-        CURRENT.set(self.0);
+    /// Bases [`wall_clock`](gorums_runtime::wall_clock) on this reading until the guard is dropped.
+    pub(super) fn enter(self) -> SimulatedClock {
+        SimulatedClock::enter(self.instant, SystemTime::UNIX_EPOCH + START + self.local)
     }
 }

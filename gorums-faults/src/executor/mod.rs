@@ -21,7 +21,6 @@ use crate::unchecked;
 
 pub(crate) use clock::Clock;
 use clock::Reading;
-pub use clock::wall_clock;
 pub(crate) use panics::{Panicked, capture, ensure_hook};
 
 /// A round polls tasks until all are idle or have yielded, and then fires timers. Both rounds and

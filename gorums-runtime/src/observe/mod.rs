@@ -1,5 +1,6 @@
-//! Metrics, tracing, and facts for the simulator.
+//! Metrics, tracing, and the facts and the clock for the simulator.
 
+pub(crate) mod clock;
 pub mod facts;
 #[cfg(feature = "metrics")]
 pub mod metrics;

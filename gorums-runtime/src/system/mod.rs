@@ -369,6 +369,13 @@ impl System {
         false
     }
 
+    pub(crate) fn has_tls(&self) -> bool {
+        cfg_select! {
+            feature = "_tls-any" => self.0.tls.is_some(),
+            _ => false,
+        }
+    }
+
     /// Returns whether the caller claims no id, but has a certificate that would prove the `id` of
     /// a member at `address`.
     #[cfg(feature = "_tls-any")]

@@ -4,9 +4,9 @@ use std::sync::Mutex;
 use std::time::{Duration, UNIX_EPOCH};
 
 use gorums_faults::models::registers::{Operation, Outcome, Registers};
-use gorums_faults::{Client, Clients, Disk, Rng, Simulation, wall_clock};
+use gorums_faults::{Client, Clients, Disk, Rng, Simulation};
 use gorums_runtime::tonic::Status;
-use gorums_runtime::{CallOptions, Context, Manager};
+use gorums_runtime::{CallOptions, Context, Manager, wall_clock};
 
 use crate::proto::abd_gorums::{AbdConfiguration, AbdReplica, AbdReplicaServer};
 use crate::proto::{Empty, Versioned};

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use gorums_faults::{Cluster, Fault, simulate, wall_clock};
-use gorums_runtime::NodeId;
+use gorums_faults::{Cluster, Fault, simulate};
+use gorums_runtime::{NodeId, wall_clock};
 use tokio::time::{Instant, sleep};
 
 use super::{assert_contains, one_client, with_failing_handlers, with_start_hook};
