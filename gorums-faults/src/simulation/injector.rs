@@ -60,11 +60,12 @@ pub(super) struct Injector<'a> {
 }
 
 impl<'a> Injector<'a> {
-    pub(super) fn new(plan: &'a Plan, pacer: &'a Pacer, now: Duration) -> Self {
+    /// Schedules the faults of a run whose clients have started at `start`.
+    pub(super) fn new(plan: &'a Plan, pacer: &'a Pacer, start: Duration, now: Duration) -> Self {
         let mut injector = Self {
             plan,
             pacer,
-            end: whole_millis(plan.unrest(pacer.time_scale.get())),
+            end: start + whole_millis(plan.unrest(pacer.time_scale.get())),
             agenda: BTreeMap::new(),
             armed: Vec::new(),
             held: None,

@@ -13,6 +13,7 @@ use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor};
 use gorums_runtime::tonic::Status;
 use tokio::sync::Notify;
 
+use super::founding;
 use super::injector::Injector;
 use super::minority::Minority;
 use super::network::{MIN_LATENCY, whole_millis};
@@ -50,7 +51,13 @@ pub(super) fn run<'a>(
 
     let mut world = World::new(plan, setup, trace)?;
     let clock = Clock::new(plan.settings.max_offset / 2, 0.0);
-    let executor = world.executors.start(clock, Duration::ZERO)?;
+    let has_founders = !setup.founders.is_empty();
+    if has_founders {
+        world.start_all()?;
+        founding::run(&mut world, clock, &watchdog)?;
+    }
+
+    let executor = world.executors.start(clock, world.now)?;
     let shared = Rc::new(Shared {
         pacer: Rc::new(Pacer::new(plan.pace, plan.time_scale(None))),
         calls: CallProbe::default(),
@@ -85,11 +92,17 @@ pub(super) fn run<'a>(
         plan,
         shared: &shared,
         phase: Phase::Starting,
+        start: world.now,
         executor,
         clients,
         operators,
     };
-    let result = main_loop.run(&mut world, &watchdog);
+    let started = if has_founders {
+        Ok(())
+    } else {
+        world.start_all()
+    };
+    let result = started.and_then(|()| main_loop.run(&mut world, &watchdog));
 
     let MainLoop {
         executor,
@@ -149,6 +162,8 @@ struct MainLoop<'a> {
     plan: &'a Plan,
     shared: &'a Shared,
     phase: Phase<'a>,
+    /// The time at which the clients start.
+    start: Duration,
     /// Runs all clients.
     executor: Executor,
     clients: MainFuture<'a, Result<(), Failure>>,
@@ -157,10 +172,6 @@ struct MainLoop<'a> {
 
 impl MainLoop<'_> {
     fn run(&mut self, world: &mut World<'_>, watchdog: &Watchdog) -> Result<(), Failure> {
-        for id in world.replicas() {
-            world.start(id)?;
-        }
-
         let mut next_tick = Duration::ZERO;
         loop {
             watchdog.feed();
@@ -196,13 +207,14 @@ impl MainLoop<'_> {
 
     fn update_faults(&mut self, world: &mut World<'_>) -> Result<(), Failure> {
         if matches!(self.phase, Phase::Starting)
-            && (self.shared.calls.has_seen_call() || world.now >= MAX_WAIT_FOR_CALL)
+            && (self.shared.calls.has_seen_call() || world.now >= self.start + MAX_WAIT_FOR_CALL)
         {
             let scale = self.plan.time_scale(self.shared.calls.max_timeout());
             self.shared.pacer.time_scale.set(scale);
             // The clients may have installed a hook of their own.
             ensure_hook();
-            self.phase = Phase::Faults(Injector::new(self.plan, &self.shared.pacer, world.now));
+            let injector = Injector::new(self.plan, &self.shared.pacer, self.start, world.now);
+            self.phase = Phase::Faults(injector);
         }
 
         if let Phase::Faults(injector) = &mut self.phase {

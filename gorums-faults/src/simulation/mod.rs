@@ -1,6 +1,7 @@
 //! Randomized simulation of a whole system.
 
 mod effects;
+mod founding;
 mod injector;
 mod main_loop;
 mod minority;
@@ -92,6 +93,7 @@ impl<C: Client> Simulation<C> {
                 client_options: Vec::new(),
                 may_lose_disk: Box::new(|_| false),
                 operators: Vec::new(),
+                founders: Vec::new(),
             },
             settings: Settings::new(replicas, clients.count),
             clients,
@@ -144,7 +146,7 @@ impl<C: Client> Simulation<C> {
     }
 
     /// Lets each replica's clock run at varying rates between `1 - max` and `1 + max`. This affects
-    /// tokio's `Instant` and timers, and [`wall_clock`](crate::wall_clock). Use a large value such
+    /// tokio's `Instant` and timers, and [`wall_clock`](gorums_runtime::wall_clock). Use a large value such
     /// as 0.2, both here and in the protocol: a realistic drift rarely matters in a run of a few
     /// seconds.
     ///
@@ -161,7 +163,7 @@ impl<C: Client> Simulation<C> {
         self
     }
 
-    /// Lets the [clocks](crate::wall_clock) of any two machines differ by up to `max` at the start
+    /// Lets the [clocks](gorums_runtime::wall_clock) of any two machines differ by up to `max` at the start
     /// of a run.
     #[must_use]
     pub fn clock_offset(mut self, max: Duration) -> Self {
@@ -210,6 +212,22 @@ impl<C: Client> Simulation<C> {
         self
     }
 
+    /// Runs `task` to its end before the clients, the operators and the faults start. Use it to found
+    /// a cluster, which may need all replicas at once. Several such tasks run one after another.
+    ///
+    /// The task gets a manager and a host as an [operator](Self::operator) does. The links and the
+    /// disks already have the seed's delays, so repeat a call that times out. The run fails if the
+    /// task returns an error, or takes more than 100 s.
+    #[must_use]
+    pub fn before_faults<F>(mut self, task: impl Fn(Manager) -> F + 'static) -> Self
+    where
+        F: Future<Output = Result<(), Failure>> + 'static,
+    {
+        let boxed = move |manager| task(manager).boxed_local();
+        self.setup.founders.push(Box::new(boxed));
+        self
+    }
+
     /// Adds an operator: a task that administers the system, for example by replacing
     /// [lost disks](Self::lost_disks). Each call adds another one.
     ///
@@ -217,7 +235,7 @@ impl<C: Client> Simulation<C> {
     /// It has its own host, whose links suffer the same faults as a client's. Its calls are not
     /// part of the history, and do not affect the [time scale](Self::time_scale).
     ///
-    /// The task starts with the run, and continues after the faults have healed. The run does not
+    /// The task starts with the clients, and continues after the faults have healed. The run does not
     /// wait for it, but drops it at the end, so it may loop forever. If it returns an error or
     /// panics, the run fails. The functions of `fastrand` give it numbers that repeat with the
     /// seed.
@@ -315,6 +333,8 @@ impl<C: Client> Simulation<C> {
     ///   panics and facts. Two clusters that overlap ignore facts.
     /// * Within `simulate`, a task that the test itself has spawned panics.
     /// * No operation returns, as without clients. Invariants run only when one does.
+    /// * No operation returns before the faults heal. This causes a warning if it holds for more than
+    ///   a tenth of the seeds, and for at least two.
     /// * A seed with extreme faults, such as a crash loop, is undecided.
     ///
     /// The simulator does not see threads that you start yourself, and within `simulate` it can

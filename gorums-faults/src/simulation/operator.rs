@@ -1,7 +1,5 @@
 //! The test's tasks that administer the system during a run.
 
-use std::future::pending;
-
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use gorums_runtime::{Manager, facts};
@@ -27,8 +25,7 @@ pub(super) enum OperatorFailed {
 pub(super) struct Operator<'a> {
     host: Host,
     executor: Executor,
-    /// Completes only if the task fails.
-    task: MainFuture<'a, Failure>,
+    task: MainFuture<'a, Result<(), Failure>>,
 }
 
 impl<'a> Operator<'a> {
@@ -44,21 +41,19 @@ impl<'a> Operator<'a> {
         let manager =
             executor.block_on(async { world.client_manager(host).connect_lazy().await })?;
 
-        let until_failure = async move {
-            match task(manager).await {
-                Ok(()) => pending().await,
-                Err(failure) => failure,
-            }
-        };
         Ok(Self {
             host,
             executor,
-            task: MainFuture::new(until_failure.boxed_local()),
+            task: MainFuture::new(async move { task(manager).await }.boxed_local()),
         })
     }
 
+    pub(super) fn has_finished(&self) -> bool {
+        self.task.output.is_some()
+    }
+
     pub(super) fn has_work(&self) -> bool {
-        self.task.is_woken() || self.executor.is_woken()
+        (self.task.is_woken() && !self.has_finished()) || self.executor.is_woken()
     }
 
     pub(super) fn step(&mut self, world: &mut World<'_>) -> Result<(), Failure> {
@@ -74,7 +69,7 @@ impl<'a> Operator<'a> {
             world.record_panic(host, &panicked);
             return Err(OperatorFailed::Panicked(panicked).into());
         }
-        if let Some(source) = self.task.output.take() {
+        if let Some(Err(source)) = self.task.output.take_if(|output| output.is_err()) {
             return Err(OperatorFailed::Returned { host, source }.into());
         }
 

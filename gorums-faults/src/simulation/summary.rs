@@ -13,6 +13,10 @@ use crate::workload::{KindReport, MIN_LOSSES};
 
 const MAX_KINDS_CHARS: usize = 200;
 
+/// Extreme faults can stop a healthy system for a whole run, so few such seeds cause no warning.
+const MIN_IDLE_SEEDS: usize = 2;
+const SEEDS_PER_IDLE_SEED: usize = 10;
+
 /// The operations of one kind, in all runs.
 #[derive(Default)]
 struct KindCounts {
@@ -36,6 +40,8 @@ pub(super) struct Summary {
     /// The number of further runs, whose histories the model could not decide.
     pub(super) undecided: usize,
     inconclusive: usize,
+    /// The number of runs in which no operation returned before the faults healed.
+    idle: usize,
     /// The kinds that have returned after the faults in any run, if that was checked.
     proven: Option<BTreeSet<String>>,
 }
@@ -66,6 +72,9 @@ impl Summary {
             }
         }
 
+        if report.is_idle_under_faults {
+            self.idle += 1;
+        }
         if report.is_inconclusive {
             self.inconclusive += 1;
         }
@@ -102,6 +111,13 @@ impl Summary {
     pub(super) fn warn_if_unchecked(&self) {
         if self.has_checks && self.returned.iter().all(|&count| count == 0) {
             unchecked::warn_of_empty_history();
+        } else if self.has_many_idle_seeds() {
+            unchecked::warn(&format!(
+                "in {} of {} seeds, no operation returned before the faults healed, so they checked only the recovery; if the system \
+                 must first be founded, do that in `Simulation::before_faults`",
+                self.idle,
+                self.returned.len(),
+            ));
         }
 
         if self.undecided > 0 {
@@ -111,6 +127,10 @@ impl Summary {
                 self.undecided + self.returned.len(),
             ));
         }
+    }
+
+    fn has_many_idle_seeds(&self) -> bool {
+        self.idle >= MIN_IDLE_SEEDS && self.idle * SEEDS_PER_IDLE_SEED > self.returned.len()
     }
 
     /// Describes the operations that made no progress, although their seeds passed.
@@ -214,6 +234,13 @@ impl Summary {
     fn write_unchecked(&self, f: &mut Formatter<'_>) -> fmt::Result {
         if let Some(reason) = self.without_outage {
             write!(f, "\nprogress with replicas down was not checked; {reason}")?;
+        }
+        if self.idle > 0 {
+            write!(
+                f,
+                "\nseeds in which no operation returned before the faults healed: {}",
+                self.idle
+            )?;
         }
         if self.inconclusive > 0 {
             write!(

@@ -40,6 +40,15 @@ pub(super) struct Setup {
     pub(super) client_options: Vec<Box<Configure>>,
     pub(super) may_lose_disk: Box<dyn Fn(NodeId) -> bool>,
     pub(super) operators: Vec<Box<Task>>,
+    /// The tasks that finish before the clients and the faults start.
+    pub(super) founders: Vec<Box<Task>>,
+}
+
+impl Setup {
+    /// Returns the number of hosts for the test's tasks.
+    fn operator_hosts(&self) -> usize {
+        self.operators.len() + self.founders.len()
+    }
 }
 
 /// The machine of a replica.
@@ -85,7 +94,7 @@ impl<'a> World<'a> {
         let mut rng = Rng::with_seed(plan.noise).fork().fork();
         let replicas = (1..=plan.settings.replicas).map(Host::Replica);
         let clients = (1..=plan.settings.clients).map(Host::Client);
-        let operators = (1..=setup.operators.len() as u32).map(Host::Operator);
+        let operators = (1..=setup.operator_hosts() as u32).map(Host::Operator);
         let hosts: Vec<_> = replicas.chain(clients).chain(operators).collect();
         let network = Network::new(&hosts, plan.max_latency, &mut rng);
         let machines = plan.clocks.iter().map(|&clock| Machine {
@@ -108,7 +117,7 @@ impl<'a> World<'a> {
         let spares = restarts + plan.settings.tolerated.unwrap_or(0) as usize;
         // The clients share one process.
         let processes =
-            1 + setup.operators.len() + plan.clocks.len() + spares.min(MAX_SPARE_EXECUTORS);
+            1 + setup.operator_hosts() + plan.clocks.len() + spares.min(MAX_SPARE_EXECUTORS);
 
         Ok(Self {
             now: Duration::ZERO,
@@ -166,6 +175,10 @@ impl<'a> World<'a> {
             manager = manager.node(id, address);
         }
         manager
+    }
+
+    pub(super) fn start_all(&mut self) -> Result<(), Failure> {
+        self.replicas().try_for_each(|id| self.start(id))
     }
 
     /// Starts a replica from its disk.

@@ -146,6 +146,12 @@ impl<'a, C: Client> Workload<'a, C> {
             Err(failure) = try_join_all(operations) => return Err(failure),
         };
 
+        let has_returned = |history: &HistoryOf<C>| {
+            let entries = history.entries();
+            entries.iter().any(|entry| entry.returned.is_some())
+        };
+        self.report.borrow_mut().is_idle_under_faults = !self.recorder.with_history(has_returned);
+
         if !self.clients.checks_recovery {
             return Ok(());
         }

@@ -45,6 +45,8 @@ pub(crate) struct Outage {
 /// The outcome of the check of the kinds, in a run that it has not failed.
 #[derive(Default)]
 pub(crate) struct KindReport {
+    /// Whether no operation has returned before the faults healed.
+    pub(crate) is_idle_under_faults: bool,
     /// The kinds that returned in each check after the faults, or `None` if the check did not run.
     pub(crate) returned: Option<Vec<String>>,
     /// Whether a kind was lost, and then too rare to tell if it makes progress.
