@@ -4,16 +4,11 @@ mod prompt;
 
 use std::process::ExitCode;
 
-use abd::proto::registers_gorums::{RegistersConfiguration, RegistersReplicaServer};
-use abd::{Replica, Replicas};
+use abd::Replica;
+use abd::proto::registers_gorums::RegistersReplicaServer;
 use clap::Parser;
-use gorums_members::{OpenError, Tables};
-use gorums_runtime::Manager;
-use gorums_runtime::server::Router;
-use harness::prompt::PromptError;
-use harness::serve::Protocol;
-use harness::views::{Example, Program};
-use tokio::runtime::Runtime;
+use gorums_service::Service;
+use harness::program::Program;
 
 /// Replicated atomic registers: the multi-writer algorithm of Attiya, Bar-Noy and Dolev.
 ///
@@ -27,30 +22,13 @@ struct Args {
     program: Program,
 }
 
-struct Abd;
-
-impl Example for Abd {
-    type Handle = RegistersConfiguration;
-
-    const PROTOCOL: Protocol = Protocol {
-        name: "abd",
-        has_founders: false,
-        replacement: "start it with an empty directory, and run `abd members replace` with its id",
-    };
-
-    fn replica(tables: &mut Tables) -> Result<Router, OpenError> {
-        Ok(RegistersReplicaServer::new(Replica::open(tables)?).into())
-    }
-
-    fn connect(manager: Manager) -> Replicas {
-        abd::connect(manager)
-    }
-
-    fn prompt(runtime: &Runtime, manager: &Manager) -> Result<ExitCode, PromptError> {
-        prompt::run(runtime, manager)
-    }
-}
-
 fn main() -> ExitCode {
-    Args::parse().program.run::<Abd>()
+    let service = Service::new("abd", |tables| {
+        Ok(RegistersReplicaServer::new(Replica::open(tables)?))
+    });
+
+    let program = Args::parse().program;
+    program.run(service, |client| {
+        prompt::run(client.runtime, client.manager)
+    })
 }

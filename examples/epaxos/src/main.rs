@@ -6,15 +6,12 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use epaxos::Member;
+use gorums_service::Service;
+use gorums_service::cli::CommandWithoutViews;
 use harness::program::Program;
-use harness::serve::Protocol;
 
-const PROTOCOL: Protocol = Protocol {
-    name: "epaxos",
-    has_founders: true,
-    replacement: "run the cluster without this member; to restore full fault tolerance, start a new cluster and copy \
-                  the data to it",
-};
+const REPLACEMENT: &str = "run the cluster without this member; to restore full fault tolerance, \
+    start a new cluster and copy the data to it";
 
 /// A replicated map: Egalitarian Paxos, in which any replica can lead a command.
 ///
@@ -25,10 +22,15 @@ const PROTOCOL: Protocol = Protocol {
 #[command(name = "epaxos", version)]
 struct Args {
     #[command(flatten)]
-    program: Program,
+    program: Program<CommandWithoutViews>,
 }
 
 fn main() -> ExitCode {
-    let replica = |system: &_, disk, _| Member::new(system, disk).map(Member::services);
-    Args::parse().program.run(PROTOCOL, replica, prompt::run)
+    let service = Service::without_views("epaxos", REPLACEMENT, |start| {
+        Ok(Member::new(start.system(), start.disk())?.services())
+    });
+
+    Args::parse().program.run(service, |client| {
+        prompt::run(client.runtime, client.manager, client.timeout)
+    })
 }

@@ -175,7 +175,7 @@ impl DurabilityChecks<'_> {
             &error_of(&["--cluster", "test"])?,
             &[r#""prod""#, r#""test""#],
         )?;
-        contains_all(&error_of(&[])?, &["required arguments", "--cluster"])?;
+        contains_all(&error_of(&[])?, &["needs --cluster"])?;
 
         let mut stranger = all.watch(MEMBER_4)?;
         contains_all(stranger.waiting()?, &["founders are", ":1,2,3,4"])

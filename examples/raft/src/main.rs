@@ -6,9 +6,15 @@ mod prompt;
 use std::process::ExitCode;
 
 use clap::Parser;
+use gorums_runtime::server::Router;
+use gorums_service::cli::CommandWithoutViews;
+use gorums_service::{BoxError, Service, Start};
 use harness::program::Program;
-use harness::serve::{Loaded, Origin, Protocol};
 use raft::Replica;
+
+const REPLACEMENT: &str = "start a server with a new id and --join, add it to every client's --peers \
+    list, use the `members` command to replace this server with it, and restart the other servers \
+    with the new list and --join";
 
 /// A key-value map replicated by Raft.
 ///
@@ -19,7 +25,7 @@ use raft::Replica;
 #[command(name = "raft", version)]
 struct Args {
     #[command(flatten)]
-    program: Program,
+    program: Program<CommandWithoutViews>,
 
     /// With serve: if the directory is empty, wait to be added to an existing cluster by the
     /// `members` command; give it to all servers once the members have changed
@@ -29,30 +35,23 @@ struct Args {
 
 fn main() -> ExitCode {
     let Args { program, join } = Args::parse();
-    let protocol = Protocol {
-        name: "raft",
-        has_founders: !join,
-        replacement: "start a server with a new id and --join, add it to every client's --peers list, use the \
-                      `members` command to replace this server with it, and restart the other servers with the new \
-                      list and --join",
+
+    let mut service = Service::without_views("raft", REPLACEMENT, load);
+    if join && program.runs_service_command() {
+        service = service.without_founders();
+    }
+    program.run(service, prompt::run)
+}
+
+fn load(start: &Start<'_>) -> Result<Router, BoxError> {
+    let replica = if start.is_founder() {
+        Replica::with_listed(start.system(), start.disk(), start.listed_ids())?
+    } else {
+        Replica::joining(start.system(), start.disk())?
     };
 
-    let listed = program.listed_ids();
-    let replica = |system: &_, disk, origin| {
-        let replica = match (origin, &listed) {
-            (Origin::Founder, Some(listed)) => Replica::with_listed(system, disk, listed),
-            (Origin::Founder, None) => Replica::new(system, disk),
-            (Origin::Joiner, _) => Replica::joining(system, disk),
-        };
-        replica.map(|replica| Loaded {
-            is_only_voter: replica.is_only_voter(),
-            member: None,
-            router: replica.services(),
-        })
-    };
-
-    let cluster = program.client_cluster();
-    program.run(protocol, replica, |runtime, manager, timeout| {
-        prompt::run(runtime, manager, timeout, cluster)
-    })
+    if replica.is_only_voter() {
+        start.declare_only_voter();
+    }
+    Ok(replica.services())
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use gorums_runtime::errors::NodeError;
 use gorums_runtime::{Manager, NodeId};
+use gorums_service::{Peer, Settings};
 use raft::proto::Inspection;
 use raft::proto::clients_gorums::ClientsNode;
 use raft::{Client, ClientError, Members};
@@ -73,11 +74,17 @@ impl Risk {
 
 /// The settings for trying an address.
 pub(crate) struct Prober {
-    pub(crate) cluster: String,
-    pub(crate) timeout: Duration,
+    settings: Settings,
 }
 
 impl Prober {
+    /// Creates a prober with the name and the certificate in `settings`.
+    pub(crate) fn new(settings: &Settings, timeout: Duration) -> Self {
+        let mut settings = settings.clone();
+        settings.timeout = Some(timeout);
+        Self { settings }
+    }
+
     /// Tries each address of `next`, and compares that list with the current members.
     pub(crate) async fn preview(
         &self,
@@ -143,8 +150,12 @@ impl Prober {
 
     /// Checks that server `id`, and no other, answers at `address`. Returns its members.
     async fn probe(&self, id: NodeId, address: &str) -> Result<Members, Box<dyn Error>> {
-        let builder = Manager::builder().node(id, address).cluster(&self.cluster);
-        let manager = builder.default_timeout(self.timeout).connect_lazy().await?;
+        let mut settings = self.settings.clone();
+        settings.peers = vec![Peer {
+            id: id.get(),
+            address: address.to_owned(),
+        }];
+        let manager = settings.connect().await?;
 
         let server = ClientsNode::new(manager.node(id)?).inspect(()).await?;
         Ok(server.configuration.unwrap_or_default().into())

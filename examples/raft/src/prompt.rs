@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use gorums_runtime::status::ClusterStatus;
 use gorums_runtime::{Manager, NodeId};
+use harness::program::Connection;
 use harness::prompt::{self, Answering, Called, CommandError, Output, PromptError, Terminal};
 use raft::proto::clients_gorums::ClientsConfiguration;
 use raft::{Client, ClientError, Members};
-use tokio::runtime::Runtime;
 
 use crate::preview::{Preview, Prober, Risk};
 
@@ -66,19 +66,19 @@ impl prompt::Failure for Failure {
     }
 }
 
-/// Runs the commands on standard input, with the servers of `manager`. Each operation takes at most
-/// `timeout`. `cluster` is the name that the manager expects of the servers.
-pub(crate) fn run(
-    runtime: &Runtime,
-    manager: &Manager,
-    timeout: Duration,
-    cluster: String,
-) -> Result<ExitCode, PromptError> {
+/// Runs the commands on standard input.
+pub(crate) fn run(connection: &Connection<'_>) -> Result<ExitCode, PromptError> {
+    let &Connection {
+        runtime,
+        manager,
+        settings,
+        timeout,
+    } = connection;
     let servers = ClientsConfiguration::new(manager.configuration());
     let client = Client::new(servers, timeout);
     let welcome = format!("{} servers", manager.configuration().size());
     let called = Called::new(manager, "server");
-    let prober = Prober { cluster, timeout };
+    let prober = Prober::new(settings, timeout);
 
     prompt::run(runtime, &called, &welcome, &COMMANDS, async |words, out| {
         let ["members", arguments @ ..] = words else {

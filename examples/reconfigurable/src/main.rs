@@ -6,20 +6,16 @@ mod prompt;
 use std::process::ExitCode;
 
 use clap::Parser;
-use gorums_runtime::server::Router;
+use gorums_service::Service;
+use gorums_service::cli::CommandWithoutViews;
 use harness::program::Program;
-use harness::serve::Protocol;
 use reconfigurable::proto::register_gorums::RegisterReplicaServer;
 use reconfigurable::{MAX_MESSAGE_BYTES, Replica};
 
 use prompt::Choice;
 
-const PROTOCOL: Protocol = Protocol {
-    name: "reconfigurable",
-    has_founders: false,
-    replacement: "start a node with a new id, add it to every client's --peers list, replace this node with the \
-                  command `change +NEW -OLD`, and restart the other nodes with the new list",
-};
+const REPLACEMENT: &str = "start a node with a new id, add it to every client's --peers list, replace \
+    this node with the command `change +NEW -OLD`, and restart the other nodes with the new list";
 
 /// An atomic register with online reconfiguration: RAMBO, DynaStore, SpSnStore and SmartMerge.
 ///
@@ -30,7 +26,7 @@ const PROTOCOL: Protocol = Protocol {
 #[command(name = "reconfigurable", version)]
 struct Args {
     #[command(flatten)]
-    program: Program,
+    program: Program<CommandWithoutViews>,
 
     /// Algorithm that the client uses; each algorithm has a separate register
     #[arg(long, value_enum, default_value_t = Choice::SmartMerge, global = true)]
@@ -43,16 +39,27 @@ struct Args {
 }
 
 fn main() -> ExitCode {
-    let args = Args::parse();
-    let router = |replica| {
-        Router::from(RegisterReplicaServer::new(replica)).max_message_size(MAX_MESSAGE_BYTES)
-    };
+    let Args {
+        program,
+        algorithm,
+        initial,
+    } = Args::parse();
 
-    args.program.max_message_size(MAX_MESSAGE_BYTES).run(
-        PROTOCOL,
-        |_, disk, _| Replica::new(disk).map(router),
-        |runtime, manager, timeout| {
-            prompt::run(runtime, manager, timeout, args.algorithm, args.initial)
-        },
-    )
+    let service = Service::without_views("reconfigurable", REPLACEMENT, |start| {
+        Ok(RegisterReplicaServer::new(Replica::new(start.disk())?))
+    });
+    let service = service
+        .without_founders()
+        .server(|server| server.max_message_size(MAX_MESSAGE_BYTES))
+        .manager(|manager| manager.max_message_size(MAX_MESSAGE_BYTES));
+
+    program.run(service, |client| {
+        prompt::run(
+            client.runtime,
+            client.manager,
+            client.timeout,
+            algorithm,
+            initial,
+        )
+    })
 }

@@ -1,19 +1,10 @@
-//! A simulation test with crashes, network partitions, and lost disks that an operator replaces.
+//! A simulation test with crashes, network partitions, lost disks and a growing cluster.
 
-use std::cell::Cell;
-use std::rc::Rc;
-use std::time::Duration;
+use gorums_faults::{Clients, History, Rng, Simulation};
+use gorums_members::Versioned;
 
-use gorums_faults::{Clients, Disk, Failure, History, Rng, Simulation};
-use gorums_members::{Operator, Versioned};
-use gorums_runtime::{Manager, NodeId, System};
-use tokio::time::sleep;
-
-use crate::client::{self, Client, TIMEOUT};
-use crate::test_cluster;
-
-/// The operator's pause between two attempts.
-const PAUSE: Duration = Duration::from_millis(50);
+use crate::client::{Client, TIMEOUT};
+use crate::service;
 
 #[derive(Clone, Debug)]
 pub enum Operation {
@@ -70,52 +61,14 @@ fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
     }
 }
 
-/// The state of the members' disks, as the operator knows it.
-#[derive(Clone, Copy, PartialEq)]
-enum Disks {
-    Unfounded,
-    Complete,
-    Lost(NodeId),
-}
-
-/// Founds the cluster, and replaces each lost disk. Repeats a command until it succeeds.
-async fn operate(manager: Manager, disks: Rc<Cell<Disks>>) -> Result<(), Failure> {
-    let operator = Operator::new(client::register(manager));
-    loop {
-        let has_succeeded = match disks.get() {
-            Disks::Unfounded => operator.init().await.is_ok(),
-            Disks::Complete => false,
-            Disks::Lost(id) => operator.replace(id, None).await.is_ok(),
-        };
-        if has_succeeded {
-            disks.set(Disks::Complete);
-        }
-        sleep(PAUSE).await;
-    }
-}
-
 #[test]
 fn no_state_is_lost_under_faults() {
     Simulation::seeds(0..20, |_| {
-        let disks = Rc::new(Cell::new(Disks::Unfounded));
-        let operator_disks = Rc::clone(&disks);
-
-        // One disk at a time, because the loss of a majority needs a backup.
-        let may_lose = move |id| {
-            let is_complete = disks.get() == Disks::Complete;
-            if is_complete {
-                disks.set(Disks::Lost(id));
-            }
-            is_complete
-        };
-
-        let start_peer = |system: &System, disk: Disk| test_cluster::services(system, disk.into());
         let clients = Clients::new(4, Client::new).invariant(nothing_is_lost);
 
-        // No `tolerates(1)`: that keeps a peer down, and `init` may still need all of them.
-        Simulation::new(3, start_peer, clients)
+        // Three founders, and two spare members that an operator adds.
+        service()
+            .simulation(3, 2, clients)
             .client_managers(|manager| manager.default_timeout(TIMEOUT))
-            .operator(move |manager| operate(manager, Rc::clone(&operator_disks)))
-            .lost_disks(may_lose)
     });
 }

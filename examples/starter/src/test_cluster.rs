@@ -2,14 +2,13 @@
 
 use std::error::Error;
 
-use gorums_members::{Operator, Operators};
+use gorums_members::Operator;
 use gorums_runtime::errors::ManagerError;
-use gorums_runtime::server::Router;
 use gorums_runtime::testing::{Systems, systems};
 use gorums_runtime::{Manager, NodeId, System};
 use gorums_store::Disk;
 
-use crate::{client, peer};
+use crate::{client, service};
 
 /// The clients' host in the network of the test.
 const CLIENT_HOST: NodeId = NodeId::new(101);
@@ -20,7 +19,8 @@ pub struct TestCluster(Systems);
 impl TestCluster {
     /// Starts each peer on a disk from `new_disk`, and runs `init`.
     pub async fn found(new_disk: fn() -> Disk) -> Result<Self, Box<dyn Error>> {
-        let server = move |system: &System| peer::server(services(system, new_disk()));
+        let server =
+            move |system: &System| service().load(system, new_disk()).expect("an empty disk");
         let cluster = Self(systems(3, server).await?);
 
         let register = client::register(cluster.connect().await?);
@@ -37,11 +37,4 @@ impl TestCluster {
         let builder = self.0.client(CLIENT_HOST);
         builder.default_timeout(client::TIMEOUT).connect().await
     }
-}
-
-/// Returns the services of a peer that takes every caller for an operator.
-pub fn services(system: &System, disk: Disk) -> Router {
-    let opened = peer::open_member(system, disk, Operators::anyone());
-    let (_, services) = opened.expect("the stored state is valid");
-    services
 }

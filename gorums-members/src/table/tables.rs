@@ -45,18 +45,16 @@ impl Tables {
         })
     }
 
-    /// Makes [`open`](Self::open) erase the stored fields that a table's message does not have. Call
-    /// it in the release that removes a field from a proto, and in no later one.
+    /// Makes later calls of [`open`](Self::open) erase the stored fields that a table's message does
+    /// not have. Call it in the release that removes a field from a proto, and in no later one.
     ///
     /// By default, a member takes such a field for that of a newer program. It passes the field on
     /// in a copy, until an update rewrites that state. Other members that do not know the field
     /// count as absent.
     ///
     /// **After a rollback of the program, this erases the newer program's fields.**
-    #[must_use]
-    pub fn drop_unknown_fields(mut self) -> Self {
+    pub fn drop_unknown_fields(&mut self) {
         self.drops_unknown_fields = true;
-        self
     }
 
     /// Opens the table whose keys start with `prefix` on the disk. The table's own keys lack the

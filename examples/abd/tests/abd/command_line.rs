@@ -58,7 +58,7 @@ fn errors_name_the_invalid_argument() {
         (&["--replicas", "0"], "--replicas"),
         (&["serve", "--new"], "--new"),
         (&["serve", "--found-alone"], "--found-alone"),
-        (&["members", "init", "--cluster=test"], "--peers"),
+        (&["--peers=1=unix:1", "--cluster=test"], "such as `client`"),
         (&["members", "--peers=1=unix:1"], "--cluster"),
         (&["members", "add", "0"], "at least 1"),
         (&["members", "replace", "4="], "ID=HOST:PORT"),
@@ -121,6 +121,13 @@ fn value_survives_a_restart_of_all_processes() {
 fn script_may_have_a_byte_order_mark_and_crlf() {
     let output = run(ABD, &[], "\u{feff}write k v\r\nread k\r\n").expect("it runs");
     assert_eq!(text(&output.stdout), "written\nv\n");
+}
+
+#[test]
+fn script_with_lone_carriage_returns_fails() {
+    let output = run(ABD, &[], "# a comment\rwrite k v\rread k\r").expect("it runs");
+    assert!(text(&output.stderr).contains("LF or CRLF"), "{output:?}");
+    assert_eq!(output.status.code(), Some(1));
 }
 
 #[cfg(unix)]

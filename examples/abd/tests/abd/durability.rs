@@ -26,7 +26,7 @@ fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>
 
 #[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
-    CHECKS.notices_lost_state("abd members replace")
+    CHECKS.notices_lost_state("members replace")
 }
 
 #[test]

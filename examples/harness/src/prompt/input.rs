@@ -109,6 +109,11 @@ impl Input {
 /// Strips a byte-order mark. Any line can have one if scripts were concatenated.
 fn script_line(line: io::Result<String>) -> io::Result<String> {
     match line {
+        // After a comment, the whole script would pass as a part of that comment.
+        Ok(line) if line.contains('\r') => Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the script has a carriage return without a line feed; save it with LF or CRLF line endings",
+        )),
         Ok(line) => Ok(line.trim_start_matches('\u{feff}').to_owned()),
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(io::Error::new(
             error.kind(),

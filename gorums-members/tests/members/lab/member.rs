@@ -114,7 +114,7 @@ pub(super) fn start(system: &System, rules: &SharedRules) -> Server {
     } else {
         let mut tables = Tables::load(disk).unwrap();
         if program == Program::NotesWithoutAuthor {
-            tables = tables.drop_unknown_fields();
+            tables.drop_unknown_fields();
         }
         let acceptor = Acceptor::open(&mut tables).unwrap();
         open_notes(id, rules, &mut tables);

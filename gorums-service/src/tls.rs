@@ -1,20 +1,57 @@
 //! Loads TLS credentials from a directory, and reloads those of a Kubernetes Secret.
 
-use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use gorums_runtime::errors::CredentialsError;
-use gorums_runtime::{Credentials, System};
+use gorums_runtime::{
+    Credentials, Manager, ManagerBuilder, RotatingCredentials, System, SystemBuilder, service,
+};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
+use crate::settings::Role;
+use crate::{BoxError, Error};
+
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Gives `builder` the certificate of member `id` in `dir`, if there is a directory.
+pub(crate) fn secure(
+    builder: SystemBuilder,
+    dir: Option<&Path>,
+    id: u32,
+) -> Result<(SystemBuilder, Option<Files>), Error> {
+    let Some(dir) = dir else {
+        return Ok((builder, None));
+    };
+
+    let files = Files::read(dir, &format!("node-{id}.pem")).map_err(Error::Tls)?;
+    Ok((builder.tls(files.credentials()?), Some(files)))
+}
+
+/// Returns a manager with the certificate of `role` in `dir`, which it reloads until it closes.
+pub(crate) async fn connect(
+    builder: ManagerBuilder,
+    dir: &Path,
+    role: Role<'_>,
+) -> Result<Manager, Error> {
+    let files = match role {
+        Role::Client => Files::read(dir, "client.pem"),
+        Role::Operator(signers) => Files::read_any_member(dir, signers),
+    };
+    let files = files.map_err(Error::Tls)?;
+
+    let credentials = RotatingCredentials::new(files.credentials()?);
+    let manager = builder.tls(credentials.clone()).connect_lazy().await?;
+
+    let replace = move |files: &Files| Ok(credentials.replace(files.credentials()?)?);
+    service::spawn(&manager, files.reload(replace));
+    Ok(manager)
+}
 
 /// The content of the TLS files, in PEM.
 #[derive(Clone, PartialEq)]
-pub struct Files {
+pub(crate) struct Files {
     certificate: Vec<u8>,
     key: Vec<u8>,
     ca: Vec<u8>,
@@ -25,7 +62,7 @@ pub struct Files {
 impl Files {
     /// Reads the certificate and the private key in the file `own`, and the CA certificate in
     /// `ca.pem`. If `own` does not exist, reads a Secret's files instead.
-    pub fn read(dir: &Path, own: &str) -> Result<Self, String> {
+    fn read(dir: &Path, own: &str) -> Result<Self, String> {
         let path = dir.join(own);
         if path.symlink_metadata().is_err() {
             let missing = |error| format!("cannot read {} or a Secret: {error}", path.display());
@@ -41,9 +78,9 @@ impl Files {
         })
     }
 
-    /// Reads the files of the first of the peers `ids` that has a certificate in `dir`, or else a
+    /// Reads the files of the first of the members `ids` that has a certificate in `dir`, or else a
     /// Secret's files.
-    pub fn read_any_peer(dir: &Path, ids: &[u32]) -> Result<Self, String> {
+    fn read_any_member(dir: &Path, ids: &[u32]) -> Result<Self, String> {
         let mut names = ids.iter().map(|id| format!("node-{id}.pem"));
         if let Some(own) = names.find(|name| dir.join(name).exists()) {
             return Self::read(dir, &own);
@@ -65,18 +102,20 @@ impl Files {
         })
     }
 
-    pub fn credentials(&self) -> Result<Credentials, CredentialsError> {
-        Credentials::from_pem(&self.certificate, &self.key, &self.ca)
+    fn credentials(&self) -> Result<Credentials, Error> {
+        let credentials = Credentials::from_pem(&self.certificate, &self.key, &self.ca);
+        credentials.map_err(|error| Error::Tls(error.to_string()))
     }
 
-    /// Gives each renewal of a Secret to `system`, in the background. Other files are never
-    /// reloaded, because an operator may have staged them for a restart.
-    pub fn reload_into(self, system: System) {
-        let replace = move |files: &Self| Ok(system.replace_credentials(files.credentials()?)?);
-        tokio::spawn(self.reload(replace));
+    /// Gives each renewal of a Secret to `system`.
+    pub(crate) async fn reload_into(self, system: &System) {
+        let replace = |files: &Self| Ok(system.replace_credentials(files.credentials()?)?);
+        self.reload(replace).await;
     }
 
-    async fn reload(mut self, replace: impl Fn(&Self) -> Result<(), Box<dyn Error>>) {
+    /// Passes each renewal of a Secret to `replace`. Other files are never reloaded, because an
+    /// operator may have staged them for a restart.
+    async fn reload(mut self, replace: impl Fn(&Self) -> Result<(), BoxError>) {
         let Some(dir) = self.secret_dir.clone() else {
             return;
         };
@@ -127,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn file_with_a_latin_1_comment_is_read() -> Result<(), Box<dyn Error>> {
+    fn file_with_a_latin_1_comment_is_read() -> Result<(), BoxError> {
         let content = b"# Bj\xf8rn\n";
         let dir = tempfile::tempdir()?;
         for name in ["node-1.pem", "ca.pem"] {
@@ -139,7 +178,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn secret_is_reloaded_once_two_reads_agree() -> Result<(), Box<dyn Error>> {
+    async fn secret_is_reloaded_once_two_reads_agree() -> Result<(), BoxError> {
         let (log, log_path) = tempfile::NamedTempFile::new()?.into_parts();
         let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(log));
         let _logging = tracing::subscriber::set_default(subscriber.finish());

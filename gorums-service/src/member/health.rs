@@ -1,4 +1,4 @@
-//! The readiness of a peer, and the server for its probes.
+//! The readiness of a member, and the server for its probes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,9 @@ use gorums_runtime::status::{ClusterStatus, NodeState, Snapshot};
 use gorums_runtime::{NodeId, Server, System};
 use tokio::time::{Instant, sleep};
 
-/// Keeps the callers of this open port from using up the peer's file descriptors.
+use crate::Error;
+
+/// Keeps the callers of this open port from using up the member's file descriptors.
 const MAX_CONNECTIONS: usize = 32;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -16,12 +18,12 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The time that each member gets to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The time for which a peer with a fault stays ready. It covers a slow write or a reconnection.
+/// The time for which a member with a fault stays ready. It covers a slow write or a reconnection.
 const MAX_FAULT_TIME: Duration = Duration::from_secs(15);
 
 /// Returns a state that is not ready yet, and the server that reports it on `address`, if any. The
 /// server has its own port, because Kubernetes' probes cannot use TLS.
-pub async fn serve(address: Option<&str>) -> Result<(Health, Option<RunningServer>), String> {
+pub(super) async fn serve(address: Option<&str>) -> Result<(Health, Option<RunningServer>), Error> {
     let health = Health::new();
     health.set_ready(false).await;
     let Some(address) = address else {
@@ -31,14 +33,15 @@ pub async fn serve(address: Option<&str>) -> Result<(Health, Option<RunningServe
     let server = Server::new(Router::new())
         .health(&health)
         .max_connections(MAX_CONNECTIONS);
-    match server.bind(address).await {
-        Ok(bound) => Ok((health, Some(bound.start()))),
-        Err(error) => Err(format!("{error} (--health)")),
-    }
+    let bound = server.bind(address).await.map_err(Error::Health)?;
+    Ok((health, Some(bound.start())))
 }
 
-/// Reports a serving peer as ready whenever it has no fault, and as not ready once a fault lasts.
-pub async fn monitor(system: &System, set_ready: impl AsyncFn(bool)) -> ! {
+/// Reports a serving member as ready whenever it has no fault, and as not ready once a fault lasts.
+pub(super) async fn monitor<F: Future<Output = ()>>(
+    system: &System,
+    set_ready: impl Fn(bool) -> F,
+) -> ! {
     let id = system.id();
     let mut last_success = Instant::now();
     let mut has_lasting_fault = false;
@@ -65,7 +68,7 @@ pub async fn monitor(system: &System, set_ready: impl AsyncFn(bool)) -> ! {
     }
 }
 
-/// Fails if the peer cannot serve, or if its clients are unlikely to reach it. The fault of one
+/// Fails if the member cannot serve, or if its clients are unlikely to reach it. The fault of one
 /// other member does not count.
 async fn check(system: &System) -> Result<(), String> {
     let id = system.id();
@@ -166,13 +169,16 @@ mod tests {
             }
         };
         tokio::select! {
-            () = faults => {}
-            never = monitor(&system, async |ready| is_ready.set(ready)) => never,
-        }
+                   () = faults => {}
+                   never = monitor(&system, |ready| {
+        is_ready.set(ready);
+        async {}
+        }) => never,
+               }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn problem_counts_only_against_its_peer() {
+    async fn problem_counts_only_against_its_member() {
         let cluster = cluster(3).await;
         let problem = cluster.system(TWO).report_problem("a stalled disk");
         assert_eq!(faulty(&cluster, &[ONE, TWO, THREE]).await, [TWO]);
@@ -182,7 +188,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn peer_needs_an_answer_from_one_other() {
+    async fn member_needs_an_answer_from_one_other() {
         let cluster = cluster(3).await;
         cluster.cut_off(THREE);
         assert_eq!(faulty(&cluster, &[ONE, TWO, THREE]).await, [THREE]);
@@ -192,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn peer_must_be_reached_by_one_other() {
+    async fn member_must_be_reached_by_one_other() {
         let cluster = cluster(3).await;
         cluster.cut(ONE, THREE);
         assert_eq!(faulty(&cluster, &[ONE, TWO, THREE]).await, []);
@@ -202,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn member_that_does_not_list_the_peer_yet_need_not_reach_it() {
+    async fn member_that_does_not_list_another_yet_need_not_reach_it() {
         let cluster = cluster(2).await;
         cluster.system(ONE).remove_member(TWO).unwrap();
         assert_eq!(faulty(&cluster, &[TWO]).await, []);

@@ -1,0 +1,27 @@
+#![doc = include_str!("../README.md")]
+// docs.rs shows which feature an item needs.
+#![cfg_attr(docsrs, feature(doc_cfg))]
+
+#[cfg(feature = "cli")]
+pub mod cli;
+mod error;
+mod hooks;
+mod member;
+mod service;
+mod settings;
+#[cfg(feature = "simulation")]
+mod simulation;
+mod start;
+#[cfg(feature = "tls")]
+mod tls;
+mod variables;
+
+pub use error::Error;
+pub use gorums_store::Peer;
+pub use member::{MemberOptions, RunningService, Stage};
+pub use service::{Service, WithViews, WithoutViews};
+pub use settings::Settings;
+pub use start::Start;
+
+/// The error of a program's own code.
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
