@@ -25,6 +25,8 @@ pub use client::{Repeatable, Views};
 pub use error::{CallError, ChangeError, OpenError, ViewError};
 pub use member::{Member, Operators, check_view};
 pub use operator::{Operator, Progress};
+#[doc(hidden)]
+pub use restore::check_backup;
 pub use restore::{RestoreError, RestoreOptions, Restored, restore};
 pub use table::{Merge, Page, PaxosSlot, Table, Tables, Versioned};
 pub use view::View;

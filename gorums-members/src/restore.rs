@@ -39,6 +39,20 @@ pub fn restore(
     Ok(Restored { files, renewal })
 }
 
+/// Makes all checks of [`restore`] with the default options, and changes no file. Only
+/// `gorums-service` may use this.
+///
+/// # Errors
+///
+/// Fails if `restore` would.
+pub fn check_backup(system: &str, paths: &[PathBuf]) -> Result<(), RestoreError> {
+    let options = RestoreOptions::default();
+    gorums_store::check_backup_with_views(system, paths, &options.files, |files| {
+        let renewal = Renewal::plan(files, &options)?;
+        Ok(renewal.as_ref().map(Renewal::to_store))
+    })
+}
+
 /// The operator's choices in a [`restore`].
 #[derive(Clone, Debug, Default)]
 pub struct RestoreOptions {

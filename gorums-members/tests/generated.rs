@@ -42,9 +42,9 @@ fn generated_files_match_the_proto() {
 }
 
 #[test]
-fn generated_file_of_the_example_matches_its_proto() {
-    let proto = "examples/register/register.proto";
-    check(proto, "examples/register/generated", &["register.rs"]);
+fn generated_file_of_the_register_matches_its_proto() {
+    let proto = "tests/members/register/register.proto";
+    check(proto, "tests/members/register/generated", &["register.rs"]);
 }
 
 #[test]

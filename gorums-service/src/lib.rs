@@ -2,6 +2,7 @@
 // docs.rs shows which feature an item needs.
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+mod backup;
 #[cfg(feature = "cli")]
 pub mod cli;
 mod error;
@@ -16,6 +17,16 @@ mod start;
 mod tls;
 mod variables;
 
+mod proto {
+    #![allow(
+        missing_docs,
+        unreachable_pub,
+        reason = "generated code in a private module"
+    )]
+    include!("../generated/service.rs");
+}
+
+pub use backup::{Backup, BackupError};
 pub use error::Error;
 pub use gorums_store::Peer;
 pub use member::{MemberOptions, RunningService, Stage};

@@ -68,7 +68,7 @@ enum Replica {
 
 /// A member that has loaded its state.
 pub(crate) struct Loaded {
-    pub(crate) server: Server,
+    pub(crate) services: Router,
     /// `None` without views.
     pub(crate) member: Option<Member>,
     pub(crate) is_only_voter: bool,
@@ -96,15 +96,6 @@ impl Service<WithViews> {
             Ok(replica(system, tables)?.into_service())
         }));
         Self::of(name, REPLACEMENT_WITH_VIEWS, replica)
-    }
-
-    /// Sets the callers that may change the members.
-    ///
-    /// By default, these are the callers with a member's certificate. Without TLS, a member cannot
-    /// tell an operator from a client, so they are all callers that its interceptors admit.
-    pub fn operators(mut self, operators: impl Fn() -> Operators + Send + Sync + 'static) -> Self {
-        self.parts.operators = Some(Arc::new(operators));
-        self
     }
 }
 
@@ -189,6 +180,15 @@ impl<M> Service<M> {
         self
     }
 
+    /// Sets the callers that may change the members, and make a backup.
+    ///
+    /// By default, these are the callers with a member's certificate. Without TLS, a member cannot
+    /// tell an operator from a client, so they are all callers that its interceptors admit.
+    pub fn operators(mut self, operators: impl Fn() -> Operators + Send + Sync + 'static) -> Self {
+        self.parts.operators = Some(Arc::new(operators));
+        self
+    }
+
     /// Calls `announce` with a member's id and address whenever that member enters a [`Stage`]. This
     /// replaces the lines that the command `serve` prints for those stages.
     pub fn announce(mut self, announce: impl Fn(u32, &str, Stage) + Send + Sync + 'static) -> Self {
@@ -212,7 +212,7 @@ impl<M> Service<M> {
     }
 
     /// Returns the server of a member whose `system` and `disk` a test has made, for example with
-    /// [`gorums_runtime::testing::systems`] and [`Disk::in_memory`].
+    /// [`gorums_runtime::testing::systems`] and [`Disk::in_memory`]. Such a member has no backups.
     ///
     /// # Errors
     ///
@@ -220,7 +220,8 @@ impl<M> Service<M> {
     pub fn load(&self, system: &System, disk: Disk) -> Result<Server, BoxError> {
         let listed: Vec<NodeId> = system.configuration().node_ids().collect();
         let is_founder = self.parts.has_founders;
-        Ok(self.parts.load(system, disk, &listed, is_founder)?.server)
+        let loaded = self.parts.load(system, disk, &listed, is_founder)?;
+        Ok(self.parts.server(system, loaded.services))
     }
 }
 
@@ -245,7 +246,7 @@ impl Parts {
                 let member = Member::with_tables(system, tables, self.operators(system))?;
 
                 Ok(Loaded {
-                    server: self.server(system, member.guard(services)),
+                    services: member.guard(services),
                     member: Some(member),
                     is_only_voter: false,
                 })
@@ -261,7 +262,7 @@ impl Parts {
                 let services = replica(&start)?;
 
                 Ok(Loaded {
-                    server: self.server(system, services),
+                    services,
                     member: None,
                     is_only_voter: start.is_only_voter.get(),
                 })
@@ -269,7 +270,7 @@ impl Parts {
         }
     }
 
-    fn operators(&self, system: &System) -> Operators {
+    pub(crate) fn operators(&self, system: &System) -> Operators {
         match &self.operators {
             Some(operators) => operators(),
             None if service::has_tls(system) => Operators::with_member_certificates(),
@@ -277,7 +278,7 @@ impl Parts {
         }
     }
 
-    fn server(&self, system: &System, services: Router) -> Server {
+    pub(crate) fn server(&self, system: &System, services: Router) -> Server {
         // Behind NAT or a proxy, all clients have one address.
         let limits = StreamLimits::new().streams_per_address(MAX_CONNECTIONS);
 

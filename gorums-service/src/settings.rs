@@ -7,9 +7,9 @@ use gorums_members::{Operator, Views};
 use gorums_runtime::{CallOptions, Configuration, Manager, ManagerBuilder};
 use gorums_store::{Peer, PeerList};
 
-use crate::Error;
 use crate::hooks::Hooks;
 use crate::variables::Variables;
+use crate::{BoxError, Error};
 
 /// The peers of a cluster on this machine, which needs no settings.
 const LOCAL_PEERS: [(u32, &str); 3] = [
@@ -132,9 +132,31 @@ impl Settings {
 
     /// Returns the client of an operator with the certificate of one of the `signers`.
     pub(crate) async fn operator_views(&self, signers: &[u32]) -> Result<Views<()>, Error> {
-        let timeout = self.timeout.unwrap_or(STEP_TIMEOUT);
-        let manager = self.connect_as(Role::Operator(signers), Some(timeout));
-        Ok(Views::new(manager.await?, |_, _| ()))
+        Ok(Views::new(self.operator_manager(signers).await?, |_, _| ()))
+    }
+
+    pub(crate) async fn operator_manager(&self, signers: &[u32]) -> Result<Manager, Error> {
+        self.connect_as(Role::Operator(signers), Some(self.step_timeout()))
+            .await
+    }
+
+    pub(crate) fn step_timeout(&self) -> Duration {
+        self.timeout.unwrap_or(STEP_TIMEOUT)
+    }
+
+    /// Returns the members whose certificates an operator of a cluster with a view may have, the best
+    /// first. The members admit only those of their view, and that of a `leaving` member cannot finish
+    /// its command.
+    pub(crate) async fn signers(&self, leaving: Option<u32>) -> Result<Vec<u32>, BoxError> {
+        let listed = self.ids();
+        if self.tls.is_none() {
+            return Ok(listed);
+        }
+
+        let view = self.operator_views(&listed).await?.view().await?;
+        let members = view.members().map(|(id, _)| id.get());
+        let staying = members.filter(|id| Some(*id) != leaving);
+        Ok(staying.chain(listed).collect())
     }
 
     #[cfg_attr(not(feature = "tls"), expect(unused_variables))]

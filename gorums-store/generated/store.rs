@@ -111,6 +111,9 @@ pub struct Label {
     /// The time of the file's latest restore with a view, in microseconds since 1970, or 0. Version 0.2.0 erases it.
     #[prost(uint64, tag = "17")]
     pub restored_at: u64,
+    /// The random id of the backup for which the file was copied from a running member, or 0. A member erases it at its start.
+    #[prost(fixed64, tag = "18")]
+    pub backup: u64,
 }
 
 #[allow(missing_docs)]

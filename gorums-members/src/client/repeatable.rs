@@ -32,7 +32,7 @@ use gorums_runtime::members::{CountsNodes, ErrorsSoFar};
 /// `cargo check` does not:
 ///
 /// ```compile_fail,E0080
-/// # mod proto { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/examples/register/generated/register.rs")); }
+/// # mod proto { include!(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/members/register/generated/register.rs")); }
 /// # use gorums_members::Views;
 /// # use proto::Slot;
 /// # use proto::acceptors_gorums::AcceptorsConfiguration;

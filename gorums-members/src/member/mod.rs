@@ -198,6 +198,12 @@ impl Member {
         members::guard(guarded, Arc::clone(&self.0) as _).add_replica(views)
     }
 
+    /// Fails unless the caller is an operator. For `gorums-service`.
+    #[doc(hidden)]
+    pub fn authorize(&self, context: &Context) -> Result<(), Status> {
+        self.0.authorize(context)
+    }
+
     /// Returns the stored view, or `None` if no view has listed the disk yet.
     pub fn view(&self) -> Option<View> {
         self.0.lock().acceptor.view.clone()

@@ -37,7 +37,9 @@ impl Operators {
         Self(Rule::Matching(Box::new(is_operator)))
     }
 
-    pub(super) fn admit<'a>(
+    /// Returns whether the caller is an operator of these `members`. For `gorums-service`.
+    #[doc(hidden)]
+    pub fn admit<'a>(
         &self,
         context: &Context,
         system: &System,

@@ -107,8 +107,9 @@ pub trait Versioned: Message + Clone + Default + PartialEq + 'static {
 /// promise, and to the proposal with the greater ballot, even if that ballot is below the promise.
 ///
 /// So **equal accepted ballots at a majority do not prove that a proposal was chosen**. Judge each
-/// reply with [`has_promised`](Self::has_promised) or [`has_accepted`](Self::has_accepted), and make
-/// a read a full round. The crate's `examples/register/` has both sides of CASPaxos.
+/// reply with [`has_promised`](Self::has_promised) or [`has_accepted`](Self::has_accepted). A read
+/// needs a full round, unless each reply of a majority counts as a vote for one ballot. The
+/// repository's `examples/kv` has both sides of CASPaxos.
 pub trait PaxosSlot: Message + Clone + Default + PartialEq + 'static {
     /// A sort key that is greater for higher ballots. Each proposer's must exceed the default
     /// message's.

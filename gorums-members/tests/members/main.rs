@@ -1,13 +1,13 @@
 //! Changes of members, with the example's CASPaxos and with ABD on the same acceptors.
 
-#[path = "../../examples/register/acceptor.rs"]
+#[path = "register/acceptor.rs"]
 mod acceptor;
-#[path = "../../examples/register/proposer.rs"]
+#[path = "register/proposer.rs"]
 mod proposer;
 
 mod proto {
     #![allow(unreachable_pub, reason = "generated code in a private module")]
-    include!("../../examples/register/generated/register.rs");
+    include!("register/generated/register.rs");
 }
 
 mod abd;

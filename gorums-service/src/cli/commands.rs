@@ -43,13 +43,13 @@ macro_rules! opaque_subcommands {
 }
 
 opaque_subcommands! {
-    /// The commands `serve`, `status`, `members` and `restore`. Add them to a program's subcommands
+    /// The commands `serve`, `status`, `members`, `backup` and `restore`. Add them to a program's subcommands
     /// with `#[command(flatten)]`.
     Command(Subcommand)
 }
 
 opaque_subcommands! {
-    /// The commands `serve`, `status` and `restore` of a service
+    /// The commands `serve`, `status`, `backup` and `restore` of a service
     /// [without views](crate::Service::without_views). Add them to a program's subcommands with
     /// `#[command(flatten)]`.
     CommandWithoutViews(SubcommandWithoutViews)
@@ -74,6 +74,11 @@ pub(super) enum Subcommand {
     Members {
         #[command(subcommand)]
         change: Option<Change>,
+    },
+    /// Copy the files of a majority while the members serve, and verify the copies
+    Backup {
+        /// A new or empty directory on this machine
+        dir: PathBuf,
     },
     /// Prepare the files of a majority for a start, at the addresses in --peers if that is given
     ///
@@ -104,6 +109,15 @@ pub(super) enum SubcommandWithoutViews {
     },
     /// Ask the members in --peers for their state, and exit with 1 if there is a problem
     Status(Status),
+    /// Copy the files of all members in --peers while they serve, and verify the copies
+    Backup {
+        /// A new or empty directory on this machine
+        dir: PathBuf,
+
+        /// Leave out this removed or lost member; `restore` then needs the same flag
+        #[arg(long, value_name = "ID")]
+        without: Vec<u32>,
+    },
     /// Verify the files of all members, and make them accept each other
     ///
     /// This changes the files, so run it on a copy of the backup. docs/backup.md in gorums-rs has

@@ -16,7 +16,9 @@ pub(super) async fn run(settings: &Settings, change: Option<Change>) -> Result<V
 
     let signers = signers(settings, &change).await?;
     let members = settings.operator_views(&signers).await?;
-    let operator = Operator::new(members.clone()).on_progress(progress::show(output::warn));
+    let show = progress::show(output::warn);
+    let operator = Operator::new(members.clone())
+        .on_progress(move |copy| show(copy.to_string(), copy.copied_keys == copy.total_keys));
 
     // A mistyped id must not pass for a removal. The command still settles an earlier attempt.
     if let Change::Remove { id } = change {
@@ -40,20 +42,16 @@ pub(super) async fn run(settings: &Settings, change: Option<Change>) -> Result<V
     Ok(view)
 }
 
-/// Returns the members whose certificates an operator may have, the best first. The members admit
-/// only those of their view, and the leaving member's cannot finish its command.
+/// Returns the members whose certificates the operator of `change` may have, the best first.
 async fn signers(settings: &Settings, change: &Change) -> Result<Vec<u32>, Failure> {
-    let listed = settings.ids();
     let leaving = match change {
-        Change::Init => return Ok(listed),
-        _ if settings.tls.is_none() => return Ok(listed),
+        Change::Init => return Ok(settings.ids()),
         Change::Remove { id } => Some(*id),
         Change::Replace { member } => Some(member.id),
         Change::Add { .. } | Change::Repair { .. } => None,
     };
-
-    let view = settings.operator_views(&listed).await?.view().await?;
-    let members = view.members().map(|(id, _)| id.get());
-    let staying = members.filter(|id| Some(*id) != leaving);
-    Ok(staying.chain(listed).collect())
+    settings
+        .signers(leaving)
+        .await
+        .map_err(|error| error as Failure)
 }

@@ -4,6 +4,7 @@
 //! the latter to [`Service::run`], and runs its own commands with [`Service::run_client`]. The
 //! [crate's documentation](crate#a-program) has an example.
 
+mod backup;
 mod cluster;
 mod commands;
 mod host;
@@ -20,6 +21,7 @@ use std::process::{ExitCode, Termination};
 
 use gorums_store::StoreError;
 
+use crate::backup::Source;
 use crate::variables::Variables;
 use crate::{Error, Service, Settings, WithViews, WithoutViews};
 pub use cluster::ClusterArgs;
@@ -91,6 +93,11 @@ impl Service<WithViews> {
                 Subcommand::Members { change } => {
                     output::print(members::run(&settings()?, change).await?)?;
                 }
+                Subcommand::Backup { dir } => {
+                    let settings = settings()?;
+                    let source = Source::with_views(&settings).await?;
+                    backup::run(self.parts.name, source, &settings, &dir, process).await?;
+                }
                 Subcommand::Restore {
                     restore,
                     accept_lost_writes,
@@ -130,6 +137,11 @@ impl Service<WithoutViews> {
                 }
                 SubcommandWithoutViews::Status(status) => {
                     return status::without_views(&settings()?, status).await;
+                }
+                SubcommandWithoutViews::Backup { dir, without } => {
+                    let settings = settings()?;
+                    let source = Source::without_views(&settings, &without).await?;
+                    backup::run(self.parts.name, source, &settings, &dir, process).await?;
                 }
                 SubcommandWithoutViews::Restore(restore) => {
                     let name = self.parts.name;

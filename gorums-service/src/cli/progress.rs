@@ -3,7 +3,6 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use gorums_members::Progress;
 use tokio::time::Instant;
 
 /// The time before the first line, and between two lines.
@@ -15,21 +14,20 @@ struct Pace {
     owes_end: bool,
 }
 
-/// Returns a function that passes the progress to `print` after each interval. A copy that has
-/// shown any line also shows its end.
-pub(super) fn show(print: impl Fn(String) + Send + Sync) -> impl Fn(Progress) + Send + Sync {
+/// Returns a function that takes a line about a copy, and whether that copy has ended. It passes a line
+/// to `print` after each interval. A copy that has shown any line also shows its end.
+pub(super) fn show(print: impl Fn(String) + Send + Sync) -> impl Fn(String, bool) + Send + Sync {
     let pace = Mutex::new(Pace {
         next_line: Instant::now() + INTERVAL,
         owes_end: false,
     });
 
-    move |progress| {
+    move |line, has_ended| {
         let mut pace = pace.lock().unwrap_or_else(PoisonError::into_inner);
-        let has_ended = progress.copied_keys == progress.total_keys;
         if Instant::now() >= pace.next_line || (has_ended && pace.owes_end) {
             pace.next_line = Instant::now() + INTERVAL;
             pace.owes_end = !has_ended;
-            print(progress.to_string());
+            print(line);
         }
     }
 }
@@ -45,12 +43,9 @@ mod tests {
         let lines = Mutex::new(Vec::new());
         let report = show(|line| lines.lock().unwrap().push(line));
 
-        let mut progress = Progress::default();
-        progress.total_keys = 4;
         for copied_keys in 1..=4 {
             sleep(step).await;
-            progress.copied_keys = copied_keys;
-            report(progress);
+            report(format!("copied {copied_keys} of 4 keys"), copied_keys == 4);
         }
 
         drop(report);

@@ -56,7 +56,7 @@ impl OpenFiles {
 }
 
 /// Creates `dir` and its parents, if they are missing, so that only this user can enter them.
-fn create_private_directory(dir: &Path) -> io::Result<()> {
+pub(crate) fn create_private_directory(dir: &Path) -> io::Result<()> {
     let mut builder = fs::DirBuilder::new();
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);

@@ -4,9 +4,11 @@ mod file;
 mod health;
 mod network;
 mod options;
+mod snapshots;
 
 use std::fmt;
 use std::future::pending;
+use std::sync::Arc;
 
 use gorums_members::Member;
 use gorums_runtime::server::{Health, RunningServer};
@@ -15,8 +17,9 @@ use gorums_store::{RunningMember, Store, StoreError};
 
 use crate::service::Parts;
 use crate::{Error, Settings};
-pub(crate) use file::OpenFiles;
+pub(crate) use file::{OpenFiles, create_private_directory};
 pub use options::MemberOptions;
+use snapshots::{Admission, Snapshots};
 
 /// A stage in the life of a member, for [`Service::announce`](crate::Service::announce).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +46,7 @@ pub struct RunningService {
     /// `None` without views.
     pub(crate) member: Option<Member>,
     running: RunningMember,
+    snapshots: Arc<Snapshots>,
     health: Health,
     health_server: Option<RunningServer>,
     #[cfg(feature = "tls")]
@@ -81,7 +85,14 @@ pub(crate) async fn start(
         store.start_alone();
     }
 
-    let running = store.serve(&system, loaded.server)?;
+    let admission = match &loaded.member {
+        Some(member) => Admission::WithViews(member.clone()),
+        None => Admission::WithoutViews(service.operators(&system)),
+    };
+    let snapshots = Snapshots::new(&system, &store, admission);
+    let server = service.server(&system, snapshots.add_to(loaded.services));
+
+    let running = store.serve(&system, server)?;
     Ok(RunningService {
         service: service.clone(),
         address,
@@ -89,6 +100,7 @@ pub(crate) async fn start(
         store,
         member: loaded.member,
         running,
+        snapshots,
         health,
         health_server,
         #[cfg(feature = "tls")]
@@ -154,6 +166,7 @@ impl RunningService {
         }
 
         self.health.set_ready(false).await;
+        self.snapshots.stop();
         let stopped = self.running.stop().await;
         stopped.map_err(|error| store_error(error, &self.store))
     }

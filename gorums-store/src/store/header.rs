@@ -8,6 +8,7 @@ use twox_hash::XxHash3_128;
 const MAGIC: &[u8] = b"redb\x1a\n\xa9\r\n";
 
 pub(super) const FLAGS_OFFSET: usize = 9;
+const SECOND_SLOT_IS_PRIMARY: u8 = 1;
 pub(super) const RECOVERY_REQUIRED: u8 = 2;
 
 /// Five 32-bit numbers, which determine the file's length.
@@ -86,6 +87,17 @@ impl Header {
     /// Returns whether the last process that opened a valid file has also closed it.
     pub(super) fn was_closed(&self) -> bool {
         self.0[FLAGS_OFFSET] & RECOVERY_REQUIRED == 0
+    }
+
+    /// Returns the header of an unclosed file that has only the latest commit. If the pages of that
+    /// commit are damaged, redb then has no earlier one to fall back to.
+    pub(super) fn of_latest_commit(&self) -> Self {
+        let (slots, _) = self.0[SLOTS_OFFSET..].as_chunks();
+        let primary = Slot(slots[usize::from(self.0[FLAGS_OFFSET] & SECOND_SLOT_IS_PRIMARY)]);
+
+        let mut header = self.map_slots(|_| primary);
+        header.0[FLAGS_OFFSET] = RECOVERY_REQUIRED;
+        header
     }
 
     /// Returns a copy in which `change` has replaced each of the two slots.

@@ -28,6 +28,18 @@ pub(super) fn read_label(database: &Database) -> Result<Option<Vec<u8>>, BoxErro
 }
 
 pub(super) fn read_records(database: &Database) -> Result<Vec<Pair>, BoxError> {
+    let mut pairs = Vec::new();
+    visit_records(database, |key, value| {
+        pairs.push((key.to_vec(), value.to_vec()))
+    })?;
+    Ok(pairs)
+}
+
+/// Calls `visit` with each key and its value.
+pub(super) fn visit_records(
+    database: &Database,
+    mut visit: impl FnMut(&[u8], &[u8]),
+) -> Result<(), BoxError> {
     let is_format_1 = read_label(database)?.is_none();
     let records = if is_format_1 {
         FORMAT_1_RECORDS
@@ -37,15 +49,15 @@ pub(super) fn read_records(database: &Database) -> Result<Vec<Pair>, BoxError> {
 
     let table = match database.begin_read()?.open_table(records) {
         // Format 1 created the file first, and its table in a second step.
-        Err(TableError::TableDoesNotExist(_)) if is_format_1 => return Ok(Vec::new()),
+        Err(TableError::TableDoesNotExist(_)) if is_format_1 => return Ok(()),
         table => table?,
     };
 
-    let pairs = table.iter()?.map(|pair| {
+    for pair in table.iter()? {
         let (key, value) = pair?;
-        Ok((key.value().to_vec(), value.value().to_vec()))
-    });
-    pairs.collect()
+        visit(key.value(), value.value());
+    }
+    Ok(())
 }
 
 /// Writes the label durably. The same transaction converts an empty or format 1 database to

@@ -10,6 +10,7 @@ use gorums_runtime::{RunningSystem, Server, System, store};
 use tokio::task::AbortHandle;
 
 use super::event::emit;
+use super::label::NO_BACKUP;
 use super::proto::members_gorums::{MembersReplicaServer, MembersService};
 use super::run::{End, Phase, Run};
 use super::stall::report_stalls;
@@ -135,6 +136,8 @@ impl Store {
         let run = getrandom::u64().map_err(|error| format!("cannot draw a random id: {error}"))?;
         // The run id 0 is reserved for format 1.
         label.push_run(run.max(1));
+        // From now on, the file differs from that of its backup.
+        label.backup = NO_BACKUP;
         self.0.file.start(&label.encode_to_vec())
     }
 

@@ -1,6 +1,8 @@
 //! Fault-injection and command-line tests.
 
 mod addresses;
+#[cfg(unix)]
+mod backups;
 mod catch_up;
 mod command_line;
 #[cfg(unix)]

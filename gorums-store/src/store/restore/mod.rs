@@ -2,27 +2,26 @@
 
 mod error;
 mod outcome;
+mod overlay;
 mod views;
 
 use std::collections::{BTreeSet, HashSet};
 use std::path::{Path, PathBuf};
 
 use gorums_runtime::prost::Message;
-use redb::StorageBackend;
-use redb::backends::InMemoryBackend;
 
 use super::StoreError;
 use super::file::File;
 use super::header::Header;
-use super::label::NO_DISK_ID;
+use super::label::{NO_BACKUP, NO_DISK_ID};
 use super::locked_file::{IfMissing, LockedFile};
 use super::proto::Label;
-use crate::{BoxError, ViewRecord};
+use super::shared::SharedStorage;
+use crate::ViewRecord;
 pub use error::RestoreError;
 pub use outcome::{Accepted, Restored};
+use overlay::Overlay;
 pub use views::{BackupFile, RestoredViews};
-
-const CHUNK_BYTES: u64 = 1 << 20;
 
 /// Verifies that `paths` are a complete backup of `system`, and makes the files accept each other.
 /// Blocks the thread.
@@ -54,14 +53,29 @@ pub fn restore(
     paths: impl IntoIterator<Item = impl AsRef<Path>>,
     options: &RestoreOptions,
 ) -> Result<Restored, RestoreError> {
-    restore_with_views(system, paths, options, |files| {
-        match files.iter().find(|file| !file.record.is_empty()) {
-            Some(file) => Err(RestoreError::HasViews {
-                path: file.path.clone(),
-            }),
-            None => Ok(None),
-        }
-    })
+    restore_with_views(system, paths, options, refuse_views)
+}
+
+/// Makes all checks of [`restore`], and changes no file. Only `gorums-service` may use this.
+///
+/// # Errors
+///
+/// Fails if `restore` would.
+pub fn check_backup(
+    system: &str,
+    paths: impl IntoIterator<Item = impl AsRef<Path>>,
+    options: &RestoreOptions,
+) -> Result<(), RestoreError> {
+    check_backup_with_views(system, paths, options, refuse_views)
+}
+
+fn refuse_views(files: &[BackupFile]) -> Result<Option<RestoredViews>, RestoreError> {
+    match files.iter().find(|file| !file.record.is_empty()) {
+        Some(file) => Err(RestoreError::HasViews {
+            path: file.path.clone(),
+        }),
+        None => Ok(None),
+    }
 }
 
 /// Like [`restore`], for files that may have views. Only `gorums-members` may use this.
@@ -84,6 +98,37 @@ pub fn restore_with_views<E: From<RestoreError>>(
     options: &RestoreOptions,
     plan: impl FnOnce(&[BackupFile]) -> Result<Option<RestoredViews>, E>,
 ) -> Result<Restored, E> {
+    let (copies, restored) = check(system, paths, options, plan)?;
+
+    let labels: Vec<Label> = copies.iter().map(|copy| copy.label.clone()).collect();
+    for copy in copies {
+        copy.accept(&labels)?;
+    }
+    Ok(restored)
+}
+
+/// Makes all checks of [`restore_with_views`], and changes no file. Only `gorums-members` may use
+/// this.
+///
+/// # Errors
+///
+/// Fails if `restore_with_views` would.
+pub fn check_backup_with_views<E: From<RestoreError>>(
+    system: &str,
+    paths: impl IntoIterator<Item = impl AsRef<Path>>,
+    options: &RestoreOptions,
+    plan: impl FnOnce(&[BackupFile]) -> Result<Option<RestoredViews>, E>,
+) -> Result<(), E> {
+    check(system, paths, options, plan).map(drop)
+}
+
+/// Verifies a backup. Returns its locked files, and the outcome of their restore.
+fn check<E: From<RestoreError>>(
+    system: &str,
+    paths: impl IntoIterator<Item = impl AsRef<Path>>,
+    options: &RestoreOptions,
+    plan: impl FnOnce(&[BackupFile]) -> Result<Option<RestoredViews>, E>,
+) -> Result<(Vec<Backup>, Restored), E> {
     let Verified {
         mut copies,
         format_1_files,
@@ -119,17 +164,13 @@ pub fn restore_with_views<E: From<RestoreError>>(
         return Err(RestoreError::Outdated { members }.into());
     }
 
-    let labels: Vec<Label> = copies.iter().map(|copy| copy.label.clone()).collect();
-    for copy in copies {
-        copy.accept(&labels)?;
-    }
-
-    Ok(Restored {
+    let restored = Restored {
         members: members.into_iter().collect(),
         format_1_files,
         without: without.into_iter().collect(),
         accepted,
-    })
+    };
+    Ok((copies, restored))
 }
 
 /// The locked files of a backup.
@@ -145,6 +186,7 @@ fn verify_all(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<Verif
     let mut format_1_files = 0;
     let mut unclosed = Vec::new();
     let mut seen = HashSet::new();
+    let mut first_stamp: Option<(PathBuf, u64)> = None;
     for path in paths {
         let path = path.as_ref();
         if let Ok(canonical) = path.canonicalize() {
@@ -157,7 +199,16 @@ fn verify_all(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<Verif
 
         let storage = LockedFile::open(path, IfMissing::Fail)
             .map_err(|error| StoreError::open(path, error))?;
+        let storage = SharedStorage::new(storage);
         let label = read_label(path, &storage)?;
+
+        let stamp = label.as_ref().map_or(NO_BACKUP, |label| label.backup);
+        let (first_path, expected) = first_stamp.get_or_insert_with(|| (path.to_owned(), stamp));
+        if stamp != *expected {
+            let reason = "they are not from the same `backup` command";
+            return Err(RestoreError::mismatch(first_path, path, reason));
+        }
+
         let header = Header::read(&storage).map_err(|error| StoreError::open(path, error))?;
         if !header.was_closed() {
             unclosed.push(path.to_owned());
@@ -203,7 +254,7 @@ pub struct RestoreOptions {
 /// One member's verified and locked file.
 struct Backup {
     path: PathBuf,
-    storage: LockedFile,
+    storage: SharedStorage,
     label: Label,
     /// The view record that the file is to get.
     new_record: Option<Vec<u8>>,
@@ -266,26 +317,13 @@ impl Backup {
 }
 
 /// Verifies a file without changing it, and returns its label. Returns `None` for format 1.
-fn read_label(path: &Path, storage: &LockedFile) -> Result<Option<Label>, RestoreError> {
-    // redb writes to every file that it opens, so verify a copy.
-    let copy = in_memory(storage).map_err(|error| StoreError::open(path, error))?;
-    let (_, encoded) = File::verify(path, copy)?;
+fn read_label(path: &Path, storage: &SharedStorage) -> Result<Option<Label>, RestoreError> {
+    // redb writes to every file that it opens, so keep its writes in memory.
+    let overlay = Overlay::new(storage.clone()).map_err(|error| StoreError::open(path, error))?;
+    let (_, encoded) = File::verify(path, overlay)?;
 
     let label = encoded.map(|encoded| Label::parse(&encoded, path));
     Ok(label.transpose()?)
-}
-
-fn in_memory(storage: &LockedFile) -> Result<InMemoryBackend, BoxError> {
-    let copy = InMemoryBackend::new();
-    let len = storage.len()?;
-    copy.set_len(len)?;
-
-    for offset in (0..len).step_by(CHUNK_BYTES as usize) {
-        let mut chunk = vec![0; CHUNK_BYTES.min(len - offset) as usize];
-        storage.read(offset, &mut chunk)?;
-        copy.write(offset, &chunk)?;
-    }
-    Ok(copy)
 }
 
 fn validate(system: &str, copies: &[Backup]) -> Result<(), RestoreError> {
