@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 use std::time::Instant;
 
 use futures::future::try_join_all;
@@ -64,7 +64,7 @@ pub async fn restore_to_states_that_existed<C: Counters>(binary: &str) -> Result
     let mut running = Vec::from_iter((0..3).map(|at| site.member(Path::new("state"), at)));
     if C::HAS_VIEWS {
         // A single member of a program with views reports that it serves only after `init`.
-        running = vec![Process::new(site.command(&["serve", "--dir", "state"]))];
+        running = vec![quiet(site.command(&["serve", "--dir", "state"]))];
     }
     start_all(&mut running)?;
 
@@ -111,7 +111,7 @@ impl Site {
     }
 
     fn member(&self, state: &Path, at: usize) -> Process {
-        Process::new(self.members.command_in(state, at, &["--tls", "tls"]))
+        quiet(self.members.command_in(state, at, &["--tls", "tls"]))
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
@@ -206,6 +206,11 @@ impl Site {
         let client = C::connect(self.settings()).await?;
         try_join_all((0..WRITERS).map(|writer| client.get(writer))).await
     }
+}
+
+fn quiet(mut member: Command) -> Process {
+    member.stderr(Stdio::null());
+    Process::new(member)
 }
 
 fn succeeded(output: Output) -> Result<(), Failure> {

@@ -52,6 +52,17 @@ impl Runbook<'_> {
         let site = Site::new(self)?;
         let members = site.found()?;
         site.write("saved")?;
+        for (step, last_line) in [
+            (site.back_up_running, "the backup is complete"),
+            (site.copy, ""),
+            (site.restore, "the files are ready"),
+        ] {
+            contains(
+                &site.run(&format!("BACKUP=running WORK=check; {step}"), 1)?,
+                last_line,
+            )?;
+        }
+
         stop_all(members)?;
         for id in IDS {
             failure(site.run(&format!("DIR=wrong; {}", site.back_up), id))?;
@@ -358,6 +369,7 @@ struct Site<'a> {
     runbook: Runbook<'a>,
     root: TempDir,
     user_id: u32,
+    back_up_running: &'static str,
     back_up: &'static str,
     copy: &'static str,
     restore: &'static str,
@@ -372,8 +384,18 @@ impl<'a> Site<'a> {
         let blocks = PAGE.split("```sh").skip(1);
         let blocks = blocks.filter_map(|block| Some(block.split_once("```")?.0.trim()));
         let blocks: Vec<&str> = blocks.collect();
-        let [back_up, copy, restore, set_aside, install, serve, drill] = blocks[..] else {
-            return Err(format!("expected seven shell blocks, not {}", blocks.len()).into());
+        let [
+            back_up_running,
+            back_up,
+            copy,
+            restore,
+            set_aside,
+            install,
+            serve,
+            drill,
+        ] = blocks[..]
+        else {
+            return Err(format!("expected eight shell blocks, not {}", blocks.len()).into());
         };
 
         let root = tempfile::tempdir()?;
@@ -381,6 +403,7 @@ impl<'a> Site<'a> {
             runbook,
             user_id: root.path().metadata()?.uid(),
             root,
+            back_up_running,
             back_up,
             copy,
             restore,

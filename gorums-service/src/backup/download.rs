@@ -58,14 +58,21 @@ pub(super) async fn all(
         downloads.push(one(member, snapshot, path, file, &count));
     }
 
-    match try_join_all(downloads).await {
+    let downloaded = tokio::select! {
+        biased;
+        downloaded = try_join_all(downloads) => downloaded,
+        error = end_of_snapshot(&mut call) => Err(Interrupted::Member(error)),
+    };
+
+    match downloaded {
         Ok(_) => Ok(copies),
         Err(Interrupted::Target(error)) => Err(error),
         Err(Interrupted::Member(mut error)) => {
+            // The reason for a dropped snapshot is on its way.
             if error.code() == Code::NotFound {
-                let reason =
-                    timeout(step_timeout, end_of_snapshot(&mut call, error.node_id())).await;
-                error = reason.unwrap_or(error);
+                error = timeout(step_timeout, end_of_snapshot(&mut call))
+                    .await
+                    .unwrap_or(error);
             }
             Err(BackupError::Download(error.into()))
         }
@@ -78,12 +85,10 @@ enum Interrupted {
     Target(BackupError),
 }
 
-/// Waits for the reason why `member` has dropped its snapshot.
-async fn end_of_snapshot(call: &mut Responses<methods::Pause>, member: NodeId) -> NodeError {
-    while let Some((id, response)) = call.next().await {
-        if let Err(error) = response
-            && id == member
-        {
+/// Waits until a member drops its snapshot, and returns the reason.
+async fn end_of_snapshot(call: &mut Responses<methods::Pause>) -> NodeError {
+    while let Some((_, response)) = call.next().await {
+        if let Err(error) = response {
             return error;
         }
     }

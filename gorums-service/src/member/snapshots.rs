@@ -236,3 +236,37 @@ fn unavailable(error: impl ToString) -> Status {
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
+
+#[cfg(test)]
+mod tests {
+    use futures::StreamExt;
+    use gorums_runtime::tonic::Code;
+
+    use super::*;
+    use crate::proto::backups_gorums::BackupsConfiguration;
+    use crate::{MemberOptions, Service, Settings};
+
+    #[tokio::test]
+    async fn only_the_token_of_the_pause_resumes_it() -> Result<(), BoxError> {
+        let dir = tempfile::tempdir()?;
+        let service = Service::without_views("test", "", |_| Ok(Router::new()));
+        let settings = Settings::new("test", [(1, "127.0.0.1:1")]);
+        let mut options = MemberOptions::new(1, dir.path());
+        options.listen = Some("127.0.0.1:0".to_owned());
+        let member = service.start(&settings, &options).await?;
+        member.ready().await?;
+
+        let all = BackupsConfiguration::new(member.system().configuration());
+        let mut pause = all.pause(PauseRequest {}).responses();
+        let (id, paused) = pause.next().await.ok_or("no reply")?;
+        let token = paused?.token;
+
+        let node = all.node(id)?;
+        let stale = node.resume(ResumeRequest { token: !token }).await;
+        assert_eq!(stale.unwrap_err().code(), Code::NotFound);
+        node.resume(ResumeRequest { token }).await?;
+        let repeated = node.resume(ResumeRequest { token }).await;
+        assert_eq!(repeated.unwrap_err().code(), Code::Aborted);
+        Ok(())
+    }
+}

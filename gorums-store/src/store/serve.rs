@@ -196,8 +196,8 @@ impl RunningMember {
     /// If the file has been [deleted](crate#a-deleted-file), this waits until its copy is made.
     ///
     /// If a write takes longer, dropping the store no longer waits for it, and the file stays
-    /// locked until the disk responds. A stall that begins later still blocks the drop, so the
-    /// starter also bounds its whole shutdown.
+    /// locked until the disk responds. A stall that begins later still blocks the drop, so
+    /// `gorums-service` also bounds its whole shutdown.
     ///
     /// # Errors
     ///

@@ -87,7 +87,7 @@ fn the_registers_are_atomic_under_faults() {
 fn the_registers_are_atomic_while_the_members_change() {
     Simulation::seeds(0..10, |_| {
         guarded(3, None, |system, disk| member(system, disk.into(), None))
-            .operator(init)
+            .before_faults(init)
             .operator(change_members)
     });
 }

@@ -113,7 +113,7 @@ spec:
           resources:
             requests:
               cpu: 100m
-              # Twice MEMORY_BUDGET_BYTES in src/peer.rs. Add the size of your state. Each connection can also hold 2 MiB and
+              # Twice the memory budget of a peer's server. Add the size of your state. Each connection can also hold 2 MiB and
               # two messages, so this is too little for a limit.
               memory: 256Mi
           securityContext:

@@ -136,3 +136,46 @@ fn operator_error_in_further_operations_is_not_a_mere_warning() {
     };
     assert!((0..30).any(fails_late));
 }
+
+#[test]
+fn nothing_disturbs_a_task_before_the_faults() {
+    for seed in 0..10 {
+        let steps = Rc::new(RefCell::new(Vec::new()));
+        let founder_steps = Rc::clone(&steps);
+        let operator_steps = Rc::clone(&steps);
+
+        let founded = simulation().unrest(UNREST).before_faults(move |manager| {
+            let steps = Rc::clone(&founder_steps);
+            async move {
+                let start = Instant::now();
+                while start.elapsed() < 2 * UNREST {
+                    raise(&manager, 0).await?;
+                }
+                steps.borrow_mut().push("founded");
+                Ok(())
+            }
+        });
+        let operated = founded.operator(move |_| {
+            operator_steps.borrow_mut().push("operated");
+            async { Ok(()) }
+        });
+
+        // The fault phase keeps its length, although the task has taken longer.
+        let history = operated.run(seed).unwrap();
+        assert!(history.entries().len() > 10, "seed {seed}");
+        assert_eq!(*steps.borrow(), ["founded", "operated"]);
+    }
+}
+
+#[test]
+fn task_before_the_faults_must_succeed_in_time() {
+    let failing = simulation().before_faults(|_| async { Err("no founders".into()) });
+    assert_eq!(
+        failing.run(0).unwrap_err().to_string(),
+        "operator 1 failed: no founders"
+    );
+
+    let hanging = simulation().before_faults(|_| std::future::pending());
+    let text = hanging.run(0).unwrap_err().to_string();
+    assert!(text.contains("did not finish in 100s"), "{text}");
+}

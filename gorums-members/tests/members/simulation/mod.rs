@@ -1,8 +1,6 @@
 //! Both protocols under random faults and lost disks, while two operators change the members and
 //! die in mid-command.
 
-mod founded;
-
 use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -20,7 +18,6 @@ use crate::lab::{Command, Protocol, ms};
 use crate::proposer::{self, Acceptors};
 use crate::proto::acceptors_gorums::AcceptorsReplicaServer;
 use crate::{abd, own_storage};
-use founded::FirstDisks;
 
 const REPLICAS: u32 = 5;
 const KEYS: [&str; 5] = ["", "a", "ab", "b", "c"];
@@ -205,12 +202,7 @@ fn start_member(protocol: Protocol, system: &System, disk: gorums_store::Disk) -
 }
 
 fn simulation(seed: u64, protocol: Protocol, totals: &Arc<Totals>) -> Simulation<Client> {
-    let first_disks = FirstDisks::default();
-    let member = move |system: &System, disk: Disk| match seed % 5 {
-        // One run in five tests `init` too.
-        0 => start_member(protocol, system, disk.into()),
-        _ => start_member(protocol, system, first_disks.open(system, disk)),
-    };
+    let member = move |system: &System, disk: Disk| start_member(protocol, system, disk.into());
 
     let client_totals = Arc::clone(totals);
     let client = move |manager| Client {
@@ -231,7 +223,21 @@ fn simulation(seed: u64, protocol: Protocol, totals: &Arc<Totals>) -> Simulation
     let administrator = Rc::clone(&site);
     let rival = Rc::clone(&site);
 
-    Simulation::new(REPLICAS, member, clients)
+    let mut simulation = Simulation::new(REPLICAS, member, clients);
+    // The other seeds test `init` under faults, where it rarely succeeds before the end of the run.
+    if !seed.is_multiple_of(10) {
+        simulation = simulation.before_faults(move |manager| async move {
+            let acceptors = proposer::connect(manager);
+            while protocol
+                .operate(acceptors.clone(), Command::Init)
+                .await
+                .is_err()
+            {}
+            Ok(())
+        });
+    }
+
+    simulation
         .client_managers(|manager| manager.default_timeout(ms(300)))
         .lost_disks(move |id| site.may_lose(id))
         .operator(move |manager| {

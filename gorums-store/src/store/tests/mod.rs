@@ -9,6 +9,7 @@ mod handlers;
 mod log;
 mod names;
 mod new_files;
+mod pauses;
 mod rejected_files;
 mod restarts;
 mod snapshots;

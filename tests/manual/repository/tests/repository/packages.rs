@@ -4,7 +4,7 @@ use std::fs;
 
 use crate::root;
 
-pub(crate) const PUBLISHED: [&str; 9] = [
+pub(crate) const PUBLISHED: [&str; 10] = [
     "gorums-build",
     "gorums-faults",
     "gorums-members",
@@ -12,6 +12,7 @@ pub(crate) const PUBLISHED: [&str; 9] = [
     "gorums-quorum",
     "gorums-quorums",
     "gorums-runtime",
+    "gorums-service",
     "gorums-store",
     "protoc-gen-gorums-rs",
 ];

@@ -2,10 +2,12 @@
 
 use std::panic;
 use std::sync::mpsc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use gorums_faults::{Clients, Cluster, Disk, Simulation, seeds, simulate};
-use gorums_runtime::{Server, System, facts};
+use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor};
+use gorums_runtime::tonic::Status;
+use gorums_runtime::{ManagerBuilder, Server, System, facts, wall_clock};
 
 use super::output::{undecidable, visible_output_of};
 use super::{assert_contains, with_start_hook};
@@ -126,6 +128,30 @@ fn invariant_without_clients_causes_a_warning_in_seeds() {
 fn invariant_without_clients_causes_a_warning_in_single_runs() {
     assert_one_warning(&["no operation returned"], || {
         seeds::all_hold(0..2, |seed| without_clients().run(seed).map(drop));
+    });
+}
+
+#[test]
+fn seeds_without_an_operation_under_faults_cause_a_warning() {
+    /// Fails each call until the faults have healed.
+    struct Late(SystemTime);
+
+    impl ClientInterceptor for Late {
+        fn start(&self, _: &mut ClientCall<'_>) -> Result<Option<Box<dyn CallWatch>>, Status> {
+            if wall_clock() < self.0 {
+                return Err(Status::unavailable("not founded"));
+            }
+            Ok(None)
+        }
+    }
+
+    assert_one_warning(&["in 3 of 10 seeds", "before_faults"], || {
+        const UNREST: Duration = Duration::from_secs(5);
+        Simulation::seeds(0..10, |seed| {
+            let delay = if seed < 3 { UNREST } else { Duration::ZERO };
+            let late = move |manager: ManagerBuilder| manager.intercept(Late(wall_clock() + delay));
+            abd::simulation(None).unrest(UNREST).client_managers(late)
+        });
     });
 }
 
