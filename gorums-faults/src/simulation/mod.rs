@@ -334,7 +334,7 @@ impl<C: Client> Simulation<C> {
     /// * Within `simulate`, a task that the test itself has spawned panics.
     /// * No operation returns, as without clients. Invariants run only when one does.
     /// * No operation returns before the faults heal. This causes a warning if it holds for more than
-    ///   a tenth of the seeds, and for at least two.
+    ///   a tenth of the seeds, and for at least three.
     /// * A seed with extreme faults, such as a crash loop, is undecided.
     ///
     /// The simulator does not see threads that you start yourself, and within `simulate` it can

@@ -14,7 +14,7 @@ use crate::workload::{KindReport, MIN_LOSSES};
 const MAX_KINDS_CHARS: usize = 200;
 
 /// Extreme faults can stop a healthy system for a whole run, so few such seeds cause no warning.
-const MIN_IDLE_SEEDS: usize = 2;
+const MIN_IDLE_SEEDS: usize = 3;
 const SEEDS_PER_IDLE_SEED: usize = 10;
 
 /// The operations of one kind, in all runs.

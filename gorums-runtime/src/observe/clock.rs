@@ -23,12 +23,15 @@ pub fn wall_clock() -> SystemTime {
     }
 }
 
-/// A simulated [`wall_clock`] for this thread. Dropping it restores the previous clock.
+/// A simulated [`wall_clock`] for this thread. Dropping it restores the previous clock. For
+/// `gorums-faults`.
+#[doc(hidden)]
 #[derive(Debug)]
 pub struct SimulatedClock(Option<(Instant, SystemTime)>);
 
 impl SimulatedClock {
     /// Makes the clock show `time` at `instant`, and advance with tokio's.
+    #[doc(hidden)]
     pub fn enter(instant: Instant, time: SystemTime) -> Self {
         Self(SIMULATED.replace(Some((instant, time))))
     }
