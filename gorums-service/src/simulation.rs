@@ -1,13 +1,13 @@
 //! A service under the faults of `gorums-faults`.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
 use gorums_faults::{Client, Clients, Disk, Failure, Simulation};
-use gorums_members::{Operator, Views};
+use gorums_members::{ChangeError, Operator, Views};
 use gorums_runtime::{Manager, NodeId, System};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::Service;
 
@@ -20,19 +20,30 @@ const MIN_REDUNDANT_MEMBERS: u32 = 3;
 /// The attempts at `init`. Without faults, only the seed's delays can make one fail.
 const MAX_INIT_ATTEMPTS: u32 = 10;
 
+/// The time that the operator gets for its remaining commands once the faults have healed.
+const MAX_FINISH_TIME: Duration = Duration::from_secs(90);
+
+/// The operator's remaining commands.
+struct Work {
+    /// The member whose disk is lost. The loss of a majority would need a backup.
+    lost: Cell<Option<NodeId>>,
+    /// The number of members so far. The next spare has the next id.
+    members: Cell<u32>,
+    all_members: u32,
+    last_error: RefCell<Option<ChangeError>>,
+}
+
 impl Service {
     /// Returns a simulation of the service with `clients`, to pass to [`Simulation::seeds`].
     ///
     /// The members 1 to `founders` found the cluster before the faults begin. During the faults, an
     /// operator adds the `spares`, which have the next ids. With three founders or more, the members
-    /// also lose their disks, one at a time, and the operator replaces them.
+    /// also lose their disks, one at a time, and the operator replaces them. The operator finishes
+    /// after the faults, before the clients' last operations. The run fails if it cannot.
     ///
     /// The simulation has the service's adjustments to its [server](Self::server) and its
     /// [managers](Self::manager), but not those to its [system](Self::system). Give the clients and
     /// the operator a timeout with [`Simulation::client_managers`].
-    ///
-    /// [`Simulation::tolerates`] takes members down even while a disk is lost, so combine it with
-    /// `without(Fault::DiskLoss)`.
     pub fn simulation<C: Client>(
         &self,
         founders: u32,
@@ -48,13 +59,18 @@ impl Service {
             }
         };
 
-        // The member whose disk is lost. The loss of a majority would need a backup.
-        let lost = Rc::new(Cell::new(None));
-        let operator_lost = Rc::clone(&lost);
+        let work = Rc::new(Work {
+            lost: Cell::new(None),
+            members: Cell::new(founders),
+            all_members: founders + spares,
+            last_error: RefCell::new(None),
+        });
+        let operator_work = Rc::clone(&work);
+        let remaining_work = Rc::clone(&work);
         let may_lose = move |id| {
-            let is_redundant = founders >= MIN_REDUNDANT_MEMBERS && lost.get().is_none();
+            let is_redundant = founders >= MIN_REDUNDANT_MEMBERS && work.lost.get().is_none();
             if is_redundant {
-                lost.set(Some(id));
+                work.lost.set(Some(id));
             }
             is_redundant
         };
@@ -65,7 +81,8 @@ impl Service {
             .client_managers(move |manager| client_hooks.apply(manager))
             .replica_managers(move |manager| member_hooks.apply(manager))
             .before_faults(move |manager| found(manager, founders))
-            .operator(move |manager| operate(manager, founders, Rc::clone(&operator_lost)))
+            .operator(move |manager| operate(manager, Rc::clone(&operator_work)))
+            .after_faults(move |_| wait_for_operator(Rc::clone(&remaining_work)))
             .lost_disks(may_lose)
     }
 }
@@ -97,28 +114,42 @@ async fn found(manager: Manager, founders: u32) -> Result<(), Failure> {
 }
 
 /// Replaces each lost disk, and adds the spare members. Repeats a command until it succeeds.
-async fn operate(
-    manager: Manager,
-    founders: u32,
-    lost: Rc<Cell<Option<NodeId>>>,
-) -> Result<(), Failure> {
-    let all = manager.configuration();
-    let mut spares = all.node_ids().filter(|id| id.get() > founders).peekable();
+async fn operate(manager: Manager, work: Rc<Work>) -> Result<(), Failure> {
     let operator = operator(manager);
 
     loop {
         sleep(MAX_PAUSE.mul_f64(fastrand::f64())).await;
 
-        if let Some(id) = lost.get() {
-            if operator.replace(id, None).await.is_ok() {
-                lost.set(None);
-            }
-        } else if let Some(&id) = spares.peek()
-            && operator.add(id, None).await.is_ok()
-        {
-            spares.next();
-        }
+        let spare = work.members.get() + 1;
+        let outcome = match work.lost.get() {
+            Some(id) => operator
+                .replace(id, None)
+                .await
+                .map(|_| work.lost.set(None)),
+            None if spare <= work.all_members => operator
+                .add(spare, None)
+                .await
+                .map(|_| work.members.set(spare)),
+            None => Ok(()),
+        };
+        work.last_error.replace(outcome.err());
     }
+}
+
+async fn wait_for_operator(work: Rc<Work>) -> Result<(), Failure> {
+    let deadline = Instant::now() + MAX_FINISH_TIME;
+
+    while work.lost.get().is_some() || work.members.get() < work.all_members {
+        if Instant::now() > deadline {
+            let cause = work.last_error.take().map(|error| error.to_string());
+            let cause = cause.unwrap_or_else(|| "its command hangs".to_owned());
+            return Err(
+                format!("the members cannot be changed, even without faults: {cause}").into(),
+            );
+        }
+        sleep(MAX_PAUSE).await;
+    }
+    Ok(())
 }
 
 fn operator(manager: Manager) -> Operator<()> {

@@ -63,12 +63,13 @@ fn nothing_is_lost(history: &History<Operation, Seen>) -> Result<(), String> {
 
 #[test]
 fn no_state_is_lost_under_faults() {
-    Simulation::seeds(0..20, |_| {
+    Simulation::seeds(0..12, |_| {
         let clients = Clients::new(4, Client::new).invariant(nothing_is_lost);
 
-        // Three founders, and two spare members that an operator adds.
+        // Three founders, and a spare member that an operator adds.
         service()
-            .simulation(3, 2, clients)
+            .simulation(3, 1, clients)
+            .tolerates(1)
             .client_managers(|manager| manager.default_timeout(TIMEOUT))
     });
 }

@@ -13,8 +13,8 @@ use gorums_runtime::interceptors::{CallWatch, ClientCall, ClientInterceptor};
 use gorums_runtime::tonic::Status;
 use tokio::sync::Notify;
 
-use super::founding;
 use super::injector::Injector;
+use super::interlude;
 use super::minority::Minority;
 use super::network::{MIN_LATENCY, whole_millis};
 use super::operator::Operator;
@@ -51,10 +51,10 @@ pub(super) fn run<'a>(
 
     let mut world = World::new(plan, setup, trace)?;
     let clock = Clock::new(plan.settings.max_offset / 2, 0.0);
-    let has_founders = !setup.founders.is_empty();
+    let has_founders = !setup.before_faults.is_empty();
     if has_founders {
         world.start_all()?;
-        founding::run(&mut world, clock, &watchdog)?;
+        interlude::before_faults(&mut world, clock, &watchdog)?;
     }
 
     let executor = world.executors.start(clock, world.now)?;
@@ -175,7 +175,7 @@ impl MainLoop<'_> {
         let mut next_tick = Duration::ZERO;
         loop {
             watchdog.feed();
-            self.update_faults(world)?;
+            self.update_faults(world, watchdog)?;
 
             let is_tick = world.now >= next_tick;
             if is_tick {
@@ -205,7 +205,7 @@ impl MainLoop<'_> {
         whole_millis(scale / TICKS_PER_SCALE)
     }
 
-    fn update_faults(&mut self, world: &mut World<'_>) -> Result<(), Failure> {
+    fn update_faults(&mut self, world: &mut World<'_>, watchdog: &Watchdog) -> Result<(), Failure> {
         if matches!(self.phase, Phase::Starting)
             && (self.shared.calls.has_seen_call() || world.now >= self.start + MAX_WAIT_FOR_CALL)
         {
@@ -220,7 +220,7 @@ impl MainLoop<'_> {
         if let Phase::Faults(injector) = &mut self.phase {
             injector.run_agenda(world)?;
             if world.now >= injector.end {
-                self.end_faults(world);
+                self.end_faults(world, watchdog)?;
             }
         }
 
@@ -234,15 +234,16 @@ impl MainLoop<'_> {
         Ok(())
     }
 
-    fn end_faults(&mut self, world: &mut World<'_>) {
+    fn end_faults(&mut self, world: &mut World<'_>, watchdog: &Watchdog) -> Result<(), Failure> {
         lock(&world.network).speed_up();
         for machine in &world.machines {
             machine.disk.speed_up();
         }
+        interlude::after_faults(world, self.executor.clock, &mut self.operators, watchdog)?;
 
         if !self.shared.checks_recovery || self.plan.settings.tolerated.unwrap_or(0) == 0 {
             self.start_recovery(world);
-            return;
+            return Ok(());
         }
 
         let minority = Minority::take_down(self.plan, world);
@@ -252,6 +253,7 @@ impl MainLoop<'_> {
         self.shared.down.replace(minority.hosts());
         self.shared.healed.notify_one();
         self.phase = Phase::Outage(minority);
+        Ok(())
     }
 
     fn start_recovery(&mut self, world: &World<'_>) {

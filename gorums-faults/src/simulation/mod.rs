@@ -1,8 +1,8 @@
 //! Randomized simulation of a whole system.
 
 mod effects;
-mod founding;
 mod injector;
+mod interlude;
 mod main_loop;
 mod minority;
 mod network;
@@ -93,7 +93,8 @@ impl<C: Client> Simulation<C> {
                 client_options: Vec::new(),
                 may_lose_disk: Box::new(|_| false),
                 operators: Vec::new(),
-                founders: Vec::new(),
+                before_faults: Vec::new(),
+                after_faults: Vec::new(),
             },
             settings: Settings::new(replicas, clients.count),
             clients,
@@ -224,7 +225,22 @@ impl<C: Client> Simulation<C> {
         F: Future<Output = Result<(), Failure>> + 'static,
     {
         let boxed = move |manager| task(manager).boxed_local();
-        self.setup.founders.push(Box::new(boxed));
+        self.setup.before_faults.push(Box::new(boxed));
+        self
+    }
+
+    /// Runs `task` to its end once the faults have healed, and before the clients' progress is checked.
+    /// Use it to wait for the last command of an [operator](Self::operator), so that the clients check
+    /// its result. The operators keep running meanwhile, and the clients wait.
+    ///
+    /// In other respects, the task is like that of [`before_faults`](Self::before_faults).
+    #[must_use]
+    pub fn after_faults<F>(mut self, task: impl Fn(Manager) -> F + 'static) -> Self
+    where
+        F: Future<Output = Result<(), Failure>> + 'static,
+    {
+        let boxed = move |manager| task(manager).boxed_local();
+        self.setup.after_faults.push(Box::new(boxed));
         self
     }
 

@@ -40,14 +40,14 @@ pub(super) struct Setup {
     pub(super) client_options: Vec<Box<Configure>>,
     pub(super) may_lose_disk: Box<dyn Fn(NodeId) -> bool>,
     pub(super) operators: Vec<Box<Task>>,
-    /// The tasks that finish before the clients and the faults start.
-    pub(super) founders: Vec<Box<Task>>,
+    pub(super) before_faults: Vec<Box<Task>>,
+    pub(super) after_faults: Vec<Box<Task>>,
 }
 
 impl Setup {
     /// Returns the number of hosts for the test's tasks.
     fn operator_hosts(&self) -> usize {
-        self.operators.len() + self.founders.len()
+        self.operators.len() + self.before_faults.len() + self.after_faults.len()
     }
 }
 

@@ -179,3 +179,34 @@ fn task_before_the_faults_must_succeed_in_time() {
     let text = hanging.run(0).unwrap_err().to_string();
     assert!(text.contains("did not finish in 100s"), "{text}");
 }
+
+#[test]
+fn run_waits_for_a_task_after_the_faults_while_the_operators_go_on() {
+    let seconds = Rc::new(Cell::new(0));
+    let counted = Rc::clone(&seconds);
+    let awaited = Rc::clone(&seconds);
+
+    let counting = simulation().unrest(UNREST).tolerates(1).operator(move |_| {
+        let seconds = Rc::clone(&counted);
+        async move {
+            loop {
+                sleep(Duration::from_secs(1)).await;
+                seconds.set(seconds.get() + 1);
+            }
+        }
+    });
+    let waiting = counting.after_faults(move |manager| {
+        let seconds = Rc::clone(&awaited);
+        async move {
+            assert!(seconds.get() >= 1);
+            while seconds.get() < 20 {
+                sleep(Duration::from_secs(1)).await;
+            }
+            raise(&manager, 0).await?;
+            Ok(())
+        }
+    });
+
+    waiting.run(0).unwrap();
+    assert!(seconds.get() >= 20);
+}
