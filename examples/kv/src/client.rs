@@ -10,7 +10,7 @@ use gorums_runtime::Manager;
 use gorums_service::{BoxError, Settings};
 
 use crate::error::check_size;
-use crate::proposer::{Proposer, Updated, Value};
+use crate::proposer::Proposer;
 use crate::proto::KeysRequest;
 use crate::proto::acceptors_gorums::AcceptorsConfiguration;
 use crate::{Cause, Error};
@@ -53,24 +53,17 @@ impl Client {
     /// Returns the value of `key`. Each of its errors is [`Error::NotApplied`].
     pub async fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         check_size(key, None).map_err(Error::NotApplied)?;
-        if let Some(value) = self.0.peek(key).await.map_err(Error::NotApplied)? {
-            return Ok(value);
-        }
-
-        match self.0.update(key, |_| None).await? {
-            Updated::Kept(value) => Ok(value),
-            Updated::Changed => unreachable!("a read proposes no change"),
-        }
+        self.0.read(key).await.map_err(Error::NotApplied)
     }
 
     /// Sets `key` to `value`.
     pub async fn put(&self, key: &[u8], value: &[u8]) -> Result<(), Error> {
-        self.set_if(key, Some(value), |_| true).await.map(drop)
+        self.0.set_if(key, Some(value), |_| true).await.map(drop)
     }
 
     /// Deletes `key`, and returns whether it had a value.
     pub async fn delete(&self, key: &[u8]) -> Result<bool, Error> {
-        self.set_if(key, None, Option::is_some).await
+        self.0.set_if(key, None, Option::is_some).await
     }
 
     /// Sets `key` to `new` if it has the `expected` value, and returns whether it had. `None` stands
@@ -81,23 +74,9 @@ impl Client {
         expected: Option<&[u8]>,
         new: Option<&[u8]>,
     ) -> Result<bool, Error> {
-        self.set_if(key, new, |value| value.as_deref() == expected)
+        self.0
+            .set_if(key, new, |value| value.as_deref() == expected)
             .await
-    }
-
-    async fn set_if(
-        &self,
-        key: &[u8],
-        new: Option<&[u8]>,
-        condition: impl Fn(&Value) -> bool,
-    ) -> Result<bool, Error> {
-        check_size(key, new).map_err(Error::NotApplied)?;
-
-        let change = |value: &Value| condition(value).then(|| new.map(<[u8]>::to_vec));
-        Ok(matches!(
-            self.0.update(key, change).await?,
-            Updated::Changed
-        ))
     }
 
     /// Returns the keys that start with `prefix`, in the order of their bytes, with their values.

@@ -4,20 +4,28 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use gorums_members::{PaxosSlot, Views};
+use gorums_runtime::Replies;
 use tokio::time::sleep;
 
-use crate::acceptor::order;
+use crate::acceptor::{Order, order};
+use crate::error::check_size;
 use crate::proto::acceptors_gorums::AcceptorsConfiguration;
 use crate::proto::{AcceptRequest, Ballot, Entry, GetRequest, PrepareRequest, Slot};
 use crate::{Cause, Error};
 
-/// The number of ballots that one operation tries.
-const MAX_BALLOTS: u32 = 12;
+/// The number of times that one operation tries.
+const MAX_ATTEMPTS: u32 = 20;
 
-/// The longest pause after the first lost ballot. It doubles with each further one.
-const FIRST_BACKOFF: Duration = Duration::from_millis(1);
+/// The limit on the pause before an attempt. Until then, it doubles with each attempt.
+const MAX_BACKOFF_MILLIS: u64 = 256;
 
-/// No proposer counts this far. A higher promise blocks its own key, but cannot make rounds repeat.
+/// The attempts for which a read waits for a proposer that makes no progress.
+const MAX_WAITS: u32 = 3;
+
+/// The number of changes whose operations an entry names.
+const MAX_OPERATIONS: usize = 64;
+
+/// No proposer counts this far. A faulty promise above it blocks only its own key.
 const MAX_ROUND: u64 = 1 << 62;
 
 /// The value of a key, or `None` for a missing key.
@@ -32,10 +40,15 @@ pub(crate) struct Proposer {
     round: AtomicU64,
 }
 
-/// The end of [`Proposer::update`].
-pub(crate) enum Updated {
-    Changed,
-    Kept(Value),
+impl Entry {
+    fn change(&mut self, value: Option<&[u8]>, operation: u64) {
+        self.value = value.map(<[u8]>::to_vec);
+        self.version = self.version.saturating_add(1);
+        self.operations.push(operation);
+        if self.operations.len() > MAX_OPERATIONS {
+            self.operations.remove(0);
+        }
+    }
 }
 
 impl Proposer {
@@ -48,97 +61,115 @@ impl Proposer {
         }
     }
 
-    /// Returns the value of `key` if a majority has voted for it, and has promised no later ballot.
-    pub(crate) async fn peek(&self, key: &[u8]) -> Result<Option<Value>, Cause> {
+    /// Returns the value of `key`. A read starts a round only after a proposer has stalled, because a
+    /// round interrupts all other operations on the key.
+    pub(crate) async fn read(&self, key: &[u8]) -> Result<Value, Cause> {
         let request = GetRequest { key: key.to_vec() };
-        let get = self
-            .acceptors
-            .call(|all| all.get(request.clone()).cancel_rest().majority());
-        let mut slots = get.await?;
+        let get = |all: &AcceptorsConfiguration| all.get(request.clone()).cancel_rest().majority();
+        let mut first_seen = (Order::default(), 0);
 
-        let ballot = slots
-            .messages()
-            .map(Slot::promised_ballot)
-            .max()
-            .unwrap_or_default();
-        if !slots.messages().all(|slot| slot.has_accepted(&ballot)) {
-            return Ok(None);
+        for attempt in 0..MAX_ATTEMPTS {
+            self.back_off(attempt).await;
+            let mut slots = self.acceptors.call(get).await?;
+            let promised = self.highest_promise(&slots);
+            let is_chosen = slots.messages().all(|slot| slot.has_accepted(&promised));
+            let newest = slots
+                .take_max_by_key(Slot::accepted_ballot)
+                .unwrap_or_default();
+            let entry = newest.entry.unwrap_or_default();
+
+            // Repeating the accept of the highest ballot interrupts no other operation.
+            let is_current = order(newest.accepted) == promised;
+            if is_chosen || (is_current && self.accept(key, newest.accepted, &entry).await?) {
+                return Ok(entry.value);
+            }
+
+            let ballot = self.next_ballot();
+            if promised != first_seen.0 {
+                first_seen = (promised, attempt);
+            } else if attempt >= first_seen.1 + MAX_WAITS
+                && let Some(entry) = self.prepare(key, ballot).await?
+                && self.accept(key, ballot, &entry).await?
+            {
+                return Ok(entry.value);
+            }
         }
-        let chosen = slots.take_max_by_key(Slot::accepted_ballot);
-        Ok(Some(chosen.and_then(|slot| slot.entry?.value)))
+        Err(Cause::Contended)
     }
 
-    /// Passes the value of `key` to `change`, which returns a new value or `None` to keep the old one.
-    /// The change takes effect at most once.
-    pub(crate) async fn update(
+    /// Sets `key` to `new`, at most once, if its value meets `condition`. Returns whether it did.
+    pub(crate) async fn set_if(
         &self,
         key: &[u8],
-        change: impl Fn(&Value) -> Option<Value>,
-    ) -> Result<Updated, Error> {
-        // The lowest version at which this operation has proposed a change.
-        let mut sent_version = None;
+        new: Option<&[u8]>,
+        condition: impl Fn(&Value) -> bool,
+    ) -> Result<bool, Error> {
+        check_size(key, new).map_err(Error::NotApplied)?;
+        let operation = self.id.wrapping_add(self.next_round());
+        // The lowest version at which this operation has proposed its change.
+        let mut sent_version: Option<u64> = None;
 
-        let updated = self.run_rounds(key, change, &mut sent_version).await;
-        updated.map_err(|cause| match sent_version {
+        let rounds = async {
+            for attempt in 0..MAX_ATTEMPTS {
+                self.back_off(attempt).await;
+                let ballot = self.next_ballot();
+                let Some(mut entry) = self.prepare(key, ballot).await? else {
+                    continue;
+                };
+
+                // An outbid change can still be chosen, and the entry may have forgotten it since.
+                let last_forgotten = entry.version.saturating_sub(MAX_OPERATIONS as u64);
+                if !entry.operations.contains(&operation) {
+                    if sent_version.is_some_and(|sent| sent <= last_forgotten) {
+                        break;
+                    }
+                    if condition(&entry.value) {
+                        entry.change(new, operation);
+                        sent_version = Some(entry.version.min(sent_version.unwrap_or(u64::MAX)));
+                    }
+                }
+
+                // Even an unchanged entry must be chosen before the result relies on it.
+                if self.accept(key, ballot, &entry).await? {
+                    return Ok(entry.operations.contains(&operation));
+                }
+            }
+            Err(Cause::Contended)
+        };
+
+        rounds.await.map_err(|cause| match sent_version {
             None => Error::NotApplied(cause),
             Some(_) => Error::OutcomeUnknown(cause),
         })
     }
 
-    async fn run_rounds(
-        &self,
-        key: &[u8],
-        change: impl Fn(&Value) -> Option<Value>,
-        sent_version: &mut Option<u64>,
-    ) -> Result<Updated, Cause> {
-        let operation = self.next_ballot();
-
-        for attempt in 0..MAX_BALLOTS {
+    async fn back_off(&self, attempt: u32) {
+        if attempt > 0 {
+            let max_millis = MAX_BACKOFF_MILLIS.min(1 << attempt);
+            sleep(Duration::from_millis(fastrand::u64(..max_millis))).await;
             // Skipping more rounds each time gets ahead of a proposer that keeps writing.
-            if attempt > 0 {
-                sleep((FIRST_BACKOFF * (1 << (attempt - 1))).mul_f64(fastrand::f64())).await;
-                self.round.fetch_add(1 << attempt, Ordering::Relaxed);
-            }
-            let ballot = self.next_ballot();
-            let Some(mut entry) = self.prepare(key, ballot).await? else {
-                continue;
-            };
-
-            // An outbid change can still be chosen. An entry names only its latest change, so it may
-            // follow from ours once its version is higher.
-            if entry.operation != operation {
-                if sent_version.is_some_and(|sent| entry.version > sent) {
-                    return Err(Cause::Contended);
-                }
-                if let Some(value) = change(&entry.value) {
-                    let version = entry.version.saturating_add(1);
-                    *sent_version = Some(version.min(sent_version.unwrap_or(version)));
-                    entry = Entry {
-                        value,
-                        version,
-                        operation,
-                    };
-                }
-            }
-
-            // Even an unchanged entry must be chosen before it is returned.
-            if !self.accept(key, ballot, &entry).await? {
-                continue;
-            }
-            if entry.operation == operation {
-                return Ok(Updated::Changed);
-            }
-            return Ok(Updated::Kept(entry.value));
+            self.round.fetch_add(1 << attempt, Ordering::Relaxed);
         }
-        Err(Cause::Contended)
+    }
+
+    /// Returns the highest promise in `slots`, and makes this proposer's later ballots higher.
+    fn highest_promise(&self, slots: &Replies<Slot>) -> Order {
+        let promises = slots.messages().map(Slot::promised_ballot);
+        let highest = promises.max().unwrap_or_default();
+        if highest.0 < MAX_ROUND {
+            self.round.fetch_max(highest.0, Ordering::Relaxed);
+        }
+        highest
+    }
+
+    fn next_round(&self) -> u64 {
+        self.round.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     fn next_ballot(&self) -> Option<Ballot> {
-        let round = self.round.fetch_add(1, Ordering::Relaxed) + 1;
-        Some(Ballot {
-            round,
-            proposer: self.id,
-        })
+        let round = self.next_round();
+        let proposer = self.id;
+        Some(Ballot { round, proposer })
     }
 
     /// Returns the newest entry of a majority, if that has promised `ballot`.
@@ -152,14 +183,8 @@ impl Proposer {
             .call(|all| all.prepare(request.clone()).majority());
         let mut slots = prepare.await?;
 
-        if !slots
-            .messages()
-            .all(|slot| slot.has_promised(&order(ballot)))
-        {
-            let rounds = slots.messages().map(|slot| slot.promised_ballot().0);
-            let highest = rounds.filter(|round| *round < MAX_ROUND).max();
-            self.round
-                .fetch_max(highest.unwrap_or(0), Ordering::Relaxed);
+        // Each acceptor has promised at least this ballot.
+        if self.highest_promise(&slots) != order(ballot) {
             return Ok(None);
         }
 

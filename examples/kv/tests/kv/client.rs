@@ -158,17 +158,57 @@ async fn only_pairs_within_the_limits_are_stored() -> Result<(), Failure> {
     Ok(())
 }
 
-#[tokio::test(start_paused = true)]
-async fn readers_do_not_hide_the_outcome_of_a_write() -> Result<(), Failure> {
-    let cluster = cluster().await?;
-    let writer = connect(builder(&cluster)).await?;
-    let reader = connect(builder(&cluster)).await?;
-
-    for value in 0..50 {
-        let value = [value];
-        let reads = try_join_all((0..4).map(|_| reader.get(b"k")));
-        tokio::try_join!(writer.put(b"k", &value), reads)?;
+/// Returns clients whose links have different delays.
+async fn distant_clients(cluster: &Systems, count: u32) -> Result<Vec<Client>, Failure> {
+    let mut clients = Vec::new();
+    for host in (200..200 + count).map(NodeId::new) {
+        for member in cluster.ids() {
+            cluster.slow(host, member, Duration::from_millis(fastrand::u64(1..5)));
+        }
+        clients.push(connect(cluster.client(host)).await?);
     }
-    assert_eq!(reader.get(b"k").await?, Some(vec![49]));
+    Ok(clients)
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_readers_and_a_writer_do_not_stop_each_other() -> Result<(), Failure> {
+    fastrand::seed(1);
+    let cluster = cluster().await?;
+    let clients = distant_clients(&cluster, 4).await?;
+
+    let readers = clients.iter().cycle().take(32).map(async |reader| {
+        while reader.get(b"k").await? != Some(vec![9]) {}
+        Ok(())
+    });
+    let writer = async {
+        for value in 0..10 {
+            clients[0].put(b"k", &[value]).await?;
+        }
+        Ok::<_, Error>(())
+    };
+    tokio::try_join!(try_join_all(readers), writer)?;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn racing_writers_learn_their_outcomes() -> Result<(), Failure> {
+    fastrand::seed(1);
+    let cluster = cluster().await?;
+    let clients = distant_clients(&cluster, 4).await?;
+
+    let adders = clients.iter().map(async |client| {
+        for _ in 0..15 {
+            loop {
+                let old = client.get(b"k").await?;
+                let new = old.as_ref().map_or(1, |count| count[0] + 1);
+                if client.cas(b"k", old.as_deref(), Some(&[new])).await? {
+                    break;
+                }
+            }
+        }
+        Ok::<_, Error>(())
+    });
+    try_join_all(adders).await?;
+    assert_eq!(clients[0].get(b"k").await?, Some(vec![60]));
     Ok(())
 }

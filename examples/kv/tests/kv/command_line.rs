@@ -3,7 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 
 use gorums_faults::processes::Process;
 use harness::run::run_in;
@@ -121,5 +121,70 @@ fn backup_to_a_full_disk_leaves_nothing() -> Result<(), Failure> {
         "is not empty",
     );
     assert_eq!(fs::read_dir(dir.path().join("copy"))?.count(), 2);
+    Ok(())
+}
+
+/// Starts a backup into `copy`, and returns once its download has begun.
+fn start_download(dir: &Path, copy: &str) -> Result<Child, Failure> {
+    let mut backup = command(dir, &format!("backup {copy}"));
+    let mut backup = backup.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+
+    let entries = || fs::read_dir(dir.join(copy)).map_or(0, Iterator::count);
+    while entries() < 2 && backup.try_wait()?.is_none() {
+        std::thread::yield_now();
+    }
+    Ok(backup)
+}
+
+#[test]
+fn killed_operator_or_member_leaves_nothing_that_looks_complete() -> Result<(), Failure> {
+    let dir = tempfile::tempdir()?;
+    let mut members = serve(dir.path())?;
+    for key in 0..8 {
+        let put = [
+            "put",
+            &key.to_string(),
+            "--peers",
+            PEERS,
+            "--cluster",
+            "test",
+        ];
+        assert!(
+            run_in(dir.path(), KV, &put, &"v".repeat(1 << 20))?
+                .status
+                .success()
+        );
+    }
+    let restores = |copy: &str| {
+        let files = fs::read_dir(dir.path().join(copy))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let files = files
+            .map(|entry| entry.path())
+            .filter(|path| path.extension() == Some("redb".as_ref()));
+        Ok::<_, Failure>(
+            command(dir.path(), "restore")
+                .args(files)
+                .output()?
+                .status
+                .success(),
+        )
+    };
+
+    // On a busy machine, a backup can finish before the kill.
+    let mut operator = start_download(dir.path(), "first")?;
+    operator.kill()?;
+    operator.wait()?;
+    assert!(dir.path().join("first/incomplete").exists() || restores("first")?);
+
+    assert!(start_download(dir.path(), "second")?.wait()?.success());
+    assert!(restores("second")?);
+
+    let mut operator = start_download(dir.path(), "third")?;
+    members.kill()?;
+    let has_succeeded = operator.wait()?.success();
+    assert_eq!(dir.path().join("third").exists(), has_succeeded);
+    assert_eq!(restores("third")?, has_succeeded);
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::TryStreamExt;
 use gorums_faults::models::registers::{Operation, Outcome, Registers};
 use gorums_faults::{Clients, Rng, Simulation};
 use kv::{Client, Error};
@@ -31,7 +32,17 @@ impl User {
     async fn try_once(&mut self, operation: &Operation<u8, u64>) -> Result<Outcome<u64>, Error> {
         match *operation {
             Operation::Read(key) => {
-                let value = decode(self.client.get(&[key]).await?);
+                // A listing of one key is a read.
+                let listed: Vec<_> = if fastrand::bool() {
+                    self.client
+                        .list(&[key])
+                        .map_ok(|(_, value)| value)
+                        .try_collect()
+                        .await?
+                } else {
+                    Vec::from_iter(self.client.get(&[key]).await?)
+                };
+                let value = decode(listed.into_iter().next());
                 self.seen[usize::from(key)] = value;
                 Ok(Outcome::Read(value))
             }
