@@ -1,4 +1,5 @@
-//! Durable state: old file formats, crashes, and the detection of lost state.
+//! Durable state: old file formats, and the detection of lost state. The tests of `raft` have the other
+//! procedures of a service without views.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -48,36 +49,6 @@ fn upgraded_member_accepts_members_it_never_met() -> Result<(), Box<dyn Error>> 
 }
 
 #[test]
-fn rollout_without_volumes_loses_no_write() -> Result<(), Box<dyn Error>> {
-    CHECKS.survives_a_rollout_without_volumes()
-}
-
-#[test]
-fn member_declared_new_is_accepted() -> Result<(), Box<dyn Error>> {
-    CHECKS.accepts_a_member_declared_new()
-}
-
-#[test]
-fn member_killed_while_creating_its_file_restarts() -> Result<(), Box<dyn Error>> {
-    CHECKS.survives_a_kill_while_it_begins()
-}
-
-#[test]
 fn member_with_lost_state_is_rejected() -> Result<(), Box<dyn Error>> {
     CHECKS.notices_lost_state("start a new cluster")
-}
-
-#[test]
-fn two_empty_members_serve_nothing() -> Result<(), Box<dyn Error>> {
-    CHECKS.keeps_an_empty_majority_out()
-}
-
-#[test]
-fn snapshot_of_a_running_member_is_rejected() -> Result<(), Box<dyn Error>> {
-    CHECKS.notices_a_snapshot()
-}
-
-#[test]
-fn deletion_of_all_files_loses_no_write() -> Result<(), Box<dyn Error>> {
-    CHECKS.survives_the_deletion_of_all_files()
 }
